@@ -111,10 +111,11 @@ export async function serve(options: ServeOptions): Promise<Running> {
     return { tls, authenticator };
   };
   try {
+    // `adopt` calls `prepare` itself before it changes anything, so that a member that cannot start leaves etcd's data alone.
     const prepared = await (willAdopt
       ? (await import("./boot/adopt.ts")).adopt(config, logger, prepare)
       : prepare());
-    const running = await start(options, prepared);
+    const running = await openAndServe(options, prepared);
     for (const warning of adoptionWarnings(running.member.machine)) logger.warn({}, warning);
     // If the member's data was migrated from an etcd directory that still exists, keeps etcd from serving that older data.
     await fenceMigrated(config, logger);
@@ -125,11 +126,15 @@ export async function serve(options: ServeOptions): Promise<Running> {
   }
 }
 
-async function start(options: ServeOptions, { tls, authenticator }: Prepared): Promise<Running> {
+/** Opens the member's data, through `Boot` if there is an operator, and then starts the listeners. */
+async function openAndServe(
+  options: ServeOptions,
+  { tls, authenticator }: Prepared,
+): Promise<Running> {
   const { config } = options;
   warnOfFewDescriptors(options);
   const status = new BootStatus(config.name, tls);
-  // Serves --listen-metrics-urls, and answers with `status` while no member runs.
+  // Serves --listen-metrics-urls. While no member runs, it answers from `status`, which tells how far the start has come.
   const probes = new ProbeServer(config, status, clientLimits(config), errorHandler(options));
   await probes.listen(config, tls.client);
   // grpc-js is loaded on first use. A standby or a read replica needs it even without peers, so it is loaded before such a member
@@ -139,9 +144,9 @@ async function start(options: ServeOptions, { tls, authenticator }: Prepared): P
   const dial = peerDialer(tls.peer, locate);
   const connect = peerConnector(tls.peer, locate);
   const boot = openBoot(options, { dial, status, probes });
-  const open = (how: BootStart): Promise<Member> =>
-    buildMember(options, { ...how, dial, connect, status, authenticator }, boot);
-  const member = await (boot === null ? open(startOf(config)) : boot.open(open));
+  const open = (bootStart: BootStart): Promise<Member> =>
+    buildMember(options, { ...bootStart, dial, connect, status, authenticator }, boot);
+  const member = await (boot === null ? open(bootStartFromFlags(config)) : boot.open(open));
   const stopMember = await startServing(options, { member, tls, status, probes });
   let stopped: Promise<void> | null = null;
   const stop = (graceful: boolean): Promise<void> => (stopped ??= stopMember(graceful));
@@ -173,7 +178,7 @@ function openBoot(
 }
 
 /** Without an operator, the flags determine how the member starts. The null fields are those that only an operator supplies. */
-function startOf({ forceNewCluster }: Config): BootStart {
+function bootStartFromFlags({ forceNewCluster }: Config): BootStart {
   return {
     bootstrap: null,
     force: forceNewCluster ? { nonce: null, fenceIncarnation: null } : null,
@@ -237,9 +242,9 @@ async function startServing(
   const health = new HealthService();
   const stalls = new Stalls(member);
   const diagnostics = await openDiagnostics(member);
-  const served = { ...parts, options, stalls, watchdog, slow, health, diagnostics };
-  const { clients, plain, http, observer, router } = buildListeners(
-    served,
+  const listenerParts = { ...parts, options, stalls, watchdog, slow, health, diagnostics };
+  const { clients, httpOnly, probeRoutes, observer, router } = buildListeners(
+    listenerParts,
     async (calls, server) => {
       // Loaded at the first scrape, to keep the start short.
       const { buildMetrics } = await import("./metrics/build.ts");
@@ -263,10 +268,11 @@ async function startServing(
   member.start(clients);
   const { listenClientUrls, listenClientHttpUrls } = config;
   await listenAll(clients, "listen-client-urls", listenClientUrls, tls.client, config);
-  await listenAll(plain, "listen-client-http-urls", listenClientHttpUrls, tls.client, config);
-  probes.use(http);
+  await listenAll(httpOnly, "listen-client-http-urls", listenClientHttpUrls, tls.client, config);
+  probes.use(probeRoutes);
   const endPolls = member.heartbeats.every(config.electionMs, () => {
-    // A member that forwards its calls to a peer (its stand-in) can serve streams without knowing a leader.
+    // The watchdog ends the streams that require a leader once there has been none for a while. A member that forwards its calls
+    // to a peer (its stand-in) can serve them without knowing a leader.
     watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
     slow.tick();
     stalls.poll();
@@ -283,7 +289,7 @@ async function startServing(
       await transferLeadershipAway(member);
     }
     const drainMs = graceful ? DRAIN_MS : 0;
-    await Promise.all([clients.drain(drainMs), member.forwarder.drain(drainMs), plain.close()]);
+    await Promise.all([clients.drain(drainMs), member.forwarder.drain(drainMs), httpOnly.close()]);
     parts.status.freeze("the process ends");
     probes.use(null);
     await Promise.all([member.stop(), diagnostics.spans?.close()]);
@@ -310,10 +316,10 @@ function buildPeerServer(options: ServeOptions, member: Member, clients: Router)
 interface ClientListeners {
   /** Serves --listen-client-urls. */
   readonly clients: GrpcServer;
-  /** Serves --listen-client-http-urls. "Plain" means HTTP without gRPC; the server may still use TLS. */
-  readonly plain: GrpcServer;
+  /** Serves --listen-client-http-urls, which have HTTP without gRPC. */
+  readonly httpOnly: GrpcServer;
   /** Health checks and metrics, without the HTTP API and profiles. */
-  readonly http: HttpHandler;
+  readonly probeRoutes: HttpHandler;
   readonly observer: CallStats;
   readonly router: Router;
 }
@@ -333,7 +339,7 @@ function buildListeners(
     readonly health: HealthService;
     readonly diagnostics: Diagnostics;
   },
-  metrics: (calls: CallStats, clients: GrpcServer) => Promise<Registry>,
+  loadMetrics: (calls: CallStats, clients: GrpcServer) => Promise<Registry>,
 ): ClientListeners {
   const { options, member, status, stalls, watchdog, slow, health, diagnostics } = parts;
   const { config } = options;
@@ -350,10 +356,9 @@ function buildListeners(
     (path, status, ms, call) => slow.onSlow(path, status, ms, call),
   );
   const observer = diagnostics.spans?.around(calls) ?? calls;
-  const access = new Access(
-    config,
-    () => config.clientCertAuth && config.gateway && member.machine.auth.enabled,
-  );
+  const authenticatesByCertificate = (): boolean =>
+    config.clientCertAuth && config.gateway && member.machine.auth.enabled;
+  const access = new Access(config, authenticatesByCertificate);
   const gateway = new Gateway({
     local: new LocalCalls({ router, observer, onError }),
     messageBytesMax: limits.messageBytesMax,
@@ -363,7 +368,7 @@ function buildListeners(
     ? buildHttpStreams(access, gateway, limits.messageBytesMax)
     : null;
   let registry: Promise<Registry> | null = null;
-  const scrape = (): Promise<Registry> => (registry ??= metrics(calls, clients));
+  const scrape = (): Promise<Registry> => (registry ??= loadMetrics(calls, clients));
   const http = buildHttp(member, status, stalls, access, scrape);
   const httpWithProfiles = diagnostics.profiles?.around(http, access) ?? http;
   const clientUrlsServeHttp = config.listenClientHttpUrls.length === 0;
@@ -380,20 +385,22 @@ function buildListeners(
     manyClients: true,
     onDisconnected,
   });
-  const httpOnly = {
+  const httpOnly = new GrpcServer({
     router: new Map(),
     http: httpWithProfiles,
     limits,
     observer: null,
     onError,
     onDisconnected,
-  };
-  const plain = new GrpcServer({ ...httpOnly, streams: gatewayStreams, manyClients: true });
-  return { clients, plain, http, observer: calls, router };
+    streams: gatewayStreams,
+    manyClients: true,
+  });
+  return { clients, httpOnly, probeRoutes: http, observer: calls, router };
 }
 
 function warnOfFewDescriptors({ config, logger }: ServeOptions): void {
   const [limit, needed] = [limitOf("Max open files"), descriptorsFor(config.quotaBytes)];
+  // `limit` is 0 on a system that does not report it.
   if (limit === 0 || limit >= needed || needed === Infinity) return;
   logger.warn(
     { limit, needed },

@@ -44,10 +44,13 @@ interface PeersMet {
 interface Accusation {
   readonly kind: "accusation";
   readonly own: Standing;
+  /** The handshake of the accusing peer. */
   readonly theirs: Handshake;
+  /** That peer's sighting of this member. */
   readonly seen: Sighting;
   /** Whether the two members have the same history. */
   readonly kinship: Kinship;
+  /** This member's ID. */
   readonly self: bigint;
   /** This process has been part of a quorum that commits. */
   readonly hasServed: boolean;
@@ -59,7 +62,7 @@ interface Accusation {
 interface Histories {
   readonly kind: "histories";
   readonly own: Standing;
-  /** The last handshake of each such peer. */
+  /** The last handshake of each peer with another history. This member stays apart from them: no Raft messages pass. */
   readonly apart: readonly Handshake[];
   readonly isRemoved: (member: bigint) => boolean;
 }
@@ -79,7 +82,7 @@ export type AdmissionEffect =
   | { readonly kind: "reportKeptOut" }
   /** `seen` is the peer's sighting that caused the suspension, or null if the cause was something else. */
   | { readonly kind: "suspend"; readonly seen: Sighting | null }
-  /** Sightings of the run `runId` no longer count against this member. */
+  /** Dismisses an accusation: sightings of the run `runId` no longer count against this member. */
   | { readonly kind: "settle"; readonly runId: bigint };
 
 export interface AdmissionStep {
@@ -121,16 +124,17 @@ function isKeptOutForGood(state: AdmissionState): boolean {
 }
 
 /**
- * Returns the effect of an accusation. The member is suspended, unless that comes too late or it is the sole voter. In those two
- * cases it settles the sighting, which then no longer counts against it.
+ * Returns the effect of an accusation. The member is normally suspended. If that comes too late or the member is the sole voter,
+ * the accusation is dismissed instead ("settle").
  */
 function answerAccusation(accusation: Accusation): AdmissionEffect {
   const { own, theirs, seen, kinship, self, hasServed, knowsThisRun } = accusation;
   const isSoleVoter = [...own.voters, ...votersOf(theirs, own)].every((id) => id === self);
   const peerHasMoreEntries =
     kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-  // Once the member has served, a suspension would only cost the cluster its quorum. It is still worth that if it can save the
-  // peer's further entries, or if the peer has seen a run that came after this one.
+  // A suspension keeps a member with lost data from completing a quorum. If it has already done so, a suspension comes too late,
+  // and would only cost the cluster its quorum. There are two exceptions: the peer has further entries, which can still be saved,
+  // or the peer has seen a run that came after this one.
   const isTooLate = hasServed && !peerHasMoreEntries && !knowsThisRun;
   // A sole voter has no other voter to catch up with, so it does not begin a suspension.
   const isSuspended = own.suspension !== 0n;
@@ -146,14 +150,14 @@ function answerAccusation(accusation: Accusation): AdmissionEffect {
 function compareSides(state: AdmissionState, histories: Histories): AdmissionStep {
   const { own, apart } = histories;
   const side = own.voters.filter((id) => !apart.some(({ from }) => from === id));
-  const yields = apart.some((theirs) => mustYield(histories, theirs, side));
+  const mustYieldToPeer = apart.some((theirs) => mustYield(histories, theirs, side));
   // A member that has just joined knows no voters until it receives a snapshot.
   const hasMajority = own.voters.length === 0 || side.length >= majority(own.voters.length);
   // If a member yields although its side has a quorum, it is suspended as well. Otherwise its side would keep serving, even after
   // a restart.
-  const effects = yields && hasMajority ? [SUSPEND] : [];
+  const effects = mustYieldToPeer && hasMajority ? [SUSPEND] : [];
   if (isKeptOutForGood(state)) return { state, effects };
-  if (!yields && hasMajority)
+  if (!mustYieldToPeer && hasMajority)
     return { state: { kind: hasMetPeers(state) ? "admitted" : "meetingPeers" }, effects };
   if (state.kind === "keptOut") return { state, effects };
   return {
@@ -163,9 +167,12 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
 }
 
 /**
- * Whether this member must yield to the peer: it has lost data that the peer has seen, and its side is not a majority of the
- * peer's voters. The peer's voters count because an older disk has an older membership, whose majority may be a minority of the
- * real cluster.
+ * Whether this member must yield to the peer. It must if it has lost data that the peer has seen, and its side is not a majority
+ * of the peer's voters.
+ *
+ * The peer's voters count because an older disk has an older membership. For example, a cluster has grown from three voters to
+ * five, and two members restart from copies that know only the first three. The two are a majority of the voters that they know,
+ * but a minority of the real cluster.
  */
 function mustYield(
   { own, isRemoved }: Histories,
@@ -175,8 +182,9 @@ function mustYield(
   const { from, standing, sighting } = theirs;
   if (standing === null || sighting === null || isRemoved(from)) return false;
   if (!hasForgotten(own, sighting) && !hasReplaced(own, standing, sighting)) return false;
-  // The peer still lists the voters that this side has removed. They count for this side, or else replacing members would stop a
-  // healthy cluster. But if the peer has a leader, they may be running on its side, and both sides would serve.
+  // The peer may still list voters that this side has removed since. They normally count for this side, or else replacing members
+  // would stop a healthy cluster. They do not count if the peer has a leader, because they may then be running on the peer's
+  // side, and both sides would serve.
   const isOnSide = (id: bigint): boolean =>
     side.includes(id) || (isRemoved(id) && !standing.hasLeader);
   const voters = votersOf(theirs, own);

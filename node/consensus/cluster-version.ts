@@ -29,9 +29,10 @@ export interface MinorVersion {
  */
 const FIRST_CLUSTER_VERSION = "3.6.0";
 /** The first version of etcd whose database records its storage version. */
-const FIRST_NAMED_STORAGE: MinorVersion = { major: 3, minor: 6 };
+const FIRST_WITH_STORAGE_VERSION: MinorVersion = { major: 3, minor: 6 };
 /** How long a member that stops waits until the end of a downgrade is in the log. */
 const STOP_MS_MAX = 1_000;
+const INT64_MAX = 2n ** 63n - 1n;
 
 /** Returns the cluster version as `major.minor.patch`. */
 export function clusterVersionOf(machine: Pick<StateMachine, "versions">): string {
@@ -40,12 +41,15 @@ export function clusterVersionOf(machine: Pick<StateMachine, "versions">): strin
 
 /**
  * Returns the version to write into a snapshot of `view`, as `major.minor.patch`. Returns an empty string before 3.6, when etcd's
- * database had no version. The version is read from the view, because the cluster version may have changed since. With the later
- * version in the snapshot, a standby or a restore would apply the entries in between by the wrong rules.
+ * database had no version.
+ *
+ * The cluster version selects the rules by which entries are applied, and it may have changed since the view was opened. So it is
+ * read from the view. If the snapshot had the current version, a standby or a restore would apply the entries between the view
+ * and that change by the wrong rules.
  */
 export async function snapshotVersionOf(view: BackendView): Promise<string> {
   const version = (await clusterVersionIn(view)) ?? FIRST_CLUSTER_VERSION;
-  return compareMinor(minorOf(version), FIRST_NAMED_STORAGE) < 0 ? "" : version;
+  return compareMinor(minorOf(version), FIRST_WITH_STORAGE_VERSION) < 0 ? "" : version;
 }
 
 /**
@@ -57,11 +61,9 @@ export function parseMinor(text: string): MinorVersion | null {
   );
   if (found === null) return null;
   const [, major = "", minor = "", patch = "0"] = found;
-  const tooLong = [major, minor, patch].some((part) => BigInt(part) > INT64_MAX);
-  return tooLong ? null : { major: Number(major), minor: Number(minor) };
+  const overflowsInt64 = [major, minor, patch].some((part) => BigInt(part) > INT64_MAX);
+  return overflowsInt64 ? null : { major: Number(major), minor: Number(minor) };
 }
-
-const INT64_MAX = 2n ** 63n - 1n;
 
 /** The only version that a cluster may be downgraded to. */
 export function olderMinor(version: string): MinorVersion {
@@ -98,8 +100,8 @@ export function planClusterVersion(observed: ObservedVersions): MinorVersion | n
   if (known.length < observed.members.length) return null;
   if (target === null) return compareMinor(lowest, cluster) > 0 ? lowest : null;
   // A downgrade lowers the cluster version first, while the members still serve the minor version above the target.
-  const isNext = target.major === lowest.major && target.minor === lowest.minor - 1;
-  return isNext && compareMinor(target, cluster) < 0 ? target : null;
+  const isOneMinorBelow = target.major === lowest.major && target.minor === lowest.minor - 1;
+  return isOneMinorBelow && compareMinor(target, cluster) < 0 ? target : null;
 }
 
 export function isDowngradeComplete({

@@ -1,12 +1,15 @@
-/** Determines the user and the cause of a change to a key, from the command that made the change. */
+/**
+ * Determines the author of a change to a key, for `quorate ctl history`. An author is a user and a cause, such as an expired
+ * lease. Both come from the command in the log entry that made the change.
+ */
 import type { Command } from "../../src/api/gen/command.ts";
 import { type ChangeAuthor, ChangeCause } from "../../src/api/gen/history.ts";
 import type { DeleteRangeRequest, RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
 import type { KeyValue } from "../../src/api/gen/mvcc.ts";
 
 /** Bits for the kinds of deletions in a request. */
-const OF_KEY = 1;
-const OF_RANGE = 2;
+const DELETES_KEY = 1;
+const DELETES_RANGE = 2;
 
 /**
  * Returns the user and the cause for the whole revision that a command made. If the command deletes keys, the cause is that of
@@ -14,9 +17,10 @@ const OF_RANGE = 2;
  */
 export function authorOf({ user, own, kind }: Command): ChangeAuthor | null {
   if (kind?.kind === "put") return { user, cause: ChangeCause.request };
-  if (kind?.kind === "txn") return { user, cause: causeOf(deletionsOf(kind.value)) };
-  if (kind?.kind === "deleteRange") return { user, cause: causeOf(deletionOf(kind.value)) };
+  if (kind?.kind === "txn") return { user, cause: causeOf(deletionBitsOfTxn(kind.value)) };
+  if (kind?.kind === "deleteRange") return { user, cause: causeOf(deletionBitOf(kind.value)) };
   if (kind?.kind !== "leaseRevoke") return null;
+  // `own` is set if the revocation comes from a member and not from a client. The leader revokes a lease when it expires.
   return { user, cause: own ? ChangeCause.leaseExpired : ChangeCause.leaseRevoked };
 }
 
@@ -28,26 +32,26 @@ export function authorOfChange(author: ChangeAuthor | null, kv: KeyValue): Chang
   return author === null || kv.version === 0 ? author : { ...author, cause: ChangeCause.request };
 }
 
-function causeOf(deletions: number): ChangeAuthor["cause"] {
-  if (deletions === OF_RANGE) return ChangeCause.rangeDelete;
+function causeOf(deletionBits: number): ChangeAuthor["cause"] {
+  if (deletionBits === DELETES_RANGE) return ChangeCause.rangeDelete;
   // If a transaction has both kinds of deletions, the request does not show which kind removed a given key.
-  return deletions === (OF_KEY | OF_RANGE) ? ChangeCause.unknown : ChangeCause.request;
+  return deletionBits === (DELETES_KEY | DELETES_RANGE) ? ChangeCause.unknown : ChangeCause.request;
 }
 
-function deletionOf({ rangeEnd }: DeleteRangeRequest): number {
-  return rangeEnd.length === 0 ? OF_KEY : OF_RANGE;
+function deletionBitOf({ rangeEnd }: DeleteRangeRequest): number {
+  return rangeEnd.length === 0 ? DELETES_KEY : DELETES_RANGE;
 }
 
 /** Returns the bits for the kinds of deletions in all branches of the transaction. */
-function deletionsOf({ success, failure }: TxnRequest): number {
-  return deletionsIn(success) | deletionsIn(failure);
+function deletionBitsOfTxn({ success, failure }: TxnRequest): number {
+  return deletionBitsOfOps(success) | deletionBitsOfOps(failure);
 }
 
-function deletionsIn(ops: readonly RequestOp[]): number {
+function deletionBitsOfOps(ops: readonly RequestOp[]): number {
   let found = 0;
   for (const { request } of ops) {
-    if (request?.kind === "requestDeleteRange") found |= deletionOf(request.value);
-    else if (request?.kind === "requestTxn") found |= deletionsOf(request.value);
+    if (request?.kind === "requestDeleteRange") found |= deletionBitOf(request.value);
+    else if (request?.kind === "requestTxn") found |= deletionBitsOfTxn(request.value);
   }
   return found;
 }

@@ -1,18 +1,21 @@
 /**
- * Finds the names with the greatest total weight among any number of names, in bounded memory. This is the Space-Saving
- * algorithm, except that names are dropped in batches. A new name starts with the weight of the heaviest dropped name, so a name
- * with more than 1/`kept` of all weight is never lost for good.
+ * Finds the names with the greatest total weight among any number of names, in bounded memory. `writers.ts` uses it to find the
+ * clients and prefixes with the most writes. Each name has a `Value`, in which the caller keeps its own counts.
+ *
+ * This is the Space-Saving algorithm, except that names are dropped in batches. A new name may have been dropped before, so its
+ * weight is only an estimate, which starts at that of the heaviest dropped name. A name with more than 1/`namesKept` of all
+ * weight is therefore never lost for good.
  */
 export class Heaviest<Value> {
-  readonly #kept: number;
+  readonly #namesKept: number;
   readonly #create: () => Value;
   readonly #onDropped: (value: Value) => void;
-  readonly #entries = new Map<string, { rank: number; readonly value: Value }>();
-  #floor = 0;
+  readonly #entries = new Map<string, { estimate: number; readonly value: Value }>();
+  #heaviestDroppedEstimate = 0;
 
-  /** Holds up to twice `kept` names. */
-  constructor(kept: number, create: () => Value, onDropped: (value: Value) => void) {
-    this.#kept = kept;
+  /** Holds up to twice `namesKept` names. */
+  constructor(namesKept: number, create: () => Value, onDropped: (value: Value) => void) {
+    this.#namesKept = namesKept;
     this.#create = create;
     this.#onDropped = onDropped;
   }
@@ -21,11 +24,11 @@ export class Heaviest<Value> {
   add(name: string, weight: number): Value {
     let entry = this.#entries.get(name);
     if (entry === undefined) {
-      if (this.#entries.size === 2 * this.#kept) this.#dropLighterHalf();
-      entry = { rank: this.#floor, value: this.#create() };
+      if (this.#entries.size === 2 * this.#namesKept) this.#dropLighterHalf();
+      entry = { estimate: this.#heaviestDroppedEstimate, value: this.#create() };
       this.#entries.set(name, entry);
     }
-    entry.rank += weight;
+    entry.estimate += weight;
     return entry.value;
   }
 
@@ -34,9 +37,9 @@ export class Heaviest<Value> {
   }
 
   #dropLighterHalf(): void {
-    const lightestFirst = [...this.#entries].toSorted((a, b) => a[1].rank - b[1].rank);
-    for (const [name, { rank, value }] of lightestFirst.slice(0, this.#kept)) {
-      this.#floor = rank;
+    const lightestFirst = [...this.#entries].toSorted((a, b) => a[1].estimate - b[1].estimate);
+    for (const [name, { estimate, value }] of lightestFirst.slice(0, this.#namesKept)) {
+      this.#heaviestDroppedEstimate = estimate;
       this.#entries.delete(name);
       this.#onDropped(value);
     }

@@ -1,6 +1,9 @@
 /**
- * The Holders service lists leases, ended leases, locks, and watchers, with their clients. Long lists are searched in slices,
- * between which other calls are served.
+ * Implements the Holders service, from which the reports on leases, locks, and watchers get their data (src/reports). It lists
+ * leases, ended leases, locks, and watchers, each as far as the caller may see them. A holder is the client that uses a lease,
+ * and an end is the record of how a lease has ended.
+ *
+ * Long lists are searched in slices, between which other calls are served.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import type {
@@ -81,12 +84,12 @@ class Listing {
   }
 
   /** Returns the client, without its address and user if the caller may not see them. */
-  client(client: ClientInfo | null): ClientInfo | null {
+  redactClient(client: ClientInfo | null): ClientInfo | null {
     return client === null || this.mayKnow(client) ? client : { ...client, address: "", user: "" };
   }
 
-  lease(lease: LeaseInfo): LeaseInfo {
-    return { ...lease, holder: this.client(lease.holder) };
+  redactLease(lease: LeaseInfo): LeaseInfo {
+    return { ...lease, holder: this.redactClient(lease.holder) };
   }
 
   /** Counts one visit, and returns true at the end of a slice. The caller must then `await pause()`. */
@@ -100,25 +103,26 @@ class Listing {
   }
 }
 
-/** Keeps up to `limit` items of two ranks. Items of the first rank are preferred, even if they are added last. */
+/** Keeps up to `limit` items. Preferred items come first, and displace the others even if they are added last. */
 class Shortlist<Item> {
+  /** How many items were added, including those that were not kept. */
   total = 0;
   readonly #limit: number;
-  readonly #first: Item[] = [];
-  readonly #second: Item[] = [];
+  readonly #preferred: Item[] = [];
+  readonly #others: Item[] = [];
 
   constructor(limit: number) {
     this.#limit = limit;
   }
 
-  add(item: Item, isFirst: boolean): void {
-    const rank = isFirst ? this.#first : this.#second;
-    if (rank.length < this.#limit) rank.push(item);
+  add(item: Item, isPreferred: boolean): void {
+    const group = isPreferred ? this.#preferred : this.#others;
+    if (group.length < this.#limit) group.push(item);
     this.total++;
   }
 
   items(): Item[] {
-    return [...this.#first, ...this.#second].slice(0, this.#limit);
+    return [...this.#preferred, ...this.#others].slice(0, this.#limit);
   }
 }
 
@@ -164,7 +168,7 @@ async function findLeases(
     const info = leaseInfoOf(lease, secondsLeft);
     // Its keys may have changed since the lease was checked.
     if (info.keyCount === 0 && !listing.mayKnowKeyless(info.holder)) return [];
-    return info.keys.every((key) => listing.mayRead(toKey(key))) ? [listing.lease(info)] : [];
+    return info.keys.every((key) => listing.mayRead(toKey(key))) ? [listing.redactLease(info)] : [];
   });
   const revisionUnixMs = revisions
     .slice(0, LISTED_MAX)
@@ -176,6 +180,7 @@ async function findLeases(
 function timeOfRevision({ logTimes, machine }: ReportContext, revision: number): number {
   const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(revision, now);
+  // The revision was written between these two marks. The time of `next` is close to it unless that mark was recorded late.
   return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;
 }
 
@@ -197,17 +202,22 @@ async function findEnds(
   const reasons = END_REASONS.filter(
     (reason) => request.reasons.length === 0 || request.reasons.includes(reason),
   );
-  const matches = key.length === 0 ? null : matcherOf(key);
+  const matchesKey = key.length === 0 ? null : matcherOf(key);
   const ends: LeaseEnd[] = [];
   await listing.context.events.load();
-  for (const kept of ended.since(sinceUnixMs)) {
+  for (const keptEnd of ended.since(sinceUnixMs)) {
     if (listing.visitEndsSlice()) await listing.pause();
-    const { end } = kept;
+    const { end } = keptEnd;
     if (!reasons.includes(end.reason) || (id !== 0n && end.lease.id !== id)) continue;
-    if (matches?.(kept) === false || !maySeeEnd(listing, kept, key)) continue;
-    ends.push({ ...end, lease: listing.lease(end.lease), revoker: listing.client(end.revoker) });
+    if (matchesKey?.(keptEnd) === false || !maySeeEnd(listing, keptEnd, key)) continue;
+    ends.push({
+      ...end,
+      lease: listing.redactLease(end.lease),
+      revoker: listing.redactClient(end.revoker),
+    });
   }
   ends.sort((a, b) => b.unixMs - a.unixMs || b.revision - a.revision);
+  // The member keeps a limited number of ends for each reason. The response tells if one from the requested period was dropped.
   const droppedUnixMs = Math.max(0, ...reasons.map((reason) => ended.droppedUnixMs(reason)));
   return {
     ends: ends.slice(0, listing.limit),
@@ -217,9 +227,12 @@ async function findEnds(
 }
 
 /**
- * Whether the caller may see an ended lease, which needs permission to read all its keys. If some keys are no longer known, they
- * could be any keys, so the answer is no. An end that was read from a stored event has only digests of its keys. But if it had a
- * single key, and `key` has matched the digest, then that key is known.
+ * Whether the caller may see an ended lease, which needs permission to read all its keys. `key` is the key or lock name that the
+ * request has asked for, which this end has already matched. It is empty if the request names none.
+ *
+ * If some keys of the lease are no longer known, they could be any keys, so the answer is no. That is usually so for an end that
+ * was read from a stored event, which has only digests of its keys. The exception is a lease with a single key: the match with
+ * `key` then reveals what that key was.
  */
 function maySeeEnd(listing: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
   if (listing.grants === null) return true;
@@ -227,7 +240,7 @@ function maySeeEnd(listing: Listing, { end, digests }: KeptEnd, key: Uint8Array)
   if (keyCount === 0) return listing.mayKnowKeyless(holder, end.revoker);
   const isKnownByDigest = digests !== null && keyCount === 1 && key.length > 0;
   if (!isKnownByDigest)
-    return keys.length === keyCount && keys.every((one) => listing.mayRead(toKey(one)));
+    return keys.length === keyCount && keys.every((leaseKey) => listing.mayRead(toKey(leaseKey)));
   const name = toKey(key);
   // A single key has a second digest if it is in the queue of a lock: the digest of the lock's name. If `key` is that name, the
   // lease's key is only known to be under `name/`, so the caller must be allowed to read that whole prefix.
@@ -281,7 +294,7 @@ async function findWatchers(listing: Listing): Promise<WatchersResponse> {
       watchId: BigInt(id),
       key: fromKey(key),
       rangeEnd: isSingleKey ? EMPTY : end === null ? ALL_KEYS : fromKey(end),
-      client: listing.client(client),
+      client: listing.redactClient(client),
       lagRevisions: watch.lagOf(watcher),
       queuedBytes: listing.mayKnow(client) ? stream.sink.queuedBytes : 0,
     };

@@ -1,9 +1,9 @@
 /**
  * Maintenance.Snapshot and Maintenance.Hash: the whole store as an etcd database file, and its checksum.
  *
- * A view shows the store as of one log entry. A snapshot is read from a view while it is sent, so it needs no disk space and
- * little memory. Compaction goes on, but the records that it deletes stay on disk until the view is closed. So a stalled call
- * ends with an error: the client must receive at least half of `QUEUED_BYTES_MAX` within `STALL_MS`.
+ * A sealed view shows the store as of the end of one log entry. A snapshot is read from such a view while it is sent, so it needs
+ * no disk space and little memory. Compaction goes on, but the records that it deletes stay on disk until the view is closed. So
+ * a stalled call ends with an error: the client must receive at least half of `QUEUED_BYTES_MAX` within `STALL_MS`.
  */
 import {
   encodeHashResponse,
@@ -79,12 +79,12 @@ class SnapshotCall implements StreamReceiver {
   readonly #call: StreamCall;
   readonly #streams: SnapshotStreams;
   #begun = false;
-  /** Settles `#drained`. */
-  #wake: () => void = () => {};
-  #remaining = 0;
+  /** Ends the wait in `#waitForDrain`, if there is one. */
+  #endWait: () => void = () => {};
+  #remainingBytes = 0;
   /** Storage version of the database, as etcd reports it. */
-  #version = "";
-  /** The position of the snapshot in the log; 0 after the first message. */
+  #storageVersion = "";
+  /** The position of the snapshot in the log. Only the first message reports it, so both fields are 0 after that message. */
   #index = 0;
   #term = 0;
 
@@ -106,7 +106,7 @@ class SnapshotCall implements StreamReceiver {
   }
 
   onClose(): void {
-    this.#wake();
+    this.#endWait();
   }
 
   /** Resolves once the view is closed. Never rejects. */
@@ -126,27 +126,30 @@ class SnapshotCall implements StreamReceiver {
       );
     } catch (error) {
       const reason = QuorateError.from(error).message;
-      logger.warn({ reason, remaining: this.#remaining }, "could not send a snapshot to a client");
+      logger.warn(
+        { reason, remaining: this.#remainingBytes },
+        "could not send a snapshot to a client",
+      );
       failWith(this.#call, error);
     }
   }
 
   async #send(sealed: SealedView): Promise<{ bytes: number; digest: Uint8Array }> {
-    this.#version = await snapshotVersionOf(sealed.view);
+    this.#storageVersion = await snapshotVersionOf(sealed.view);
     this.#index = sealed.appliedIndex;
     this.#term = sealed.term;
-    const database = await EtcdDatabase.open(await EtcdExport.open(sealed, this.#version));
-    this.#remaining = database.fileBytes;
+    const database = await EtcdDatabase.open(await EtcdExport.open(sealed, this.#storageVersion));
+    this.#remainingBytes = database.fileBytes;
     using sha256 = openSha256(database.fileBytes);
-    let requests = requestCount(this.#context);
+    let activity = activityCounter(this.#context);
     let began = performance.now();
     for await (const piece of database.pieces()) {
       for (let at = 0; at < piece.length; at += BLOB_BYTES)
         this.#sendBlob(piece.subarray(at, at + BLOB_BYTES));
       const hashed = sha256.update(piece);
-      const requestsBefore = requests;
-      requests = requestCount(this.#context);
-      const hasOtherRequests = requests !== requestsBefore;
+      const activityBefore = activity;
+      activity = activityCounter(this.#context);
+      const hasOtherRequests = activity !== activityBefore;
       // Sleeping for as long as this piece took leaves other clients half of the event loop's time.
       const pause = hasOtherRequests
         ? systemScheduler.sleep(performance.now() - began)
@@ -159,11 +162,11 @@ class SnapshotCall implements StreamReceiver {
   }
 
   #sendBlob(blob: Uint8Array): void {
-    this.#remaining = Math.max(0, this.#remaining - blob.length);
+    this.#remainingBytes = Math.max(0, this.#remainingBytes - blob.length);
     const message = snapshotResponse({
-      remainingBytes: this.#remaining,
+      remainingBytes: this.#remainingBytes,
       blob,
-      version: this.#version,
+      version: this.#storageVersion,
       logIndex: this.#index,
       logTerm: this.#term,
     });
@@ -175,27 +178,30 @@ class SnapshotCall implements StreamReceiver {
   /** Waits while much is queued. Rejects if the client disconnects or stalls. */
   async #waitForClient(): Promise<void> {
     const call = this.#call;
-    if (!call.ended && call.queuedBytes > QUEUED_BYTES_MAX && !(await this.#drained())) {
+    if (!call.ended && call.queuedBytes > QUEUED_BYTES_MAX && !(await this.#waitForDrain())) {
       throw new QuorateError("deadlineExceeded", STALLED);
     }
     if (call.ended) throw new QuorateError("cancelled", "the client went away");
   }
 
-  /** Resolves with true once half of the queue was received or the call has ended, and with false after `stallMs`. */
-  #drained(): Promise<boolean> {
+  /**
+   * Resolves with true once the queue has shrunk to half of `QUEUED_BYTES_MAX` or the call has ended, and with false after
+   * `stallMs`.
+   */
+  #waitForDrain(): Promise<boolean> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => resolve(false), this.#streams.stallMs);
-      this.#wake = () => {
+      this.#endWait = () => {
         clearTimeout(timer);
         resolve(true);
       };
-      this.#call.onDrained(QUEUED_BYTES_MAX, this.#wake);
+      this.#call.onDrained(QUEUED_BYTES_MAX, this.#endWait);
     });
   }
 }
 
 /** Returns a number that changes with every read and write. */
-function requestCount({ machine }: SnapshotContext): number {
+function activityCounter({ machine }: SnapshotContext): number {
   return machine.store.counts.ranges + machine.buffer.appliedIndex;
 }
 

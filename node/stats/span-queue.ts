@@ -1,6 +1,6 @@
 /**
- * Sends spans to a collector, with OTLP over gRPC. Spans that the collector does not accept in time are dropped, and the loss is
- * logged.
+ * Sends the trace spans of `call-spans.ts` to an OpenTelemetry collector, with OTLP over gRPC. Spans that the collector does not
+ * accept in time are dropped, and the loss is logged.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
@@ -32,9 +32,10 @@ export class SpanQueue {
   readonly #exporter: OTLPTraceExporter;
   readonly #provider: BasicTracerProvider;
   readonly #tracer: Tracer;
-  #waiting = 0;
+  /** How many spans were reserved, and not yet passed to the exporter. */
+  #waitingSpans = 0;
   /** How many spans were dropped since the last warning. */
-  #dropped = 0;
+  #droppedSpans = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor({ target, usesTls, serviceName, instanceId }: TracingConfig, logger: Logger) {
@@ -73,15 +74,17 @@ export class SpanQueue {
   }
 
   /**
-   * Reserves room for `spans` spans, and returns the tracer, or null if there is no room. The caller must create exactly that
-   * many spans, and end them at once. Without this, the SDK would drop single spans of a call, and only after they were made.
+   * Reserves room for all spans of one call, and returns the tracer, or null if there is no room. The caller must create exactly
+   * `spans` spans, and end them at once.
+   *
+   * The SDK has a limit of its own, but it would drop only some spans of a call, and only after the work of creating them.
    */
   reserve(spans: number): Tracer | null {
-    if (this.#waiting + spans > WAITING_SPANS_MAX) {
+    if (this.#waitingSpans + spans > WAITING_SPANS_MAX) {
       this.#onDropped(spans, "the collector does not keep up");
       return null;
     }
-    this.#waiting += spans;
+    this.#waitingSpans += spans;
     return this.#tracer;
   }
 
@@ -91,7 +94,7 @@ export class SpanQueue {
   }
 
   #export(spans: ReadableSpan[], done: (result: ExportResult) => void): void {
-    this.#waiting -= spans.length;
+    this.#waitingSpans -= spans.length;
     // Export in a later turn, because the span that fills a batch belongs to a call whose reply is not written yet.
     setImmediate(() => {
       this.#exporter.export(spans, (result) => {
@@ -102,12 +105,12 @@ export class SpanQueue {
   }
 
   #onDropped(spans: number, reason: string): void {
-    this.#dropped += spans;
+    this.#droppedSpans += spans;
     const nowMs = performance.now();
     if (nowMs - this.#warnedAtMs < WARN_EVERY_MS) return;
-    const fields = { collector: this.#target, spans: this.#dropped, reason };
+    const fields = { collector: this.#target, spans: this.#droppedSpans, reason };
     this.#logger.warn(fields, "spans were dropped");
     this.#warnedAtMs = nowMs;
-    this.#dropped = 0;
+    this.#droppedSpans = 0;
   }
 }

@@ -1,7 +1,6 @@
-/** Kubernetes quantities such as "1.5Gi". */
+/** Parses and formats Kubernetes quantities, such as "1.5Gi" or "500m". */
 
-/** Exponents of ten by suffix. */
-const DECIMAL: Readonly<Record<string, number>> = {
+const DECIMAL_EXPONENTS: Readonly<Record<string, number>> = {
   n: -9,
   u: -6,
   m: -3,
@@ -13,8 +12,7 @@ const DECIMAL: Readonly<Record<string, number>> = {
   P: 15,
   E: 18,
 };
-/** Factors by suffix. */
-const BINARY: Readonly<Record<string, bigint>> = {
+const BINARY_FACTORS: Readonly<Record<string, bigint>> = {
   Ki: 1n << 10n,
   Mi: 1n << 20n,
   Gi: 1n << 30n,
@@ -22,6 +20,7 @@ const BINARY: Readonly<Record<string, bigint>> = {
   Pi: 1n << 50n,
   Ei: 1n << 60n,
 };
+/** The groups are the sign, the number, and then either a suffix or an exponent of ten. */
 export const QUANTITY_FORM: RegExp =
   /^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$/;
 
@@ -39,34 +38,35 @@ function parseScaled(quantity: string | number, scale: number): number | null {
   if (match === null) return null;
   const [, sign = "", digits = "", suffix = "", exponent] = match;
   const [whole = "", fraction = ""] = digits.split(".");
-  const binary = BINARY[suffix];
-  const power = exponent === undefined ? (DECIMAL[suffix] ?? 0) : Number(exponent);
-  // The number is computed exactly: all digits as one integer, times the binary factor, times ten to the power of `tens`.
-  const tens = (binary === undefined ? power : 0) - fraction.length + scale;
+  const binary = BINARY_FACTORS[suffix];
+  const power = exponent === undefined ? (DECIMAL_EXPONENTS[suffix] ?? 0) : Number(exponent);
+  // The number is computed exactly: all digits as one integer, times the binary factor, times ten to the power of `powerOfTen`.
+  // For example, "1.5Gi" is 15 * 2^30 * 10^-1.
+  const powerOfTen = (binary === undefined ? power : 0) - fraction.length + scale;
   let value = BigInt(whole + fraction) * (binary ?? 1n);
-  if (tens >= 0) value *= 10n ** BigInt(tens);
-  else value = dividedUp(value, 10n ** BigInt(-tens));
+  if (powerOfTen >= 0) value *= 10n ** BigInt(powerOfTen);
+  else value = divideRoundingUp(value, 10n ** BigInt(-powerOfTen));
   return Number(sign === "-" ? -value : value);
 }
 
-function dividedUp(value: bigint, divisor: bigint): bigint {
+function divideRoundingUp(value: bigint, divisor: bigint): bigint {
   return (value + divisor - 1n) / divisor;
 }
 
 /** Like `parseQuantity`, for a field that the schema has checked. Throws a RangeError if the text is not a quantity. */
 export function quantityOf(quantity: string | number): number {
-  return valid(quantity, parseQuantity(quantity));
+  return requireParsed(quantity, parseQuantity(quantity));
 }
 
 /** Like `quantityOf`, but in thousandths, for quantities of CPU. */
 export function milliQuantityOf(quantity: string | number): number {
-  return valid(quantity, parseScaled(quantity, 3));
+  return requireParsed(quantity, parseScaled(quantity, 3));
 }
 
 /** Formats a number of bytes as a quantity such as "250Ki", rounded up to `digits` significant digits. */
 export function roundedQuantity(bytes: number, digits: number): string {
   const [suffix = "", factor = 1n] =
-    Object.entries(BINARY).findLast(([, each]) => bytes >= each) ?? [];
+    Object.entries(BINARY_FACTORS).findLast(([, each]) => bytes >= each) ?? [];
   const value = bytes / Number(factor);
   // The place value of the last significant digit, such as 10 for the value 253 with two digits.
   const step = 10 ** (Math.floor(Math.log10(Math.max(1, value))) + 1 - digits);
@@ -76,7 +76,7 @@ export function roundedQuantity(bytes: number, digits: number): string {
   return `${Number((steps * step).toPrecision(digits))}${suffix}`;
 }
 
-function valid(quantity: string | number, value: number | null): number {
+function requireParsed(quantity: string | number, value: number | null): number {
   if (value === null) throw new RangeError(`invalid quantity "${quantity}"`);
   return value;
 }

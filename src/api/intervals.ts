@@ -1,7 +1,12 @@
-/** A growing set of half-open key intervals. */
+/**
+ * A growing set of half-open key intervals. `validate.ts` collects the ranges that a transaction deletes in it, to reject a
+ * transaction that also puts one of those keys.
+ */
 import type { Key } from "../base/bytes.ts";
 
-/** Invariant: the intervals are sorted, and each ends before the next begins. */
+/**
+ * A list of intervals, of which number i is [from[i], end[i]). Invariant: they are sorted, and each ends before the next begins.
+ */
 interface Run {
   readonly from: Key[];
   readonly end: Key[];
@@ -55,6 +60,7 @@ export class Intervals {
   }
 }
 
+/** Merges two runs in sort order, and joins the intervals that overlap or touch. */
 function mergeRuns(a: Run, b: Run): Run {
   const from: Key[] = [];
   const end: Key[] = [];

@@ -1,4 +1,7 @@
-/** Users. They are stored in etcd's format, authpb.User by name, so that databases can move in both directions. */
+/**
+ * Keeps the users of etcd's Auth API in memory, and writes each change to the store. The records have etcd's format, authpb.User
+ * by name, so that databases can move between etcd and Quorate in both directions.
+ */
 import { EMPTY, copyBytes } from "../base/bytes.ts";
 import type { BucketWriter } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -68,6 +71,7 @@ export class Users {
     this.#writer.delete(Bucket.users, nameBytes(name));
   }
 
+  /** `user` is the current record of `name`, and `password` is a bcrypt hash. A user without a password remains without one. */
   setPassword(name: string, user: User, password: Uint8Array): void {
     const hash = hasNoPassword(user) ? EMPTY : copyBytes(password);
     this.#store(name, { ...user, password: hash });

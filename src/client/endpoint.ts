@@ -1,10 +1,12 @@
 /**
- * The connection to one member. A member that hangs keeps its connections open. So if nothing was received for a while, the
- * client sends a health check (a "probe"), which any live member answers.
+ * The client library's connection to one member. A member that hangs keeps its connections open. So if nothing was received for a
+ * while, the client sends a health check (a "probe"), which any live member answers.
  *
- * Two states help `endpoints.ts` choose among the members. An endpoint is "backing off" for a while after a failure, and other
- * endpoints are preferred then. An endpoint is "expected" for a short time after it begins to connect, and is worth waiting for
- * then.
+ * Two states help `endpoints.ts` choose among the members:
+ *
+ * - An endpoint is "backing off" for a while after a failure. Other endpoints are preferred then.
+ * - An endpoint is "expected" for a short time after it begins to connect. It will probably be ready soon, so a call may wait for
+ *   it.
  */
 import {
   type ChannelCredentials,
@@ -40,7 +42,7 @@ export interface EndpointSettings {
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 5_000 };
 
 /** An endpoint is expected for this fraction of the dial timeout, but at most for `EXPECTED_MS_MAX`. */
-const EXPECTED_PART = 1 / 10;
+const EXPECTED_FRACTION = 1 / 10;
 const EXPECTED_MS_MAX = 2_000;
 
 const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
@@ -77,7 +79,7 @@ export class Endpoint {
    */
   #expectedUntilMs: number | null = null;
   /** Number of calls that wait for the connection. Connecting is only repeated while there are any. */
-  #waiting = 0;
+  #waitingCalls = 0;
   /** Why the last connection attempt failed; empty if none did. */
   #connectError = "";
   #dialing: Promise<void> | null = null;
@@ -108,7 +110,7 @@ export class Endpoint {
 
   /** True if the endpoint has only just begun to connect, and has not failed yet, so that it is worth waiting for. */
   get isExpected(): boolean {
-    return this.#expectedMs(this.#connectAndGetState()) > 0;
+    return this.#expectedMsLeft(this.#connectAndGetState()) > 0;
   }
 
   /** True for a while after a failure. Other endpoints are preferred then. */
@@ -120,7 +122,7 @@ export class Endpoint {
   get connectError(): string {
     const { proxy } = this.#route;
     if (proxy === null) return this.#connectError;
-    // grpc-js has no reason if the proxy has failed.
+    // If the proxy has failed, grpc-js reports no reason, or the text "undefined".
     const reason = ["", "undefined"].includes(this.#connectError)
       ? "no connection"
       : this.#connectError;
@@ -155,16 +157,16 @@ export class Endpoint {
 
   /** Resolves when the endpoint is connected, or when `until` resolves. Never rejects. */
   async ready(until: Promise<unknown>): Promise<void> {
-    this.#waiting++;
+    this.#waitingCalls++;
     this.#dialing ??= this.#dial().finally(() => (this.#dialing = null));
     await Promise.race([this.#dialing, until]);
-    this.#waiting--;
+    this.#waitingCalls--;
   }
 
   /** Resolves when `isExpected` may have changed. */
   progress(): Promise<void> {
     const state = this.#connectAndGetState();
-    const leftMs = this.#expectedMs(state);
+    const leftMs = this.#expectedMsLeft(state);
     if (leftMs <= 0) return Promise.resolve();
     const deadline = Date.now() + Math.ceil(leftMs);
     return new Promise((resolve) => {
@@ -195,7 +197,7 @@ export class Endpoint {
   /** Uses the settings for new connections. Current calls continue on the old one. */
   updateSettings(settings: EndpointSettings): void {
     this.#settings = settings;
-    this.#replace();
+    this.#replaceConnection();
   }
 
   /** Cancels all streams. Current unary calls may finish. */
@@ -213,12 +215,13 @@ export class Endpoint {
     if (state === connectivityState.READY) this.#expectedUntilMs = null;
     else
       this.#expectedUntilMs ??=
-        performance.now() + Math.min(this.#settings.dialTimeoutMs * EXPECTED_PART, EXPECTED_MS_MAX);
+        performance.now() +
+        Math.min(this.#settings.dialTimeoutMs * EXPECTED_FRACTION, EXPECTED_MS_MAX);
     return state;
   }
 
   /** Returns how much longer the endpoint is expected; 0 or less if it is not. */
-  #expectedMs(state: connectivityState): number {
+  #expectedMsLeft(state: connectivityState): number {
     if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) return 0;
     return (this.#expectedUntilMs ?? 0) - performance.now();
   }
@@ -236,7 +239,7 @@ export class Endpoint {
   }
 
   /** Opens a new connection in place of the current one. Calls that have begun continue on the old connection. */
-  #replace(): void {
+  #replaceConnection(): void {
     const old = this.#client;
     if (!this.#closed) this.#client = this.#open();
     old.close();
@@ -244,7 +247,7 @@ export class Endpoint {
 
   /** Tries to connect until that succeeds, or until no call waits any more. */
   async #dial(): Promise<void> {
-    while (!this.isReady && this.#waiting > 0 && !this.#closed) {
+    while (!this.isReady && this.#waitingCalls > 0 && !this.#closed) {
       const channel = this.#client.getChannel();
       const state = channel.getConnectivityState(TRY_TO_CONNECT);
       if (state === connectivityState.TRANSIENT_FAILURE) {
@@ -262,7 +265,7 @@ export class Endpoint {
         state === connectivityState.CONNECTING &&
         channel === this.#client.getChannel()
       )
-        this.#replace();
+        this.#replaceConnection();
     }
   }
 
@@ -298,7 +301,7 @@ export class Endpoint {
     // A time in the past, so that no call waits for the new connection to this member.
     this.#expectedUntilMs = 0;
     for (const stream of Array.from(this.#streams)) stream.cancel();
-    this.#replace();
+    this.#replaceConnection();
   }
 
   async #checkSilence(): Promise<void> {
@@ -318,11 +321,13 @@ const UNANSWERED: ReadonlySet<number> = new Set([
   status.CANCELLED,
 ]);
 
-/** Extracts the reason from the message of grpc-js, which adds its own words and the time, and from that of OpenSSL. */
+/** Extracts the reason for a failed connection from an error message of grpc-js. */
 function reasonOf(details: string): string {
+  // grpc-js puts the reason after "Last error:". It may append the time in parentheses, and a "Resolution note".
   const [, wrapped] = /Last error: (?:Error: )?(.*)$/s.exec(details) ?? [];
   const reason = wrapped?.replace(/\.? *Resolution note:.*$/s, "").replace(/ \([\d:TZ.-]+\)$/, "");
   const text = reason ?? details;
+  // An error of OpenSSL has the form "…:SSL routines:FUNCTION:REASON:…".
   return /:SSL routines:[^:]*:([^:]+)/.exec(text)?.[1] ?? text;
 }
 

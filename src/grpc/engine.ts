@@ -1,4 +1,8 @@
-/** What all connections of a server share: clock, deadlines, counters, and the flush at the end of each event-loop turn. */
+/**
+ * The state that all connections of one `GrpcServer` share: a clock, the deadlines of calls, and counters. The engine also
+ * batches their output. Connections collect it during a turn of the event loop, and the engine flushes them at the end of that
+ * turn.
+ */
 import { TurnClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
 import { Intake } from "./receive/intake.ts";
@@ -25,11 +29,11 @@ export interface EngineOptions {
   readonly router: Router;
   /** Answers requests that are not gRPC; null answers them with 404. */
   readonly http: HttpHandler | null;
-  /** Takes precedence over `http`. */
+  /** Answers WebSockets, and requests whose body is read as it arrives. It takes precedence over `http`. */
   readonly streams?: HttpStreams | null;
   readonly limits: Limits;
   readonly observer: CallObserver | null;
-  /** How many bytes of large requests the services can accept now. Without it clients may send them at any time. */
+  /** Returns how many bytes of large requests the services can accept now. If it is absent, clients may send them at any time. */
   readonly roomBytes?: () => number;
   /**
    * Called with errors that handlers throw, and with errors of listeners. `where` is the path of the call, or the part that
@@ -47,7 +51,7 @@ export interface TurnEndListener {
   onTurnEnd(): void;
 }
 
-/** Has output that is not urgent. All connections share one timer for such output. */
+/** A connection with output that is not urgent. All connections share one timer for such output. */
 export interface DelayedFlush {
   onDelayPassed(): void;
 }
@@ -80,15 +84,15 @@ export class Engine {
   #dirty: Flushable[] = [];
   /** An empty array that takes the place of `#dirty` during a flush, so that a flush allocates none. */
   #spare: Flushable[] = [];
-  #deferred: TurnEndListener[] = [];
-  #delayed: DelayedFlush[] = [];
+  #turnEndListeners: TurnEndListener[] = [];
+  #delayedFlushes: DelayedFlush[] = [];
   /** Flushes at the end of the turn, unless `flush` is called earlier. */
   #immediate: NodeJS.Immediate | null = null;
   readonly #onImmediate = (): void => this.flush();
 
-  readonly #runDelayed = (): void => {
-    const delayed = this.#delayed;
-    this.#delayed = [];
+  readonly #runDelayedFlushes = (): void => {
+    const delayed = this.#delayedFlushes;
+    this.#delayedFlushes = [];
     for (const each of delayed) each.onDelayPassed();
   };
 
@@ -104,15 +108,16 @@ export class Engine {
   }
 
   /** Calls `onTurnEnd` at the end of the turn, before the output is flushed. */
-  defer(later: TurnEndListener): void {
-    this.#deferred.push(later);
+  defer(listener: TurnEndListener): void {
+    this.#turnEndListeners.push(listener);
     this.#schedule();
   }
 
   /** Calls `onDelayPassed` within `FLUSH_DELAY_MS`. */
   flushLater(delayed: DelayedFlush): void {
-    this.#delayed.push(delayed);
-    if (this.#delayed.length === 1) setTimeout(this.#runDelayed, FLUSH_DELAY_MS).unref();
+    this.#delayedFlushes.push(delayed);
+    if (this.#delayedFlushes.length === 1)
+      setTimeout(this.#runDelayedFlushes, FLUSH_DELAY_MS).unref();
   }
 
   /** Makes sure that `flush` runs at the end of this turn, even without output. */
@@ -128,7 +133,7 @@ export class Engine {
     // Lets waiting large requests proceed first, so that their WINDOW_UPDATE frames are part of this flush.
     this.intake.settle();
     for (let round = 0; round < FLUSH_ROUNDS_MAX; round++) {
-      if (this.#deferred.length > 0) this.#runDeferred();
+      if (this.#turnEndListeners.length > 0) this.#callTurnEndListeners();
       const dirty = this.#dirty;
       if (dirty.length === 0) break;
       this.#dirty = this.#spare;
@@ -136,15 +141,16 @@ export class Engine {
       dirty.length = 0;
       this.#spare = dirty;
     }
+    // The clock keeps one reading for a whole turn, so the next turn needs a new one.
     this.clock.expire();
   }
 
-  #runDeferred(): void {
-    const deferred = this.#deferred;
-    this.#deferred = [];
-    for (const later of deferred) {
+  #callTurnEndListeners(): void {
+    const listeners = this.#turnEndListeners;
+    this.#turnEndListeners = [];
+    for (const listener of listeners) {
       try {
-        later.onTurnEnd();
+        listener.onTurnEnd();
       } catch (error) {
         this.options.onError(error, "onClose");
       }

@@ -1,3 +1,4 @@
+/** The limits of the gRPC server: the defaults of those that can be configured (`Limits` explains each), and the fixed ones. */
 import type { Limits } from "./service.ts";
 
 /** The default of `Limits.backpressureBytes`. */
@@ -50,9 +51,9 @@ export const QUEUE_LEEWAY = 8;
 export const EARLY_FLUSH_BYTES = 262_144;
 /** Maximum open streams of one connection. More are rejected with REFUSED_STREAM, which clients retry. */
 const CONNECTION_STREAMS_MAX = 65_536;
+/** Like `CONNECTION_STREAMS_MAX`, for all connections together. */
+export const SERVER_STREAMS_MAX = 262_144;
 
 export function streamsMaxOf({ concurrentStreamsMax }: Limits): number {
   return Math.min(concurrentStreamsMax, CONNECTION_STREAMS_MAX);
 }
-/** Like `CONNECTION_STREAMS_MAX`, for all connections together. */
-export const SERVER_STREAMS_MAX = 262_144;

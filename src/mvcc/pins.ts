@@ -1,4 +1,10 @@
-/** Revisions that readers still need. A compaction waits for them before it removes records. */
+/**
+ * Tracks the revisions that readers still need. A reader pins its revision, and a compaction waits for such pins before it
+ * removes records.
+ *
+ * As in etcd, `main` is the revision of a transaction, and `sub` numbers the changes within it. A `sub` of `SUB_MAX` stands for
+ * the end of the transaction.
+ */
 import { assert } from "../base/assert.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
 import { SUB_MAX } from "./key-index.ts";
@@ -27,7 +33,8 @@ export class Pin implements Position {
 
   /** The oldest main revision whose final state this pin needs. */
   get floor(): number {
-    // A position within a main revision also needs the versions that later changes of that revision replace.
+    // For example, a reader at (7, 0) does not see the later changes of revision 7. It still needs the versions that those
+    // changes replace, which belong to the final state of revision 6.
     return this.sub === SUB_MAX ? this.main : this.main - 1;
   }
 
@@ -40,8 +47,8 @@ export class Pin implements Position {
 
 export class Pins {
   /**
-   * The newest pin, and the head of a linked list. Most pins are released at once, so a map would keep leaving old tables as
-   * garbage.
+   * The newest pin, which is the head of a linked list. Most pins are released at once. A `Map` that changes so often would keep
+   * reallocating its hash table, and leave the old ones as garbage.
    */
   #newest: Pin | null = null;
   #count = 0;
@@ -72,14 +79,14 @@ export class Pins {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const waiter of waiting) {
-      if (this.#blocks(waiter.main)) this.#waiting.push(waiter);
+      if (this.#hasPinBelow(waiter.main)) this.#waiting.push(waiter);
       else waiter.done.resolve();
     }
   }
 
   /** Resolves when no pin needs a revision below `main`, or when the store closes. */
   async waitForPinsBelow(main: number): Promise<void> {
-    if (!this.#blocks(main)) return;
+    if (!this.#hasPinBelow(main)) return;
     const done = deferred<void>();
     this.#waiting.push({ main, done });
     await done.promise;
@@ -90,7 +97,7 @@ export class Pins {
     for (const { done } of this.#waiting.splice(0)) done.resolve();
   }
 
-  #blocks(main: number): boolean {
+  #hasPinBelow(main: number): boolean {
     for (let pin = this.#newest; pin !== null; pin = pin.next) if (pin.floor < main) return true;
     return false;
   }

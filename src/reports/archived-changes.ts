@@ -1,6 +1,9 @@
 /**
- * Completes the store's history of a key from an archive. The archive adds older changes, and the times and users that the member
- * has forgotten.
+ * Completes the store's history of a key from an archive, for `quorate ctl history`. The archive adds older changes, and the
+ * times and users that the member has forgotten.
+ *
+ * A history (`Changes`) lists the newest change first. Its `completeFrom` is the revision from which on no change is missing. A
+ * query asks for the newest `count` changes below the revision `before`.
  */
 import type { RestoreTarget } from "../archive/restore-point.ts";
 import { equalBytes } from "../base/bytes.ts";
@@ -16,6 +19,7 @@ import {
 } from "./key-changes.ts";
 import type { Report } from "./report.ts";
 
+/** A time or a revision. */
 export type HistoryPoint = Exclude<RestoreTarget, { kind: "end" }>;
 
 /**
@@ -38,7 +42,7 @@ export interface Stretch {
   readonly snapshotRevision: number;
   readonly lastRevision: number;
   readonly endUnixMs: number;
-  /** Whether no archived log leads up to the stretch's snapshot. */
+  /** Whether the stretch begins the archive or follows a hole in it, so that no archived log leads up to its snapshot. */
   readonly isFirst: boolean;
   /**
    * Reads the key's changes, or resolves with an explanation if the stretch is damaged. Changes that only the snapshot has lack
@@ -56,8 +60,8 @@ export function isForeign(archive: KeyArchive | undefined, { clusterId }: Stored
  * Merges the archive's changes into the stored ones. It goes through the stretches from the newest to the oldest, and reads only
  * those that may add something. `gaps` gets a sentence for each part of the history that could not be read.
  *
- * The oldest of the `count` changes is needed only to compare the next change with it. So no stretch is read just for the time
- * and author of that change.
+ * The caller needs the oldest of the `count` changes only to compute the diff of the next one. So no stretch is read just for the
+ * time and author of that oldest change.
  */
 export async function withArchived(
   stored: StoredChanges,
@@ -70,28 +74,32 @@ export async function withArchived(
   const gaps: string[] = [];
   let known: Changes = fromStore;
   // The newest revision about which the archive may still tell more.
-  let wanted = newestWanted(known, before - 1);
-  // The search ends when no revision is left, or when `count` changes are known and none of them is older than `wanted`.
+  let wantedRevision = newestWantedRevision(known, before - 1);
+  // The search ends when no revision is left, or when all `count` changes are known and lie at or after `wantedRevision`.
   const isDone = (): boolean =>
-    wanted < FIRST_WRITE || (known.changes[count - 1]?.kv.modRevision ?? 0) >= wanted;
+    wantedRevision < FIRST_WRITE ||
+    (known.changes[count - 1]?.kv.modRevision ?? 0) >= wantedRevision;
   for await (const stretch of archive.stretches(archive.clusterId ?? stored.clusterId)) {
     const { snapshotRevision, lastRevision, endUnixMs, isFirst } = stretch;
     if (isDone()) break;
     // The stretch's log has only revisions after its snapshot. If no log leads up to the snapshot, the snapshot itself may have
     // changes that are missing.
-    const isLogTooNew = snapshotRevision >= wanted;
-    const maySnapshotHelp = isFirst && wanted < known.completeFrom;
+    const isLogTooNew = snapshotRevision >= wantedRevision;
+    const maySnapshotHelp = isFirst && wantedRevision < known.completeFrom;
     if (isLogTooNew && !maySnapshotHelp) continue;
     if (endUnixMs < archive.sinceUnixMs) {
       gaps.push(`The archive before ${timeText(endUnixMs)} was not read: see --since.`);
       break;
     }
-    const read = await stretch.read({ ...query, before: Math.min(wanted, lastRevision) + 1 });
-    if (typeof read === "string") {
-      gaps.push(read);
+    const archived = await stretch.read({
+      ...query,
+      before: Math.min(wantedRevision, lastRevision) + 1,
+    });
+    if (typeof archived === "string") {
+      gaps.push(archived);
       continue;
     }
-    if (contradicts(read, fromStore)) {
+    if (contradicts(archived, fromStore)) {
       const gap =
         "The archive has other data at the same revisions than the store, so it is left out.";
       return { ...fromStore, gaps: [gap] };
@@ -102,17 +110,17 @@ export async function withArchived(
       gaps.push(
         `Changes from revision ${lastRevision + 1} to ${missingTo} were compacted, and the archive does not have them.`,
       );
-    known = merged(known, read, count);
-    wanted = newestWanted(known, Math.min(wanted, snapshotRevision));
+    known = merged(known, archived, count);
+    wantedRevision = newestWantedRevision(known, Math.min(wantedRevision, snapshotRevision));
   }
   return { ...known, gaps };
 }
 
 /**
- * The newest revision up to `last` about which the archive may tell more: a change there lacks its time or author, or changes may
- * be missing there.
+ * Returns the newest revision up to `last` about which the archive may tell more. That is the newer of these two: the newest
+ * change that lacks its time or author, and the newest revision at which a change may be missing.
  */
-function newestWanted({ changes, completeFrom }: Changes, last: number): number {
+function newestWantedRevision({ changes, completeFrom }: Changes, last: number): number {
   const lacking = changes.find((change) => change.kv.modRevision <= last && !isComplete(change));
   return Math.max(lacking?.kv.modRevision ?? 0, Math.min(last, completeFrom - 1));
 }

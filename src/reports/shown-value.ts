@@ -1,4 +1,4 @@
-/** A stored value as people see it. */
+/** The types that describe a stored value after `value.ts` has decoded it, for `quorate ctl` and the console. */
 
 /** How the value is stored. The Kubernetes formats are shown as YAML. */
 export type ValueFormat =
@@ -12,7 +12,7 @@ export type ValueFormat =
 
 export interface ShownValue {
   readonly format: ValueFormat;
-  /** Lines that cannot control a terminal, without a final line break. */
+  /** The text to show. It is safe to print, since it has no control sequences of a terminal, and it has no final line break. */
   readonly text: string;
   /** The size of the stored value. */
   readonly bytes: number;
@@ -30,11 +30,11 @@ export interface ValueOptions {
   readonly showsSecrets?: boolean;
 }
 
-/** The form in which a user can write an old value back. */
+/** An old value in the form in which a user can write it back to the cluster, or the reason why there is no such form. */
 export type Applicable =
   /** A whole Kubernetes object as YAML for `kubectl apply`, with a final line break. `notes` are sentences for standard error. */
   | { readonly kind: "manifest"; readonly text: string; readonly notes: readonly string[] }
   /** Not a value of Kubernetes: its bytes are what `put` needs. */
   | { readonly kind: "raw" }
-  /** Encrypted, damaged, of an unknown kind, or a Secret that was not asked for. `reason` is a sentence. */
+  /** The value is encrypted, damaged, of an unknown kind, or a Secret while `showsSecrets` is off. `reason` is a sentence. */
   | { readonly kind: "unavailable"; readonly reason: string };

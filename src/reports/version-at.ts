@@ -1,4 +1,11 @@
-/** Finds the version that a key had at a time or a revision. */
+/**
+ * Finds the version that a key had at a time or a revision, for `quorate ctl history` with --at or --revision. It asks the store
+ * first, and the archive only if the store cannot tell.
+ *
+ * The store returns changes in pages, each with the newest `count` changes below the revision `before`. A page's `completeFrom`
+ * is the revision from which on it lacks no change. A change was made between its `earliestUnixMs` and its `unixMs`, each of
+ * which is 0 if it is unknown.
+ */
 import { QuorateError } from "../base/errors.ts";
 import { timeText } from "../base/time-text.ts";
 import type { Client } from "../client/client.ts";
@@ -20,7 +27,13 @@ export interface VersionOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The key's last change up to the wanted point; null if the key did not exist; or a text that says why the store cannot tell. */
+/**
+ * The result of a search, which is one of these:
+ *
+ * - The key's last change up to the wanted point, which may be a deletion.
+ * - Null, if the key did not exist.
+ * - A text that says why the store cannot tell.
+ */
 type Answer = Change | null | string;
 
 const PAGE_CHANGES = 50;
@@ -59,6 +72,7 @@ export async function readVersion(
   if (typeof answer === "string")
     throw notFound(`the version of ${name} at ${when} is unknown: ${answer}`);
   const { version, modRevision } = answer.kv;
+  // A deletion has version 0.
   if (version > 0) return { change: answer, gaps: stored.gaps };
   const hint = answer.source === "store" ? ". The command undo brings it back" : "";
   throw notFound(
@@ -80,28 +94,30 @@ function findByRevision(stored: StoredChanges, revision: number): Answer {
 async function findByTime(
   client: Client,
   query: ChangeQuery,
-  first: StoredChanges,
+  firstPage: StoredChanges,
   unixMs: number,
 ): Promise<Answer> {
   // The oldest change so far that was made after `unixMs`.
-  let later: Change | undefined;
-  let page = first;
+  let oldestLaterChange: Change | undefined;
+  let page = firstPage;
   for (;;) {
     for (const [at, change] of page.changes.entries()) {
-      if (change.unixMs > 0 && change.unixMs <= unixMs) {
+      const wasMadeByThen = change.unixMs > 0 && change.unixMs <= unixMs;
+      if (wasMadeByThen) {
         // If an older change has a clearly later time, the clock was wrong for one of the two.
         const isMisdated = page.changes
           .slice(at)
           .some((older) => older.unixMs > change.unixMs + SKEW_MS_MAX);
-        return isMisdated ? wrongClock(change) : (futureDateError(later) ?? change);
+        return isMisdated ? wrongClock(change) : (futureDateError(oldestLaterChange) ?? change);
       }
       // The time of this change is known only as a wide interval, and `unixMs` lies within it.
       if (!isTimed(change) && change.earliestUnixMs <= unixMs)
         return `the member does not know whether revision ${change.kv.modRevision} was written before that. Use --revision, or an archive`;
-      later = change;
+      oldestLaterChange = change;
     }
     // The whole history was seen, and all changes are later. So the key did not exist (null), unless a clock was wrong.
-    if (page.completeFrom <= FIRST_WRITE) return futureDateError(later);
+    if (page.completeFrom <= FIRST_WRITE) return futureDateError(oldestLaterChange);
+    // A page that is not full has the oldest changes that the store still has.
     if (page.changes.length < query.count)
       return `the key did not exist, or that version was compacted. ${ARCHIVE_HINT}`;
     page = await readStored(client, { ...query, before: page.completeFrom });

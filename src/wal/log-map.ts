@@ -1,6 +1,7 @@
 /**
- * Finds the batch (one write to the WAL) and the term of each durable entry. Stores two numbers for each batch and two for each
- * change of term. Recovery builds the map by the same calls as normal operation, so that both arrive at the same log.
+ * The WAL's index in memory. For each durable entry, it finds the term, and the place on disk of the batch (one write to the WAL)
+ * that holds the entry. It stores two numbers for each batch and two for each change of term. Recovery builds the map by the same
+ * calls as normal operation, so that both arrive at the same log.
  *
  * A segment is one file of the WAL. Its generation is its consecutive number, and its base is the entry before its first one.
  */
@@ -21,8 +22,8 @@ export class LogMap {
   /** Oldest first. Invariant: generations are consecutive, base indexes never decrease. */
   readonly #segments: Segment[] = [];
   /**
-   * A run is a series of entries with one term. Run i covers [runFirsts[i], runFirsts[i + 1]). Invariant: both arrays strictly
-   * ascend.
+   * A run is a series of entries with one term. Run i has the term `#runTerms[i]`, and covers the indexes from `#runFirsts[i]` to
+   * just before `#runFirsts[i + 1]`. Invariant: both arrays strictly ascend.
    */
   #runFirsts: number[] = [];
   #runTerms: number[] = [];
@@ -49,17 +50,18 @@ export class LogMap {
     return this.#segments;
   }
 
-  /** Adds a durable batch, and its segment if it is new. */
-  add(generation: number, size: number, offset: number, batch: BatchSummary): void {
+  /** Adds a durable batch, which begins at `offset` in the segment `generation`. Also adds that segment if it is new. */
+  add(generation: number, segmentBytes: number, offset: number, batch: BatchSummary): void {
     const { first, previousTerm } = batch;
     const base = { index: (first - 1) as Index, term: previousTerm };
+    // Older segments may have been deleted, so the first batch determines where the log begins.
     if (this.#segments.length === 0) this.#last = base.index;
     if (batch.reset) this.#restart(first, previousTerm);
     if (first <= this.#last) this.#truncate(first, previousTerm);
     assert(first === this.#last + 1, "a batch continues the log or replaces its tail");
     let segment = this.#segments.at(-1);
     if (segment?.generation !== generation) {
-      segment = new Segment(generation, size, base);
+      segment = new Segment(generation, segmentBytes, base);
       this.#segments.push(segment);
     }
     if (batch.count === 0) return;
@@ -81,6 +83,7 @@ export class LogMap {
   #restart(first: Index, previousTerm: Term): void {
     const base = { index: (first - 1) as Index, term: previousTerm };
     for (const segment of this.#segments) {
+      // Truncating from index 0 removes all batches of the segment.
       segment.truncate(0 as Index, previousTerm);
       segment.base = base;
     }
@@ -98,6 +101,7 @@ export class LogMap {
     for (let i = this.#segments.length - 1; i >= 0; i--) {
       const segment = assertDefined(this.#segments[i], "within the segments");
       segment.truncate(first, previousTerm);
+      // If this segment begins before `first`, the older segments have no replaced entries.
       if (segment.base.index < first - 1) break;
     }
     this.#last = (first - 1) as Index;
@@ -108,6 +112,7 @@ export class LogMap {
     const base = this.#segments[0]?.base ?? { index: 0 as Index, term: 0 as Term };
     if (index === base.index) return base.term;
     if (index < base.index || index > this.#last) return null;
+    // A binary search for the first run that begins after `index`. The run before that one has the entry.
     let low = 0;
     let high = this.#runFirsts.length;
     while (low < high) {
@@ -126,13 +131,14 @@ export class LogMap {
     while (at > 0 && assertDefined(this.#segments[at], "within the segments").base.index >= index)
       at -= 1;
     const segment = assertDefined(this.#segments[at], "an index within the log lies in a segment");
-    const position = segment.positionOf(index);
+    const batchPosition = segment.positionOf(index);
     const offset = assertDefined(
-      segment.offsetAt(position),
+      segment.offsetAt(batchPosition),
       "a batch holds every index of its segment",
     );
+    // The batch ends where the next one begins, or else with its segment.
     const segmentLast = this.#segments[at + 1]?.base.index ?? this.#last;
-    const end = segment.firstAt(position + 1) ?? ((segmentLast + 1) as Index);
+    const end = segment.firstAt(batchPosition + 1) ?? ((segmentLast + 1) as Index);
     return { segment, offset, end };
   }
 

@@ -8,13 +8,16 @@ export interface WalOptions {
   readonly device: LogDevice;
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Chooses the salt of a new log. */
+  /** Chooses the salt of a new log: a random number in each batch's header, so that a client's data cannot pass for a batch. */
   readonly random: Random;
   /** Identifies the member and its cluster. Stored at the start of each segment, and compared when the log is opened. */
   readonly metadata: Uint8Array;
   /** Size of a segment file, a multiple of 4096. A short log uses smaller segments. Default 64 MiB. */
   readonly segmentBytes?: number;
-  /** The most disk space that a new segment may take now. Without it, the log takes what the disk gives. */
+  /**
+   * Returns the most disk space that a new segment may take now. This leaves room for a store on the same disk. If it is absent,
+   * the log may use all free space.
+   */
   readonly roomBytes?: () => number | Promise<number>;
   /**
    * Called with true when there is no disk space for another segment. The rest of the current one still accepts writes, so the

@@ -34,9 +34,10 @@ export const EVENTS_COMMAND: CtlCommand = command({
 
 function table({ events, vitals }: EventsReport, width: number | null): string {
   if (events.length === 0) return vitals.length === 0 ? "" : "No events in this time.\n";
-  const thisYear = localTimeText(Date.now()).slice(0, "YYYY-".length);
+  // Times in the current year are printed without the year.
+  const thisYearPrefix = localTimeText(Date.now()).slice(0, "YYYY-".length);
   const rows = events.map(({ unixMs, member, severity, text }) => [
-    localTimeText(unixMs).replace(thisYear, ""),
+    localTimeText(unixMs).replace(thisYearPrefix, ""),
     member,
     severity,
     text,

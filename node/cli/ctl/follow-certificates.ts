@@ -1,4 +1,7 @@
-/** Checks for `follow check` whether Quorate members can reuse the certificates of the cluster at --endpoints. */
+/**
+ * Part of `quorate ctl follow check`, which tests whether a new Quorate cluster can follow the cluster at --endpoints. This part
+ * checks whether Quorate members can reuse the certificates of that cluster.
+ */
 import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -46,11 +49,13 @@ export async function checkCertificates(
     .map(async (source) => ({ source, ...(await checkPeer(source, context, trusted)) }));
   const peers = await Promise.all(checks);
   if (cert === undefined) return peers;
-  // A handshake in memory shows whether a member would accept --cert. `client` is the reason for a rejection, or null.
+  // A handshake in memory shows whether a member would accept --cert from a client. `rejection` is null if it would.
   const own = await tryHandshake({ ca, cert, key }, context, trusted).then(
-    ({ client }): Outcome => {
-      if (client === null) return ACCEPTED;
-      return client.isUnknownIssuer ? OTHER_CA : { result: "rejected", reason: client.reason };
+    ({ client: rejection }): Outcome => {
+      if (rejection === null) return ACCEPTED;
+      return rejection.isUnknownIssuer
+        ? OTHER_CA
+        : { result: "rejected", reason: rejection.reason };
     },
     notChecked,
   );
@@ -67,7 +72,8 @@ async function checkPeer(
   const socket = connect({ host, port: portOf(url) });
   try {
     await once(socket, "connect", { signal: AbortSignal.timeout(CONNECT_MS_MAX) });
-    return judge(await shakeHands(socket, host, context, () => null), host, trusted);
+    // `() => null` lets the handshake accept any certificate, so that it can be judged afterward.
+    return judgeCertificate(await shakeHands(socket, host, context, () => null), host, trusted);
   } catch (error) {
     return notChecked(error);
   } finally {
@@ -75,7 +81,11 @@ async function checkPeer(
   }
 }
 
-function judge(socket: TLSSocket, host: string, trusted: readonly X509Certificate[]): Outcome {
+function judgeCertificate(
+  socket: TLSSocket,
+  host: string,
+  trusted: readonly X509Certificate[],
+): Outcome {
   const leaf = leafOf(socket);
   if (leaf === null) return notChecked("no certificate was shown");
   if (hasWeakKey(leaf))
@@ -87,6 +97,6 @@ function judge(socket: TLSSocket, host: string, trusted: readonly X509Certificat
 }
 
 function notChecked(error: unknown): Outcome {
-  const isLate = error instanceof Error && error.name === "AbortError";
-  return { result: "not checked", reason: isLate ? "no answer" : openSslReason(error) };
+  const hasTimedOut = error instanceof Error && error.name === "AbortError";
+  return { result: "not checked", reason: hasTimedOut ? "no answer" : openSslReason(error) };
 }

@@ -75,7 +75,7 @@ async function printChanges(
     for await (const batch of watched) {
       if (batch.events.length === 0) ctl.print(`progress notify: ${batch.header.revision}\n`);
       showBatch(ctl, batch);
-      if (program.length > 0) await runForEach(ctl, batch, program);
+      if (program.length > 0) await runForEachEvent(ctl, batch, program);
     }
   } catch (thrown) {
     if (thrown instanceof CtlError) throw thrown;
@@ -85,40 +85,35 @@ async function printChanges(
   }
 }
 
+/** Prints the batch as etcdctl does, in the output format that the user has chosen. */
 function showBatch(ctl: Context, batch: WatchBatch): void {
   const events = batch.events.map(toWire);
-  const answer: WatchResponse = watchResponse({ header: batch.header, events });
+  const response: WatchResponse = watchResponse({ header: batch.header, events });
   const style = { isHex: ctl.isHex, isValueOnly: false };
   const rows = (event: Event): readonly WireKeyValue[] =>
     [event.prevKv, event.kv].filter((row) => row !== null);
   const typeOf = (event: Event): string => (event.type === EventType.put ? "PUT" : "DELETE");
+  const simpleText = (event: Event): string => {
+    const shown = rows(event).map((row) => simpleRow(row, style));
+    return `${typeOf(event)}\n${shown.join("")}`;
+  };
+  const fieldsText = (event: Event): string => {
+    const shown = rows(event).map((row) =>
+      fieldsRow(row === event.kv ? "" : "Prev", row, ctl.isHex),
+    );
+    return `"Type" : ${typeOf(event)}\n${shown.join("")}`;
+  };
   ctl.show({
-    simple: () =>
-      bytesOf(
-        events
-          .map((event) => {
-            const shown = rows(event).map((row) => simpleRow(row, style));
-            return `${typeOf(event)}\n${shown.join("")}`;
-          })
-          .join(""),
-      ),
-    fields: () =>
-      headerFields(batch.header, ctl.isHex) +
-      events
-        .map((event) => {
-          const shown = rows(event).map((row) =>
-            fieldsRow(row === event.kv ? "" : "Prev", row, ctl.isHex),
-          );
-          return `"Type" : ${typeOf(event)}\n${shown.join("")}`;
-        })
-        .join(""),
+    simple: () => bytesOf(events.map(simpleText).join("")),
+    fields: () => headerFields(batch.header, ctl.isHex) + events.map(fieldsText).join(""),
+    // etcdctl prints the response type of its Go client, whose field names differ from those of the protocol's message.
     json: () => {
       const all = events.map((event) => messageJson("Event", event)).join(",");
       const list = events.length === 0 ? "null" : `[${all}]`;
       const header = messageJson("ResponseHeader", batch.header);
       return `{"Header":${header},"Events":${list},"CompactRevision":0,"Canceled":false,"Created":false}`;
     },
-    protobuf: () => encodeWatchResponse(answer),
+    protobuf: () => encodeWatchResponse(response),
   });
 }
 
@@ -127,7 +122,7 @@ function toWire({ kind, row, previous }: WatchBatch["events"][number]): Event {
   return { type, kv: row, prevKv: previous };
 }
 
-async function runForEach(
+async function runForEachEvent(
   ctl: Context,
   batch: WatchBatch,
   program: readonly string[],
@@ -157,7 +152,7 @@ async function interact(ctl: Context, rangeFromEnvironment: readonly string[]): 
       throw new CtlError(Exit.invalidInput, "error reading watch request line: EOF");
     }
     const [name, ...args] = splitLine(line);
-    if (name === "progress") for (const one of watches) one.requestProgress();
+    if (name === "progress") for (const watch of watches) watch.requestProgress();
     else if (name === undefined)
       ctl.warn(`Invalid command: ${line} (watch and progress supported)`);
     else if (name !== "watch") ctl.warn(`Invalid command ${line} (only support watch)`);
@@ -166,11 +161,11 @@ async function interact(ctl: Context, rangeFromEnvironment: readonly string[]): 
     else {
       const parsed = parseLine(WATCH_FLAGS, args);
       const { range, program } = argumentsOf(parsed, rangeFromEnvironment);
-      const one = startWatch(client, range, parsed);
-      watches.push(one);
-      void printChanges(ctl, one, program);
+      const watch = startWatch(client, range, parsed);
+      watches.push(watch);
+      void printChanges(ctl, watch, program);
       // Wait until the watch has started, because the next line may request its progress.
-      await one.started.catch(() => {});
+      await watch.started.catch(() => {});
     }
   }
 }
@@ -193,6 +188,7 @@ export const WATCH_COMMAND = command({
     const { range, program } = argumentsOf(ctl, rangeFromEnvironment);
     const client = await ctl.client();
     await printChanges(ctl, startWatch(client, range, ctl), program);
+    // A watch has no regular end, so the command fails once the watch is over.
     throw new CtlError(Exit.interrupted, "watch is canceled by the server");
   },
 });

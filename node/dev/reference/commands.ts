@@ -1,9 +1,9 @@
 /** Writes docs/reference/commands.md, which lists every command with its flags. The flags of a member have their own page. */
 import { COMMANDS as PLUGIN_COMMANDS } from "../../../operator/plugin/arguments.ts";
 import { GLOBAL_FLAGS as PLUGIN_FLAGS } from "../../../operator/plugin/command.ts";
-import { SUBCOMMANDS as ARCHIVE } from "../../../src/backup/archiver/commands.ts";
+import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../../src/backup/archiver/commands.ts";
 import { STORE } from "../../../src/backup/flags.ts";
-import { SUBCOMMANDS as TRANSFER } from "../../../src/backup/transfer/transfer.ts";
+import { SUBCOMMANDS as TRANSFER_COMMANDS } from "../../../src/backup/transfer/transfer.ts";
 import { type Command, placeholderOf, synopsis } from "../../../src/process/command.ts";
 import { loadCommands } from "../../cli/commands.ts";
 import { CTL_COMMANDS } from "../../cli/ctl/commands.ts";
@@ -36,10 +36,10 @@ export async function commandsPage(): Promise<string> {
     ...flagSections("kubectl quorate", PLUGIN_COMMANDS),
     "## quorate archive",
     "`quorate-operator archive` is the same command. [Archive](../archive.md) shows how to use it.",
-    ...backupSections("archive", ARCHIVE),
+    ...backupSections("archive", ARCHIVE_COMMANDS),
     "## quorate-operator transfer",
     "The operator runs these commands in the Jobs of backups and restores.",
-    ...backupSections("transfer", TRANSFER),
+    ...backupSections("transfer", TRANSFER_COMMANDS),
     "## Flags of stores",
     "The commands of `archive` and `transfer` take these flags too.",
     ...flagTable({ flags: STORE }),
@@ -57,11 +57,18 @@ function flagSections(program: string, commands: readonly Command[]): string[] {
   );
 }
 
+/**
+ * Returns a section for each command. It leaves out the flags of backup stores (`STORE`), which the page lists once at its end.
+ */
 function backupSections(program: string, commands: readonly Command[]): string[] {
   return commands.flatMap(({ words, help, flags = {} }) => {
-    const own = Object.entries(flags).filter(([name]) => !Object.hasOwn(STORE, name));
+    const ownFlags = Object.entries(flags).filter(([name]) => !Object.hasOwn(STORE, name));
     const about = `\`${words}\` ${prose(help)}.`;
-    return [`### ${program} ${words}`, about, ...flagTable({ flags: Object.fromEntries(own) })];
+    return [
+      `### ${program} ${words}`,
+      about,
+      ...flagTable({ flags: Object.fromEntries(ownFlags) }),
+    ];
   });
 }
 
@@ -69,10 +76,11 @@ function backupSections(program: string, commands: readonly Command[]): string[]
 function flagTable({ flags = {} }: Pick<Command, "flags">): string[] {
   const rows = Object.entries(flags).map(([name, flag]) => {
     const short = flag.short === undefined ? "" : `-${flag.short}, `;
-    const initial = flag.default === "false" ? null : flag.default;
+    // A switch that is off unless it is given shows no default.
+    const shownDefault = flag.default === "false" ? null : flag.default;
     return [
       code(`${short}--${name} ${placeholderOf(flag) ?? ""}`.trimEnd()),
-      code(initial ?? ""),
+      code(shownDefault ?? ""),
       prose(flag.help),
     ];
   });

@@ -1,10 +1,13 @@
 /**
- * Reads the rows (key-value pairs) of a range ahead of the client that receives them. The store keeps its records in the order of
- * revisions, so rows that are adjacent in key order may lie far apart. The more rows are read together, the fewer disk blocks are
- * read per row. For rows in value files, only the revisions are read ahead.
+ * Reads the rows (key-value pairs) of a range for KV.RangeStream (range-stream.ts), ahead of the client that receives them. The
+ * store keeps its records in the order of revisions, so rows that are adjacent in key order may lie far apart. The more rows are
+ * read together, the fewer disk blocks are read per row. If a row is in a value file, only its revision is looked up ahead, and
+ * the file is read when the row is sent.
  *
- * A window is the rows of one read from the store, and a page is the summary of that read. A batch is the rows of one message to
- * the client. Batches are taken from the current window while the following window is being read.
+ * - A window is the rows of one read from the store.
+ * - A page is the summary of that read: its revision, and the key at which the range continues.
+ * - A batch is the rows of one message to the client. Batches are taken from the current window while the following window is
+ *   being read.
  */
 import { giveBuffer } from "../../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../../src/base/bytes.ts";
@@ -47,7 +50,7 @@ function lastKeyOf(parts: readonly Uint8Array[]): Key {
 }
 
 /** Ends a read whose rows are larger than expected. */
-class TooLarge extends Error {}
+class WindowTooLarge extends Error {}
 
 /** Rows that are read together. */
 class Window {
@@ -66,10 +69,11 @@ class Window {
   ) {
     this.query = query;
     this.rowsBefore = rowsBefore;
-    this.rows = new RowFields((bytes) => {
-      onHeld(bytes);
+    this.rows = new RowFields((addedBytes) => {
+      onHeld(addedBytes);
       // Stops the read once the window has outgrown its memory. A window of one row cannot be made smaller, so it may be larger.
-      if (bytes > 0 && this.rows.heldBytes > bytesMax && query.limit > 1) throw new TooLarge();
+      if (addedBytes > 0 && this.rows.heldBytes > bytesMax && query.limit > 1)
+        throw new WindowTooLarge();
     });
     this.page = read(query, this.rows);
     // The promise is awaited later, or never if the client does not read.
@@ -87,9 +91,9 @@ export class ReadAhead {
   #current: Window | null = null;
   #following: Window | null = null;
   /** Where the next window begins if none was opened ahead. */
-  #from: Key;
+  #nextWindowKey: Key;
   /** How many rows of the range were taken so far. */
-  #taken = 0;
+  #takenRows = 0;
   /** The batch that `take` returned most recently. The size of its rows decides how many rows are read ahead. */
   #previousBatch: Batch | null = null;
   /** The last key of that batch. After `release`, the reading continues behind this key. */
@@ -104,7 +108,7 @@ export class ReadAhead {
     this.#read = read;
     this.#onHeld = onHeld;
     this.#limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
-    this.#from = query.key;
+    this.#nextWindowKey = query.key;
   }
 
   /** The revision of the store at the first read. All reads see it, unless the query names another. */
@@ -113,8 +117,8 @@ export class ReadAhead {
   }
 
   /**
-   * Resolves with the next `rowsMax` rows, or fewer at the end. Once the batches are large, about `aheadBytes` are read together,
-   * and as many again while the client receives them.
+   * Resolves with a batch of the next `rowsMax` rows, or fewer at the end. While batches are small, it reads only the rows of the
+   * batch. Once they reach `BATCH_BYTES_MIN`, each window has about `aheadBytes`, and two windows may be held at a time.
    */
   async take(rowsMax: number, aheadBytes: number): Promise<Batch | RevisionError> {
     const bytesMax = Math.max(WINDOW_BYTES_MIN, 2 * aheadBytes);
@@ -123,18 +127,19 @@ export class ReadAhead {
     for (;;) {
       const missingRows = rowsMax - rows;
       const windowRows = Math.max(missingRows, this.#rowsAhead(aheadBytes));
-      this.#current ??= this.#open(this.#from, this.#taken, windowRows, bytesMax);
+      this.#current ??= this.#open(this.#nextWindowKey, this.#takenRows, windowRows, bytesMax);
       const page = await this.#loadCurrent();
       if (this.#isClosed) throw new RowsReleased();
       if (page.kind !== "rows") return page;
       const window = this.#current;
       this.#revision ||= page.revision;
 
-      // Begins to read the following window. `page.next` is its first key, or null if the range has no more keys.
+      // Begins to read the following window, if it would have more rows than one batch. `page.next` is its first key, or null if
+      // the range has no more keys.
       const rowsReadSoFar = window.rowsBefore + window.rows.count;
       const isLastWindow = page.next === null || rowsReadSoFar >= this.#limit;
       if (page.next !== null) {
-        this.#from = page.next;
+        this.#nextWindowKey = page.next;
         const aheadRows = this.#rowsAhead(aheadBytes);
         if (!isLastWindow && aheadRows > rowsMax)
           this.#following ??= this.#open(page.next, rowsReadSoFar, aheadRows, bytesMax);
@@ -148,7 +153,7 @@ export class ReadAhead {
       }
       bytes += window.rows.takenBytes - takenBytesBefore;
       rows += window.rows.taken - takenBefore;
-      this.#taken = window.rowsBefore + window.rows.taken;
+      this.#takenRows = window.rowsBefore + window.rows.taken;
       if (window.rows.isTaken) this.#leaveWindow(window);
 
       const isLast = isLastWindow && window.rows.isTaken;
@@ -172,7 +177,7 @@ export class ReadAhead {
    * taken are read again when the client continues.
    */
   release(): void {
-    if (this.#previousKey !== null) this.#from = successor(this.#previousKey);
+    if (this.#previousKey !== null) this.#nextWindowKey = successor(this.#previousKey);
     this.#current?.rows.release();
     this.#following?.rows.release();
     this.#current = this.#following = this.#previousBatch = null;
@@ -208,7 +213,7 @@ export class ReadAhead {
       try {
         return await window.page;
       } catch (error) {
-        if (!(error instanceof TooLarge)) throw error;
+        if (!(error instanceof WindowTooLarge)) throw error;
         window.rows.release();
         const { key, limit } = window.query;
         this.#windowRowsMax = Math.ceil(limit / 4);

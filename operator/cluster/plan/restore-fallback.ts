@@ -11,12 +11,15 @@ import { relayJobName } from "../model/names.ts";
 import { proceed } from "../model/step.ts";
 import { restoreImagesOf } from "../objects/restore-images.ts";
 
-/** The kubelet repeats a failed pull after ten seconds. */
-const PULL_MS = 20_000;
+/**
+ * How long a Job may wait for its image. The kubelet repeats a failed pull after ten seconds, so this allows for a second try.
+ */
+const PULL_WAIT_MS = 20_000;
 
 /**
- * Switches to the members' image, and deletes the Jobs that are stuck. Returns null unless the restore may be waiting for the
- * operator's image.
+ * Plans the next step of the fallback, for a restore that is waiting. The first step records `lacksOperatorImage` in the
+ * operation, so that new Jobs use the members' image. Each later step deletes a Job that is stuck on the operator's image.
+ * Returns null if there is nothing to do.
  */
 export function planImageFallback(
   view: ClusterView,
@@ -26,9 +29,12 @@ export function planImageFallback(
   // The last stage, `Replace`, keeps its image, because only the program that built the data is known to have the command
   // `replace`.
   if (operation.type !== "Restore" || operation.stage === "Replace") return null;
-  const { image, programImage } = restoreImagesOf(view.observed, view.journal);
-  if (image === programImage) return null;
-  const deletion = planBlockedJob(view, operation, programImage);
+  const { image: memberImage, programImage: operatorImage } = restoreImagesOf(
+    view.observed,
+    view.journal,
+  );
+  if (memberImage === operatorImage) return null;
+  const deletion = planBlockedJobDeletion(view, operation, operatorImage);
   if (operation.lacksOperatorImage === true) return deletion;
   // `Refused` means that Kubernetes has rejected a request. The cause may be a policy against the operator's image.
   return deletion !== null || reason === "Refused"
@@ -36,8 +42,8 @@ export function planImageFallback(
     : null;
 }
 
-/** Deletes a Job that cannot start with this image. */
-function planBlockedJob(
+/** Plans to delete one of the restore's Jobs that cannot start with `image`. Returns null if none of them is blocked by it. */
+function planBlockedJobDeletion(
   { observed: { cluster, check, restore, relay } }: ClusterView,
   { nonce }: Operation<"Restore">,
   image: string,
@@ -45,7 +51,7 @@ function planBlockedJob(
   const isBlocked = (job?: CheckProgress | RestoreProgress | RelayProgress | null): boolean =>
     job?.kind === "running" &&
     job.blockedImages?.includes(image) === true &&
-    (job.idleMs ?? 0) >= PULL_MS;
+    (job.idleMs ?? 0) >= PULL_WAIT_MS;
   if (isBlocked(check)) return { kind: "deleteCheckJob" };
   if (isBlocked(restore)) return { kind: "deleteRestoreJob" };
   return isBlocked(relay)

@@ -1,6 +1,9 @@
 /**
- * Builds the status of a QuorateCluster. The `boot` of a member's slot is the report that the member serves at `/boot`, even
- * without a quorum (src/api/boot.ts). It is null if the report could not be read.
+ * Builds the status of a QuorateCluster, which each reconcile writes.
+ *
+ * A slot is one ordinal of the StatefulSet, with its pod, claim, and member. Its `boot` is the report that the member serves at
+ * `/boot`, even without a quorum (src/api/boot.ts), and its `state` is what the member reports over gRPC. Each is null if it
+ * could not be read.
  */
 import { versionInTag } from "../../../src/base/version.ts";
 import type { MemberStatus, OperationStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
@@ -32,8 +35,9 @@ import { onOutdatedVolumes } from "../model/proven-volumes.ts";
 const SIZE_DIGITS = 2;
 const QUOTA_DIGITS = 4;
 
-const VERSIONS = new Intl.Collator("en", { numeric: true });
+const VERSION_ORDER = new Intl.Collator("en", { numeric: true });
 
+/** `view` is null while the cluster has no journal. The status then has little more than the pod counts and the conditions. */
 export function buildStatus(
   observed: ObservedState,
   view: ClusterView | null,
@@ -57,14 +61,16 @@ export function buildStatus(
   const { journal, spec } = view;
   const following = followingState(view, action);
   // Sorted, so that `status.version` is the oldest version that a member runs.
-  const versions = view.slots.flatMap(({ boot }) => boot?.version ?? []).toSorted(VERSIONS.compare);
-  const outdated = onOutdatedVolumes(view).map(({ name }) => name);
+  const versions = view.slots
+    .flatMap(({ boot }) => boot?.version ?? [])
+    .toSorted(VERSION_ORDER.compare);
+  const outdatedVolumes = onOutdatedVolumes(view).map(({ name }) => name);
   const alarms = valueOf(observed.alarms) ?? [];
   return {
     ...base,
     ...(journal.clusterId === null ? {} : { clusterID: journal.clusterId }),
     incarnation: journal.incarnation,
-    updatedReplicas: updatedPods(view),
+    updatedReplicas: countUpdatedPods(view),
     ...(versions[0] === undefined ? {} : { version: versions[0] }),
     ...reportedBuild(view.slots),
     targetVersion: versionInTag(journal.pinned.version),
@@ -73,16 +79,16 @@ export function buildStatus(
     ...(view.leader === null ? {} : { leader: view.leader.name }),
     endpoint: endpointOf(view),
     endpoints: memberEndpointsOf(view),
-    ...sizeOf(view.slots),
+    ...dbSizeAndQuotaOf(view.slots),
     ...volumeSizeOf(view),
-    ...(outdated.length === 0 ? {} : { outdatedVolumes: outdated }),
+    ...(outdatedVolumes.length === 0 ? {} : { outdatedVolumes }),
     accessMode: spec.storage.accessMode,
     alarms: alarms.map(({ alarm, memberId }) => `${alarm} ${memberId}`),
     ...(journal.operation === null
       ? {}
       : { operation: operationStatus(journal.operation, action) }),
     members: view.slots.map((slot) => memberStatus(view, slot)),
-    ...backupOf(observed),
+    ...lastBackupOf(observed),
     ...orphanedUsersOf(observed),
     ...(observed.archive === null ? {} : { archive: observed.archive.status }),
     ...(following?.status == null ? {} : { follow: following.status }),
@@ -90,13 +96,15 @@ export function buildStatus(
 }
 
 /** Returns the number of pods that have the template that the spec asks for, even if the rollout of that template has failed. */
-function updatedPods(view: ClusterView): number {
-  const wanted = view.journal.failed?.revision ?? updateRevision(view);
-  if (wanted === null) return 0;
-  return view.slots.filter(({ pod }) => pod !== null && revisionOf(pod) === wanted).length;
+function countUpdatedPods(view: ClusterView): number {
+  const wantedRevision = view.journal.failed?.revision ?? updateRevision(view);
+  if (wantedRevision === null) return 0;
+  return view.slots.filter(({ pod }) => pod !== null && revisionOf(pod) === wantedRevision).length;
 }
 
-function sizeOf(slots: readonly MemberSlot[]): Pick<QuorateClusterStatus, "dbSize" | "dbQuota"> {
+function dbSizeAndQuotaOf(
+  slots: readonly MemberSlot[],
+): Pick<QuorateClusterStatus, "dbSize" | "dbQuota"> {
   const states = slots.flatMap(({ state }) => state ?? []);
   if (states.length === 0) return {};
   const size = Math.max(...states.map(({ dbSize }) => dbSize));
@@ -147,7 +155,7 @@ function memberStatus(view: ClusterView, slot: MemberSlot): MemberStatus {
     ...(zone === undefined ? {} : { zone }),
     ...(claim?.metadata.uid === undefined ? {} : { pvcUID: claim.metadata.uid }),
     ...(state === null ? {} : { dbSize: roundedQuantity(state.dbSize, SIZE_DIGITS) }),
-    ...logOf(view, slot),
+    ...logPositionOf(view, slot),
     recreates: view.journal.recreates[name]?.count ?? 0,
   };
 }
@@ -156,13 +164,14 @@ function memberStatus(view: ClusterView, slot: MemberSlot): MemberStatus {
  * Returns the position of the member's last log entry, but only while the cluster has no leader. The administrator may then need
  * the position to choose a survivor. At other times, the position would change the status with every write.
  */
-function logOf(
+function logPositionOf(
   view: ClusterView,
   { boot }: MemberSlot,
 ): Pick<MemberStatus, "raftTerm" | "raftIndex"> {
   // The member list is read linearizably, which succeeds only if there is a leader.
-  const isLed = view.memberList !== null || view.slots.some((slot) => slot.boot?.leader != null);
-  if (isLed || !expectsQuorum(view) || boot === null) return {};
+  const hasLeader =
+    view.memberList !== null || view.slots.some((slot) => slot.boot?.leader != null);
+  if (hasLeader || !expectsQuorum(view) || boot === null) return {};
   const { lastTerm, lastIndex } = boot;
   return {
     ...(lastTerm === null ? {} : { raftTerm: lastTerm }),
@@ -174,12 +183,13 @@ function phaseOf(view: ClusterView, { pod, boot, name }: MemberSlot): MemberStat
   if (pod === null) return "Pending";
   if (isTerminating(pod)) return "Terminating";
   if (boot !== null) return boot.phase;
+  // `observed.members` has every member that the operator has asked for its report, whether or not it has answered.
   return view.observed.members.has(name) && pod.status?.phase === "Running"
     ? "Unreachable"
     : "Pending";
 }
 
-function backupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "backup"> {
+function lastBackupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "backup"> {
   const done = backups
     .filter(({ status }) => status?.phase === "Complete" && status.completedAt !== undefined)
     .toSorted((a, b) => (b.status?.completedAt ?? "").localeCompare(a.status?.completedAt ?? ""));
@@ -203,6 +213,7 @@ function reportedBuild(slots: readonly MemberSlot[]): { commit?: string; storeFo
   const [commit, ...others] = new Set(
     slots.flatMap(({ boot }) => (boot === null ? [] : [boot.commit])),
   );
+  // `needs.store` is the format of the member's store, which a release must be able to read to run on it.
   const formats = slots.flatMap(({ boot }) => boot?.needs?.store ?? []);
   const isComplete = formats.length > 0 && formats.length === slots.length;
   return {

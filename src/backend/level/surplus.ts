@@ -1,29 +1,36 @@
 /**
- * Finds the records that a bucket should not have. A bucket is all records of one kind, such as keys or leases (../buckets.ts).
- * Its totals are the records' count, their size, and a digest, whose two halves of 32 bits are `low` and `high`.
+ * Finds the records that a bucket should not have, so that `heal.ts` can delete them. In a store that an earlier release wrote,
+ * LevelDB may have brought deleted records back. Only the bucket's totals reveal such surplus records.
  *
- * The totals are sums, and what one record adds to them is its share. The shares of the surplus records add up to the difference
- * between the actual and the expected totals. To find N surplus records, the search tries each set of N - 1 records, and looks up
- * the last record by the share that remains.
+ * A bucket is all records of one kind, such as keys or leases (../buckets.ts). Its totals are the records' count, their size, and
+ * a digest, whose two halves of 32 bits are `low` and `high`. The totals are sums, and what one record adds to them is its share.
+ * So the shares of the surplus records add up to the difference between the actual and the expected totals.
+ *
+ * To find N surplus records, the search tries each set of N - 1 records, and looks up the last record by the share that remains.
+ * A record is identified by its place: 0 for the first one that was added, 1 for the second, and so on.
  */
 import type { BucketTotals } from "../record.ts";
 
 /** Sets that are tried in one search: a few seconds of work. */
 const TRIES_MAX = 2 ** 24;
-/** The limit of tries times records. With a digest of 64 bits, a wrong set then matches in fewer than one of 65,536 searches. */
+/**
+ * Each try in effect compares a share with all records, and this limits the product of tries and records. With a digest of 64
+ * bits, a wrong set then matches in fewer than one of 65,536 searches.
+ */
 const COMPARISONS_MAX = 2 ** 48;
 
-/** What the records that are not chosen yet must add up to. */
-type Rest = Pick<BucketTotals, "count" | "bytes" | "low" | "high">;
+/** The share of one record, or the sum of several shares. */
+type Sums = Pick<BucketTotals, "count" | "bytes" | "low" | "high">;
 
 export class SurplusSearch {
-  readonly #surplus: Rest;
-  /** The share of each record, indexed by its place in the order of `add`. */
+  readonly #surplus: Sums;
+  /** The share of each record, indexed by its place. */
   readonly #bytes: Uint32Array;
   readonly #lows: Uint32Array;
   readonly #highs: Uint32Array;
   /**
-   * A hash table of places by `low`. `#heads` has the last place of each slot, and `#links` the one before it. -1 ends a chain.
+   * A hash table that finds places by `low`. The places in one slot form a chain: `#heads[slot]` is the place that was added
+   * last, and `#links[place]` is the one that was added before it. -1 ends a chain.
    */
   readonly #heads: Int32Array;
   readonly #links: Int32Array;
@@ -69,33 +76,42 @@ export class SurplusSearch {
       sets *= (pool.length - size + 1) / size;
       if (sets > triesMax) return null;
     }
-    return this.#complete([], this.#surplus, pool, 0);
+    return this.#completeSet([], this.#surplus, pool, 0);
   }
 
-  /** Adds records of `pool`, from the position `from` on, to `chosen` until their shares make up `rest`. Null if none do. */
-  #complete(chosen: number[], rest: Rest, pool: ArrayLike<number>, from: number): number[] | null {
-    if (rest.count === 1) return this.#lookUp(chosen, rest);
+  /**
+   * Extends `chosen` with records whose shares add up to `missing`, and returns the whole set, or null if there is none. All but
+   * the last of them come from `pool`, from the position `from` on.
+   */
+  #completeSet(
+    chosen: number[],
+    missing: Sums,
+    pool: ArrayLike<number>,
+    from: number,
+  ): number[] | null {
+    if (missing.count === 1) return this.#lookUpLast(chosen, missing);
     for (let at = from; at < pool.length; at++) {
       const place = pool[at] as number;
       chosen.push(place);
-      const found = this.#complete(chosen, minus(rest, this.#shareOf(place)), pool, at + 1);
+      const found = this.#completeSet(chosen, minus(missing, this.#shareOf(place)), pool, at + 1);
       if (found !== null) return found;
       chosen.pop();
     }
     return null;
   }
 
-  #lookUp(chosen: readonly number[], rest: Rest): number[] | null {
-    const head = this.#heads[rest.low % this.#heads.length] as number;
+  /** Returns `chosen` and one more record whose share is exactly `missing`, or null if there is no such record. */
+  #lookUpLast(chosen: readonly number[], missing: Sums): number[] | null {
+    const head = this.#heads[missing.low % this.#heads.length] as number;
     for (let place = head; place >= 0; place = this.#links[place] as number) {
-      const { bytes, low, high } = minus(rest, this.#shareOf(place));
+      const { bytes, low, high } = minus(missing, this.#shareOf(place));
       if (bytes === 0 && low === 0 && high === 0 && !chosen.includes(place))
         return [...chosen, place];
     }
     return null;
   }
 
-  #shareOf(place: number): Rest {
+  #shareOf(place: number): Sums {
     return {
       count: 1,
       bytes: this.#bytes[place] as number,
@@ -105,7 +121,7 @@ export class SurplusSearch {
   }
 }
 
-function minus(a: Rest, b: Rest): Rest {
+function minus(a: Sums, b: Sums): Sums {
   return {
     count: a.count - b.count,
     bytes: a.bytes - b.bytes,
