@@ -13,11 +13,11 @@ export class Metrics {
   readonly backups: BackupMetrics = new BackupMetrics(this.registry);
   readonly #reconciles: Counter;
   readonly #reconcileSeconds: Histogram;
-  readonly #depth: Gauge;
-  readonly #waitSeconds: Histogram;
-  readonly #calls: Counter;
-  readonly #callSeconds: Histogram;
-  readonly #restarts: Counter;
+  readonly #queueDepth: Gauge;
+  readonly #queueWaitSeconds: Histogram;
+  readonly #apiRequests: Counter;
+  readonly #apiRequestSeconds: Histogram;
+  readonly #watchRestarts: Counter;
   readonly #leader: Gauge;
   readonly #eventsDropped: Counter;
 
@@ -37,33 +37,33 @@ export class Metrics {
       buckets: RECONCILE_SECONDS,
       registers,
     });
-    this.#depth = new Gauge({
+    this.#queueDepth = new Gauge({
       name: name("queue_depth"),
       help: "Objects that wait to be reconciled.",
       labelNames: ["controller"],
       registers,
     });
-    this.#waitSeconds = new Histogram({
+    this.#queueWaitSeconds = new Histogram({
       name: name("queue_wait_seconds"),
       help: "Time that objects waited after their reconcile was due.",
       labelNames: ["controller"],
       buckets: RECONCILE_SECONDS,
       registers,
     });
-    this.#calls = new Counter({
+    this.#apiRequests = new Counter({
       name: name("api_requests_total"),
       help: "Requests to the API server, by verb, kind and HTTP status. The status is 0 if there was no reply.",
       labelNames: ["verb", "resource", "code"],
       registers,
     });
-    this.#callSeconds = new Histogram({
+    this.#apiRequestSeconds = new Histogram({
       name: name("api_request_duration_seconds"),
       help: "Time until the API server began to reply.",
       labelNames: ["verb"],
       buckets: CALL_SECONDS,
       registers,
     });
-    this.#restarts = new Counter({
+    this.#watchRestarts = new Counter({
       name: name("watch_restarts_total"),
       help: "Restarts of watches, by reason.",
       labelNames: ["resource", "reason"],
@@ -90,8 +90,8 @@ export class Metrics {
   }
 
   onCall({ verb, resource, status, seconds }: CallReport): void {
-    this.#calls.inc({ verb, resource, code: String(status) });
-    this.#callSeconds.observe({ verb }, seconds);
+    this.#apiRequests.inc({ verb, resource, code: String(status) });
+    this.#apiRequestSeconds.observe({ verb }, seconds);
   }
 
   onLeader(isLeader: boolean): void {
@@ -102,17 +102,19 @@ export class Metrics {
     this.#eventsDropped.inc();
   }
 
+  /** Returns the callbacks with which one controller reports on its work queue, its reconciles, and its watches. */
   observer(controller: string): RunnerObserver {
-    this.#depth.set({ controller }, 0);
+    this.#queueDepth.set({ controller }, 0);
     return {
-      onDepth: (depth) => this.#depth.set({ controller }, depth),
-      onStart: (_key, waitedSeconds) => this.#waitSeconds.observe({ controller }, waitedSeconds),
+      onDepth: (depth) => this.#queueDepth.set({ controller }, depth),
+      onStart: (_key, waitedSeconds) =>
+        this.#queueWaitSeconds.observe({ controller }, waitedSeconds),
       onEnd: (_key, seconds, error) => {
         this.#reconciles.inc({ controller, result: error === null ? "success" : "error" });
         this.#reconcileSeconds.observe({ controller }, seconds);
       },
       onRestart: (resource: Resource, reason) =>
-        this.#restarts.inc({ resource: resource.plural, reason }),
+        this.#watchRestarts.inc({ resource: resource.plural, reason }),
     };
   }
 }

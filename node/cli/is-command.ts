@@ -8,6 +8,7 @@ export function isCommand(args: readonly string[]): boolean {
   return isWord(args[0]);
 }
 
+/** Whether the argument could be the name of a command, because it is neither a flag nor empty. */
 function isWord(arg: string | undefined): boolean {
   return arg !== undefined && arg !== "" && !arg.startsWith("-");
 }
@@ -18,14 +19,15 @@ function isWord(arg: string | undefined): boolean {
  */
 export async function commandFirst(args: readonly string[]): Promise<readonly string[] | null> {
   if (isCommand(args)) return args;
+  // A command may still follow flags. Each module is loaded only if the checks before it have not ruled out a command.
   if (!args.some(isWord)) return null;
   const { COMMANDS } = await import("./commands.ts");
-  const names = new Set(COMMANDS.map(({ words }) => words.split(" ")[0]));
-  if (!args.some((arg) => names.has(arg))) return null;
+  const commandNames = new Set(COMMANDS.map(({ words }) => words.split(" ")[0]));
+  if (!args.some((arg) => commandNames.has(arg))) return null;
   const { FLAG_NAMES } = await import("../config/flags.ts");
   for (let at = 0; at < args.length && args[at] !== "--"; at++) {
     const arg = args[at] ?? "";
-    if (names.has(arg)) {
+    if (commandNames.has(arg)) {
       // A command's name may have a second word, as in `snapshot save`.
       const end = at + (isWord(args[at + 1]) ? 2 : 1);
       return [...args.slice(at, end), ...args.slice(0, at), ...args.slice(end)];

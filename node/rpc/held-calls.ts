@@ -1,6 +1,7 @@
 /**
- * Holds calls and streams before they reach their handler. When they are released, the messages that their clients have sent are
- * replayed.
+ * Holds gRPC calls and streams before they reach their handler, while the member is not ready for them. `restart-gate.ts` and
+ * `detours.ts` use this after a start. What a client does in the meantime, such as sending a message, is queued as a step. When
+ * the call is released, its steps are replayed in order.
  */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
@@ -11,12 +12,12 @@ import { fail, failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { requiresLeader } from "./client-kind.ts";
 
-/** Estimated memory of a waiting step, without its message. */
+/** The estimated memory of a queued step, without its message. */
 const STEP_BYTES = 256;
 
 /**
- * Returns null if the call may pass at once, or else a function that tells whether it may pass yet. `request` is null for a
- * stream.
+ * Decides whether a new call is held. Returns null to let it pass at once. Otherwise returns a function, which is polled until it
+ * says that the call may pass. `request` is null for a stream.
  */
 export type Barrier = (call: ServerCall, request: Uint8Array | null) => (() => boolean) | null;
 
@@ -40,10 +41,10 @@ export class HeldCalls {
   /** Releases the calls that may pass, and fails those that have waited for the request timeout. */
   poll(): void {
     if (this.#held.size === 0) return;
-    const lateMs = performance.now() - requestTimeoutMs(this.#context.config);
+    const timedOutBeforeMs = performance.now() - requestTimeoutMs(this.#context.config);
     for (const [call, held] of this.#held) {
       const mayPass = held.mayPass();
-      if (!mayPass && held.sinceMs < lateMs) fail(call, API_ERRORS.timeout);
+      if (!mayPass && held.sinceMs < timedOutBeforeMs) fail(call, API_ERRORS.timeout);
       if (mayPass || call.ended) this.#release(call, held);
     }
   }
@@ -64,6 +65,7 @@ export class HeldCalls {
         const kept = copyBytes(message);
         this.#addStep(call, kept.length, () => method.handle(call, kept));
       },
+      // The service has never seen a call that is still held, so it is not told if such a call is canceled.
       onCancel:
         method.onCancel &&
         ((call) => {
@@ -72,14 +74,19 @@ export class HeldCalls {
     };
   }
 
+  /** Holds the call if the barrier asks for that, and returns whether the call is held. */
   #maybeHold(call: ServerCall, mayPass: (() => boolean) | null): boolean {
     if (mayPass === null) return false;
-    // The router rejects such a call at once, so that its client tries another member.
+    // The client has asked to fail if there is no leader. The call passes, so that the router rejects it at once, and the client
+    // tries another member.
     if (this.#context.leader() === NO_MEMBER && requiresLeader(call)) return false;
     this.#held.set(call, { mayPass, sinceMs: performance.now(), steps: [], bytes: 0 });
     return true;
   }
 
+  /**
+   * Returns the receiver of a held stream. It queues steps until the first step has opened the real receiver, and then forwards.
+   */
   #openLater(call: StreamCall, open: (call: StreamCall) => StreamReceiver): StreamReceiver {
     let receiver: StreamReceiver | null = null;
     let isClosed = false;
@@ -117,7 +124,8 @@ export class HeldCalls {
   #release(call: ServerCall, { steps, bytes }: HeldCall): void {
     this.#held.delete(call);
     this.#heldBytes -= bytes;
-    // If a method has no `onCancel`, the server keeps counting a canceled call until the service has ended the call too.
+    // The handler never runs for a call that has ended. But if a method has no `onCancel`, the server counts a canceled call as
+    // running until it is answered, so it is answered here.
     if (call.ended) return fail(call, API_ERRORS.canceled);
     try {
       for (const step of steps) if (!call.ended) step();

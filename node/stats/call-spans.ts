@@ -1,6 +1,7 @@
 /**
- * Turns sampled calls into spans, with the same names as etcd's spans. The spans are made when the call has ended, from the times
- * that are recorded for slow requests anyway. So no service needs to know of tracing.
+ * Turns sampled gRPC calls into OpenTelemetry spans for distributed tracing, with the same names as etcd's spans. The spans are
+ * made when the call has ended, from the times that are recorded for slow requests anyway. So no service needs to know of
+ * tracing.
  */
 import {
   type Attributes,
@@ -21,10 +22,11 @@ import { SpanQueue } from "./span-queue.ts";
 /** The lengths of the headers in W3C's Trace Context. Longer ones are ignored, since a waiting span keeps them in memory. */
 const TRACEPARENT_LENGTH = 55;
 const TRACESTATE_LENGTH_MAX = 512;
-/** The last digits with which a `traceparent` does not have the flag `sampled`. */
+/** A `traceparent` ends with its flags in hexadecimal, and `sampled` is the lowest bit. So an even digit means not sampled. */
 const UNSAMPLED_DIGITS = "02468ace";
 /**
- * A larger shift of the wall clock means that it was set. Smaller ones occur because `Date.now()` has only whole milliseconds.
+ * If the wall clock moves by more than this against the monotonic clock, it was set. Smaller differences occur because
+ * `Date.now()` has only whole milliseconds.
  */
 const CLOCK_STEP_MS = 2;
 
@@ -51,8 +53,8 @@ export interface CallSpansOptions {
 interface SampledCall {
   readonly parent: Context;
   /**
-   * The monotonic time at the start. The server's own times do not serve: they stand still within a turn of the event loop, so a
-   * short call would seem to take no time.
+   * The monotonic time at the start. The gRPC server's own times cannot be used, because they stand still within a turn of the
+   * event loop, so a short call would seem to take no time.
    */
   readonly startMs: number;
 }
@@ -109,7 +111,9 @@ export class CallSpans {
         return trace.setSpanContext(ROOT_CONTEXT, { ...parent, isRemote: true });
       }
     }
-    return Math.random() < this.#options.config.share ? ROOT_CONTEXT : null;
+    // The client has made no valid decision, so a share of such calls begins a trace of its own.
+    const { share: sampledShare } = this.#options.config;
+    return Math.random() < sampledShare ? ROOT_CONTEXT : null;
   }
 
   /** Creates one span for the call, and a child span for each of its phases, one after another. */

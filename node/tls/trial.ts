@@ -1,6 +1,6 @@
 /**
- * Finds the reasons why peers and clients would reject a member's certificates, by running a handshake with the member itself in
- * memory.
+ * Finds the reasons why peers and clients would reject a member's certificates, by running a trial: a handshake with the member
+ * itself in memory. `credentials.ts` asks for this at the start, and before it switches to changed certificate files.
  */
 import type { X509Certificate } from "node:crypto";
 import { duplexPair } from "node:stream";
@@ -44,9 +44,11 @@ export function flawOf(file: NamedFile, role: Role, fails: Flaw["fails"], reason
 /**
  * Returns the flaws of the certificates for one side, which is client or peer traffic. On the peer side, the member has two
  * roles: it is the server for the peers that connect to it, and the client of the others.
+ *
+ * `settings` names the files, and `material` is what was loaded from them. A pair is a certificate with its key.
  */
 export async function findFlaws(settings: TlsSettings, material: Material): Promise<Flaw[]> {
-  const { side, pair, clientPair, trusted, selfSigned } = settings;
+  const { side, pair, clientPair, trusted: caFile, selfSigned } = settings;
   const { server, client } = material;
   if (pair === null || server === null) return [];
   let verdicts: Verdicts;
@@ -54,8 +56,9 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
     verdicts = await tryHandshake(server, client, material.trusted);
   } catch (error) {
     const cause = openSslReason(error);
-    const namesRemedy = cause.includes("reissue");
-    const reason = namesRemedy
+    // For a certificate that is too weak, `openSslReason` already says what to do.
+    const causeHasAdvice = cause.includes("reissue");
+    const reason = causeHasAdvice
       ? cause
       : `no handshake succeeds with it (${cause}): reissue it with an RSA or P-256 key and keyUsage digitalSignature, or change --cipher-suites`;
     return [flawOf(pair.certificate, "server", "all", reason)];
@@ -69,19 +72,22 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
     // The trial verifies with this member's own CAs. If the issuer is not among them, or if the dates of one of them are wrong, a
     // real peer or client with other CAs may still accept the certificate.
     const dependsOnTrustedCas = rejection.isUnknownIssuer || rejection.invalidDatesIn === "trusted";
-    // For client connections, the member trusts the CAs of its clients. Those often differ from the CA of its own certificate.
+    // On the client side, the trusted CAs are those of the clients. They often differ from the CA of the member's own
+    // certificate, so this rejection means nothing.
     if (dependsOnTrustedCas && side === "client") return;
     let fails: Flaw["fails"] = "verified";
     if (dependsOnTrustedCas) fails = "sameTrust";
+    // "shown" means the certificates that were sent in the handshake, as opposed to the trusted CAs.
     else if (rejection.invalidDatesIn === "shown") fails = "dated";
     flaws.push(flawOf(file, role, fails, rejection.reason));
   };
   addIfRejected(pair.certificate, "server");
   if (side === "peer" && settings.clientsMustProve)
     addIfRejected((clientPair ?? pair).certificate, "client");
-  const [first] = material.trusted;
-  if (trusted !== null && first !== undefined && material.trusted.every(hasWeakKey))
-    flaws.push(flawOf(trusted, "server", "all", `the CA ${findKeyError(first)}`));
+  // If every trusted CA has a weak key, no certificate can be verified. The message describes the first CA.
+  const [firstCa] = material.trusted;
+  if (caFile !== null && firstCa !== undefined && material.trusted.every(hasWeakKey))
+    flaws.push(flawOf(caFile, "server", "all", `the CA ${findKeyError(firstCa)}`));
   return flaws;
 }
 
@@ -109,21 +115,21 @@ export async function tryHandshake(
 ): Promise<Verdicts> {
   const listener = createServer({ requestCert: true, rejectUnauthorized: false });
   setCertificates(listener, server);
-  const ofClient = new Promise<Rejection | null>((resolve, reject) => {
+  const clientVerdict = new Promise<Rejection | null>((resolve, reject) => {
     listener.on("tlsClientError", reject).on("secureConnection", (socket) => {
       socket.on("error", reject);
       resolve(findRejection(socket, trusted, "client"));
     });
   });
   const context = client ?? createSecureContext({ ...server, allowPartialTrustChain: true });
-  const [near, far] = duplexPair();
+  const [clientEnd, serverEnd] = duplexPair();
   try {
-    listener.emit("connection", far);
-    const connected = shakeHands(near, "localhost", context, () => null);
-    const [socket, rejection] = await Promise.all([connected, ofClient]);
+    listener.emit("connection", serverEnd);
+    const connected = shakeHands(clientEnd, "localhost", context, () => null);
+    const [socket, rejection] = await Promise.all([connected, clientVerdict]);
     return { server: findRejection(socket, trusted, "server"), client: rejection };
   } finally {
-    near.destroy();
-    far.destroy();
+    clientEnd.destroy();
+    serverEnd.destroy();
   }
 }

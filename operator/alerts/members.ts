@@ -1,7 +1,9 @@
 /**
  * Alerts about the members, their quorum, and their data. `MEMBERS` selects the members of all clusters. `without (instance, pod,
- * quorate_io_role)` drops the labels that differ between members, which leaves one series for each cluster. An alert with
- * `inCluster` is also in the PrometheusRule that the operator creates for each cluster.
+ * quorate_io_role)` drops the labels that differ between members, which leaves one series for each cluster.
+ *
+ * An alert with `inCluster` is also in the PrometheusRule that the operator creates for each cluster. If `inCluster` is a
+ * function, it returns the fields that differ there.
  */
 import { CONTAINER } from "../cluster/model/names.ts";
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
@@ -199,7 +201,10 @@ export const MEMBER_ALERTS: readonly Alert[] = [
   },
 ];
 
-/** Returns the query for `up` of the cluster's members. The query leaves out sidecars, which say nothing about a member. */
+/**
+ * Returns the query for `up` of the cluster's members. It matches the member's container, and series without the label
+ * `container`. That leaves out sidecars, which say nothing about a member.
+ */
 function upOf({ pods }: MonitoredCluster): string {
   return `up{${pods},container=~"${CONTAINER}|"}`;
 }

@@ -47,20 +47,22 @@ export async function checkKept(
   backups: readonly QuorateBackup[],
 ): Promise<boolean> {
   const check: Check = { ...context, schedule };
-  const kept = backups.filter((each) => each.status?.phase === "Complete" && !isTerminating(each));
+  const completed = backups.filter(
+    (each) => each.status?.phase === "Complete" && !isTerminating(each),
+  );
   const name = existsJobName(schedule.metadata.name);
   const existing = await readJob(context.kube, { ...refOf(schedule), name });
   if (existing !== null && isOwned(existing.job, schedule)) {
-    await followJob(check, existing, kept);
+    await collectJobResult(check, existing, completed);
     return true;
   }
-  const batch = dueBatch(kept, context.wall());
+  const batch = dueBatch(completed, context.wall());
   const [first] = batch;
   if (first === undefined) return false;
   if (first.spec.destination.volumeSnapshot !== undefined) {
     for (const backup of batch) {
       const snapshot = await context.kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, refOf(backup));
-      await record(check, [backup], { missing: isGone(snapshot, backup) });
+      await recordFinding(check, [backup], { missing: isGone(snapshot, backup) });
     }
     return true;
   }
@@ -69,7 +71,7 @@ export async function checkKept(
     ? await startJob(check, first, batch)
     : { error: `the Job ${name} belongs to another owner: delete it` };
   // There is no finding yet if the Job has started. A later reconcile reads its result.
-  if (finding !== null) await record(check, batch, finding);
+  if (finding !== null) await recordFinding(check, batch, finding);
   return true;
 }
 
@@ -77,16 +79,17 @@ export async function checkKept(
  * Returns the backups to check now: the most overdue backup, and others in the same store or claim. The others are included even
  * if they are not due, so that one Job in each period is enough.
  */
-function dueBatch(kept: readonly QuorateBackup[], now: number): QuorateBackup[] {
+function dueBatch(completed: readonly QuorateBackup[], now: number): QuorateBackup[] {
   // The time since the last check, or else since the backup completed. The absolute value keeps a time in the future, which came
   // from a wrong clock, from putting off the next check.
   const ageOf = ({ status }: QuorateBackup): number =>
     Math.abs(now - (Date.parse(status?.lastCheck?.time ?? status?.completedAt ?? "") || 0));
+  // VolumeSnapshots have neither a store nor a claim, so they form a batch of their own.
   const placeOf = ({ spec: { destination } }: QuorateBackup): unknown => [
     destination.storeRef?.name ?? null,
     destination.pvc?.claimName ?? null,
   ];
-  const sorted = kept.toSorted((a, b) => ageOf(b) - ageOf(a));
+  const sorted = completed.toSorted((a, b) => ageOf(b) - ageOf(a));
   const [first] = sorted;
   if (first === undefined || ageOf(first) < PERIOD_MS) return [];
   return sorted.filter((each) => isSameJson(placeOf(each), placeOf(first))).slice(0, BATCH_MAX);
@@ -106,7 +109,7 @@ async function startJob(
   // Files are lost with their claim. A missing QuorateBackupStore, however, says nothing about the files in its bucket.
   if (found.kind === "missing" || found.kind === "refused")
     return found.reason === "ClaimNotFound" ? { missing: true } : { error: found.message };
-  // Narrows the type. A backup with a file always resolves to a key.
+  // This check only narrows the type. It never applies, because a backup that is a file is always found with its key.
   if (found.kind !== "found" || !("key" in found.origin)) return null;
   const ref = { namespace, name: backup.spec.clusterRef.name };
   const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, ref);
@@ -128,10 +131,10 @@ async function startJob(
 }
 
 /** Records the result of a Job that has ended, and then deletes the Job. If the result is lost, the check stays due. */
-async function followJob(
+async function collectJobResult(
   check: Check,
   { job, pods }: ObservedJob,
-  kept: readonly QuorateBackup[],
+  completed: readonly QuorateBackup[],
 ): Promise<void> {
   const { kube } = check;
   const outcome = jobOutcome(job, pods, check.wall());
@@ -143,11 +146,15 @@ async function followJob(
     return;
   }
   const keys = checkedKeys(job);
-  const checked = kept.filter((backup) => keys.includes(storedKey(backup)));
-  if (outcome.kind === "failed") await record(check, checked, { error: outcome.message });
+  const checked = completed.filter((backup) => keys.includes(storedKey(backup)));
+  if (outcome.kind === "failed") await recordFinding(check, checked, { error: outcome.message });
   if (outcome.kind === "succeeded")
     for (const backup of checked)
-      await record(check, [backup], findingIn(outcome.result, keys.indexOf(storedKey(backup))));
+      await recordFinding(
+        check,
+        [backup],
+        findingIn(outcome.result, keys.indexOf(storedKey(backup))),
+      );
   const preconditions = { uid: job.metadata.uid ?? "" };
   await kube.delete(JOB, refOf(job), { preconditions, propagation: "Background" });
 }
@@ -160,7 +167,7 @@ function findingIn(result: TransferResult, position: number): Finding {
 }
 
 /** Writes the finding to `status.lastCheck` of each backup. Emits an event for a newly missing snapshot, and for an error. */
-async function record(
+async function recordFinding(
   { kube, recorder, schedule, wall }: Check,
   backups: readonly QuorateBackup[],
   finding: Finding,

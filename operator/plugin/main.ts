@@ -14,15 +14,18 @@ import { run } from "./run.ts";
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
 
-const words = process.argv.slice(2);
-const end = words.indexOf("--");
-/** The plugin's own arguments, without those after `--`, which `ctl` passes on. */
-const own = end < 0 ? words : words.slice(0, end);
-if (words.length === 0 || words[0] === "help" || own.includes("--help") || own.includes("-h")) {
-  const passed = splitPassed(words.slice(words[0] === "help" ? 1 : 0));
-  const text = passed === null ? helpText() : await passedHelp(passed);
+const argv = process.argv.slice(2);
+const dashesAt = argv.indexOf("--");
+/** The plugin's own arguments. Those after `--` are passed on to `quorate ctl`. */
+const ownArgs = dashesAt < 0 ? argv : argv.slice(0, dashesAt);
+const isHelpCommand = argv[0] === "help";
+const hasHelpFlag = ownArgs.includes("--help") || ownArgs.includes("-h");
+if (argv.length === 0 || isHelpCommand || hasHelpFlag) {
+  // Some commands only run `quorate ctl`, and their help comes from there. For any other command, this is null.
+  const ctlCommand = splitPassed(argv.slice(isHelpCommand ? 1 : 0));
+  const text = ctlCommand === null ? helpText() : await passedHelp(ctlCommand);
   process.stdout.write(fitText(text, columnsOf(process.stdout)));
-} else if (own.includes("--version"))
+} else if (ownArgs.includes("--version"))
   process.stdout.write(`kubectl-quorate ${QUORATE_VERSION} (commit ${ownCommit()})\n`);
 else await main();
 
@@ -33,7 +36,7 @@ async function main(): Promise<void> {
   process.once("SIGTERM", () => stop.abort());
   let connection: ApiConnection | null = null;
   try {
-    const args = readArguments(words);
+    const args = readArguments(argv);
     connection = connectApi(args.flags);
     const session = {
       api: connection.api,
@@ -56,11 +59,14 @@ async function main(): Promise<void> {
   }
 }
 
-/** Ends this process with the command's exit code or signal. Using the same signal makes a shell stop its loop or script too. */
-function endAs(how: number | NodeJS.Signals): void {
-  if (typeof how === "number") process.exit(how);
-  process.removeAllListeners(how);
-  process.kill(process.pid, how);
-  // The first process of a container cannot end itself by a signal.
-  setTimeout(() => process.exit(128 + constants.signals[how]), 1_000);
+/**
+ * Ends this process in the way that a program it ran has ended: with the same exit code, or by the same signal. The signal makes
+ * a shell stop its loop or script too.
+ */
+function endAs(codeOrSignal: number | NodeJS.Signals): void {
+  if (typeof codeOrSignal === "number") process.exit(codeOrSignal);
+  process.removeAllListeners(codeOrSignal);
+  process.kill(process.pid, codeOrSignal);
+  // The first process of a container cannot end itself by a signal, so it exits with the code that a shell would report.
+  setTimeout(() => process.exit(128 + constants.signals[codeOrSignal]), 1_000);
 }

@@ -28,7 +28,7 @@ export async function startRelay(
   secret: Uint8Array,
   address: { readonly port: number; readonly host?: string },
 ): Promise<Relay> {
-  const psk = keyOf(secret);
+  const psk = preSharedKeyOf(secret);
   const server = createServer({ ...TLS, pskCallback: () => psk }, (request, response) => {
     respond(store, request, response).catch((thrown: unknown) => {
       if (response.headersSent) return void response.destroy();
@@ -43,6 +43,7 @@ export async function startRelay(
   };
 }
 
+/** Answers `/list`, `/head`, or `/read`. The parameter `key` is the object's key, or for `/list`, a prefix of keys. */
 async function respond(
   store: ObjectStore,
   request: IncomingMessage,
@@ -75,10 +76,10 @@ async function respond(
 
 /** Opens the store that a relay serves. `address` is the relay's host and port. */
 export function openRelay(address: string, secret: Uint8Array, limits?: StoreLimits): ObjectStore {
-  return new BucketStore(new RelayDriver(address, keyOf(secret)), limits);
+  return new BucketStore(new RelayDriver(address, preSharedKeyOf(secret)), limits);
 }
 
-function keyOf(secret: Uint8Array): Buffer {
+function preSharedKeyOf(secret: Uint8Array): Buffer {
   return createHash("sha256").update(secret).digest();
 }
 
@@ -92,6 +93,7 @@ class RelayDriver implements StoreDriver {
       ...TLS,
       keepAlive: true,
       pskCallback: () => ({ psk, identity: "quorate" }),
+      // The relay has no certificate to check. It proves its identity by knowing the shared key.
       checkServerIdentity: () => undefined,
     });
   }
@@ -125,15 +127,19 @@ class RelayDriver implements StoreDriver {
   }
 
   upload(key: string): never {
-    throw new StoreError("denied", `${this.uri(key)}: a relay is read-only`);
+    throw this.#readOnlyError(key);
   }
 
   delete(key: string): never {
-    return this.upload(key);
+    throw this.#readOnlyError(key);
   }
 
   close(): void {
     this.#agent.destroy();
+  }
+
+  #readOnlyError(key: string): StoreError {
+    return new StoreError("denied", `${this.uri(key)}: a relay is read-only`);
   }
 
   async #request(verb: string, key: string, signal: AbortSignal): Promise<IncomingMessage> {

@@ -1,11 +1,13 @@
 /**
- * The record of a lease in the bucket `lease`.
+ * Encodes and decodes the record with which the store keeps a lease in the bucket `lease`.
  *
  * ```
  * key:   id, 8 bytes big-endian, two's complement
  * value: version 1 (1 byte) | TTL (8) | remaining TTL at the last checkpoint, 0 for none (8)
  * ```
- * Seconds, big-endian. May change only by adding a version.
+ * Both TTLs are in seconds, and big-endian. The format may change only by adding a version.
+ *
+ * A checkpoint records how much time a lease has left, so that a new leader need not start with the full TTL.
  */
 import { assert } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -17,7 +19,7 @@ const INT64_MAX = 2n ** 63n - 1n;
 
 export interface LeaseRecord {
   readonly id: bigint;
-  /** Granted, in seconds. */
+  /** The TTL with which the lease was granted, in seconds. */
   readonly ttl: number;
   /** Seconds left at the last checkpoint; 0 if there was none since the last renewal. */
   readonly remainingTtl: number;

@@ -1,6 +1,10 @@
 /**
- * Verifies a log while it is in use, as recovery would. The log's files are called segments, and each write to them is one batch.
- * A damaged batch is found by its CRC, and a missing one by the sequence numbers around it.
+ * Verifies a log while it is in use, for the scrub, with the checks that recovery would make. The log's files are called
+ * segments, and each write to them is one batch. A damaged batch is found by its CRC, and a missing one by the sequence numbers
+ * around it.
+ *
+ * A segment has no end marker: its valid batches are followed by zeros or by old bytes. An invalid batch is therefore not damage
+ * in itself. The log is damaged if the chain of valid batches ends before it reaches the sequence number that the caller expects.
  */
 import type { QuorateError } from "../base/errors.ts";
 import { type ParsedHeader, hasValidChecksum, parseHeader } from "./decode.ts";
@@ -9,10 +13,12 @@ import { corruptionAt } from "./reader.ts";
 
 /** The durable part of the log at one moment. */
 export interface LogExtent {
+  /** A random number that is in every batch of this log, so that a client's data cannot be mistaken for a batch. */
   readonly salt: number;
   /** Oldest first. */
   readonly segments: readonly {
     readonly name: string;
+    /** The number of the segment. Bytes with another generation are left over from an earlier use of the file. */
     readonly generation: number;
     readonly size: number;
   }[];
@@ -32,39 +38,44 @@ const WINDOW_BYTES = 256 * 1024;
  */
 export async function* verifyLog(extent: LogExtent, read: ReadPart): AsyncGenerator<number, void> {
   /** The sequence number that the next batch must have; null until the first valid batch. */
-  let expected: number | null = null;
+  let nextSequence: number | null = null;
   let previousCrc = 0;
   /** Where the valid batches end so far. */
-  let end: { readonly name: string; readonly offset: number } | null = null;
+  let validEnd: { readonly name: string; readonly offset: number } | null = null;
   for (const segment of extent.segments) {
-    // If the oldest segment had no valid batch, the damage is at its start.
-    if (end !== null && expected === null) break;
+    // The oldest segment had no valid batch, so the damage is at its start.
+    if (validEnd !== null && nextSequence === null) break;
     const walk = new SegmentWalk(segment, extent.salt, read);
     for (;;) {
-      const head = await walk.next();
-      if (head === null) break;
-      if (expected !== null && head.sequence !== expected) break;
+      const header = await walk.next();
+      if (header === null) break;
+      if (nextSequence !== null && header.sequence !== nextSequence) break;
       // This batch was written after `extent` was taken, and none is missing before it, so the log is intact.
-      if (head.sequence >= extent.sequence) return;
-      if (expected !== null && head.previousCrc !== previousCrc) break;
-      expected = head.sequence + 1;
-      previousCrc = head.crc;
-      walk.skip(head);
-      if (walk.readBytes > 0) yield walk.takeRead();
+      if (header.sequence >= extent.sequence) return;
+      if (nextSequence !== null && header.previousCrc !== previousCrc) break;
+      nextSequence = header.sequence + 1;
+      previousCrc = header.crc;
+      walk.skip(header);
+      if (walk.readBytes > 0) yield walk.takeReadBytes();
     }
-    // If a segment does not continue the sequence, the damage is at the end of the one before it.
-    if (walk.offset === 0 && end !== null) break;
-    end = { name: segment.name, offset: walk.offset };
+    // This segment does not continue the chain, so the damage is at the end of the one before it.
+    if (walk.offset === 0 && validEnd !== null) break;
+    validEnd = { name: segment.name, offset: walk.offset };
   }
-  // Each `break` above only ends the valid batches. That is damage if they end before the extent does.
-  if (end !== null && expected !== extent.sequence) throw broken(end, expected);
+  // The chain of valid batches has ended. That is damage if it ends before the extent does.
+  if (validEnd !== null && nextSequence !== extent.sequence)
+    throw badBatchError(validEnd, nextSequence);
 }
 
-function broken(
+function badBatchError(
   end: { readonly name: string; readonly offset: number },
-  expected: number | null,
+  nextSequence: number | null,
 ): QuorateError {
-  return corruptionAt(end.name, end.offset, `bad batch${expected === null ? "" : ` ${expected}`}`);
+  return corruptionAt(
+    end.name,
+    end.offset,
+    `bad batch${nextSequence === null ? "" : ` ${nextSequence}`}`,
+  );
 }
 
 /** Steps through the batches of one segment, and reads the file a window at a time. */
@@ -75,7 +86,7 @@ class SegmentWalk {
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
   offset = 0;
-  /** Bytes read since the last `takeRead`. */
+  /** Bytes read since the last `takeReadBytes`. */
   readBytes = 0;
 
   constructor(segment: LogExtent["segments"][number], salt: number, read: ReadPart) {
@@ -90,23 +101,24 @@ class SegmentWalk {
     const { size, generation } = this.#segment;
     if (offset + BLOCK > size) return null;
     const place = { salt: this.#salt, generation, offset, room: size - offset };
-    const start = await this.#bytes(offset, HEADER_SIZE);
-    const head = start === null ? null : parseHeader(start, place);
-    if (head === null) return null;
-    const bytes = await this.#bytes(offset, head.size);
-    return bytes !== null && hasValidChecksum(bytes, head) ? head : null;
+    const headerBytes = await this.#bytes(offset, HEADER_SIZE);
+    const header = headerBytes === null ? null : parseHeader(headerBytes, place);
+    if (header === null) return null;
+    const bytes = await this.#bytes(offset, header.size);
+    return bytes !== null && hasValidChecksum(bytes, header) ? header : null;
   }
 
-  skip(head: ParsedHeader): void {
-    this.offset += toBlocks(head.size);
+  skip(header: ParsedHeader): void {
+    this.offset += toBlocks(header.size);
   }
 
-  takeRead(): number {
+  takeReadBytes(): number {
     const bytes = this.readBytes;
     this.readBytes = 0;
     return bytes;
   }
 
+  /** Returns these bytes of the file, and reads a new window if necessary. Returns null if the file ends too early. */
   async #bytes(offset: number, length: number): Promise<Uint8Array | null> {
     let start = offset - this.#windowStart;
     if (start < 0 || start + length > this.#window.length) {

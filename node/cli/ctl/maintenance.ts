@@ -1,4 +1,4 @@
-/** The commands alarm, defrag, move-leader and downgrade. */
+/** The commands `alarm`, `defrag`, `move-leader`, and `downgrade` of `quorate ctl`. Their output follows that of etcdctl. */
 import {
   AlarmAction,
   type AlarmMember,
@@ -43,12 +43,12 @@ function showAlarms(ctl: Context, answer: AlarmResponse): void {
   });
 }
 
-async function alarms(ctl: Context): Promise<AlarmResponse> {
+async function fetchAlarms(ctl: Context): Promise<AlarmResponse> {
   const request = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
   return await (await ctl.client()).call(Maintenance.alarm, request, "read");
 }
 
-function downgrade(action: keyof typeof DowngradeAction): (ctl: Context) => Promise<void> {
+function downgradeRunner(action: keyof typeof DowngradeAction): (ctl: Context) => Promise<void> {
   return async (ctl) => {
     const [version = "", ...more] = ctl.args;
     if (action !== "cancel") {
@@ -76,7 +76,7 @@ export const MAINTENANCE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "alarm list command accepts no arguments",
     async run(ctl) {
-      showAlarms(ctl, await alarms(ctl));
+      showAlarms(ctl, await fetchAlarms(ctl));
     },
   }),
   command({
@@ -85,7 +85,7 @@ export const MAINTENANCE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "alarm disarm command accepts no arguments",
     async run(ctl) {
-      const active = await alarms(ctl);
+      const active = await fetchAlarms(ctl);
       const client = await ctl.client();
       const disarmed: AlarmMember[] = [];
       for (const alarm of active.alarms) disarmed.push(...(await client.maintenance.disarm(alarm)));
@@ -98,20 +98,20 @@ export const MAINTENANCE_COMMANDS = [
     usage: "VERSION",
     help: "checks whether the cluster can be downgraded to a version",
     formats: MESSAGE_FORMATS,
-    run: downgrade("validate"),
+    run: downgradeRunner("validate"),
   }),
   command({
     words: "downgrade enable",
     usage: "VERSION",
     help: "starts a downgrade to a version",
     formats: MESSAGE_FORMATS,
-    run: downgrade("enable"),
+    run: downgradeRunner("enable"),
   }),
   command({
     words: "downgrade cancel",
     help: "cancels a downgrade",
     formats: MESSAGE_FORMATS,
-    run: downgrade("cancel"),
+    run: downgradeRunner("cancel"),
   }),
   command({
     words: "defrag",
@@ -122,8 +122,8 @@ export const MAINTENANCE_COMMANDS = [
       if (dataDir !== null && dataDir !== "") return await defragDirectory(ctl, dataDir, walDir);
       let failures = 0;
       for (const endpoint of await endpointsOf(ctl)) {
-        const from = performance.now();
-        const took = (): string => durationText(performance.now() - from);
+        const startMs = performance.now();
+        const took = (): string => durationText(performance.now() - startMs);
         try {
           const timeoutMs = ctl.flags["command-timeout"];
           const client = await ctl.clientOf([endpoint]);
@@ -152,6 +152,7 @@ export const MAINTENANCE_COMMANDS = [
         throw badArgs(messageOf(thrown));
       }
       const endpoints = await ctl.endpoints();
+      // The request goes to the leader, so this looks for the leader among the endpoints.
       for (const endpoint of endpoints) {
         const client = await ctl.clientOf([endpoint]);
         const { header, leader } = await client.maintenance.status({ endpoint });

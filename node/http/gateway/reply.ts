@@ -1,10 +1,14 @@
-/** Statuses, headers and errors of the gateway's replies, as grpc-gateway writes them. */
+/**
+ * The statuses, headers, and errors in the replies of the gateway, which offers the gRPC API as JSON over HTTP. They are written
+ * as by grpc-gateway, the library that etcd uses for this.
+ */
 import { GRPC_STATUS } from "../../../src/api/api-errors.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { HttpStream } from "../../../src/grpc/service.ts";
 import { quoteJson } from "./json-encode.ts";
 
 export interface Failure {
+  /** The gRPC status. */
   readonly code: number;
   readonly text: string;
 }
@@ -30,7 +34,8 @@ export function toFailure(thrown: unknown): Failure {
 }
 
 export function failureJson({ code, text }: Failure, escapeHtml: boolean): string {
-  return `{"code":${code}${text === "" ? "" : `,"message":${quoteJson(text, escapeHtml)}`}}`;
+  const messageField = text === "" ? "" : `,"message":${quoteJson(text, escapeHtml)}`;
+  return `{"code":${code}${messageField}}`;
 }
 
 /** Sends an error as the whole reply. */

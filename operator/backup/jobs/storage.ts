@@ -1,6 +1,6 @@
 /**
  * Builds the flags, credentials, and certificates that a Job needs to use a store for backups. There is one function for each
- * kind of store: S3, Google Cloud Storage, Azure Blob Storage, and a volume claim. Pure.
+ * kind of store: S3, Google Cloud Storage, Azure Blob Storage, and a volume claim. All functions are pure.
  */
 import type {
   AzureStoreSpec,
@@ -25,6 +25,7 @@ export const GCS_KEY = "credentials.json";
 /** The key in a Secret with the credentials for Azure. It is also the name of the Job's environment variable. */
 export const AZURE_KEY = "AZURE_STORAGE_KEY";
 
+/** Returns what must be added to a Job's pod so that it can use the store: flags, variables, volumes, and labels. */
 export function attachStorage(place: BackupStorage, readOnly: boolean): Attached {
   switch (place.kind) {
     case "s3":
@@ -96,7 +97,7 @@ function attachGcsCredentials({
 
 function attachAzure(azure: AzureStoreSpec): Attached {
   const { account, container, endpoint, credentialsSecretRef, serviceAccountName = null } = azure;
-  const hasIdentity = credentialsSecretRef === undefined && serviceAccountName !== null;
+  const usesWorkloadIdentity = credentialsSecretRef === undefined && serviceAccountName !== null;
   return {
     ...NOTHING,
     args: [
@@ -108,7 +109,7 @@ function attachAzure(azure: AzureStoreSpec): Attached {
     env: environmentOf(credentialsSecretRef, [AZURE_KEY]),
     serviceAccountName,
     // Azure's webhook gives tokens only to pods with this label.
-    labels: hasIdentity ? { "azure.workload.identity/use": "true" } : {},
+    labels: usesWorkloadIdentity ? { "azure.workload.identity/use": "true" } : {},
   };
 }
 
@@ -132,7 +133,7 @@ function attachS3(s3: DefaultedS3StoreSpec, readOnly: boolean): Attached {
       ...(s3.endpoint === undefined ? [] : [`--s3-endpoint=${s3.endpoint}`]),
       ...(s3.forcePathStyle ? ["--s3-path-style"] : []),
       ...ca.args,
-      ...(readOnly ? [] : objectArguments(s3)),
+      ...(readOnly ? [] : uploadArguments(s3)),
     ],
     env: environmentOf(
       s3.credentialsSecretRef,
@@ -144,7 +145,7 @@ function attachS3(s3: DefaultedS3StoreSpec, readOnly: boolean): Attached {
 }
 
 /** Returns the flags for storing new objects. Only Jobs that write need them. */
-function objectArguments({ storageClass, encryption, objectLock }: DefaultedS3StoreSpec): string[] {
+function uploadArguments({ storageClass, encryption, objectLock }: DefaultedS3StoreSpec): string[] {
   const flags = {
     "s3-storage-class": storageClass,
     "s3-encryption": encryption?.algorithm,

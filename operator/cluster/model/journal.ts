@@ -4,7 +4,8 @@
  * only what was intended. The operator reads from the cluster whether that was done.
  *
  * An operation is work of several steps, such as adding a member. At most one runs at a time. A QuorateTask is a user's request
- * for an operation. A member's boot file has its boot ticket and its fence, which says which disk the member may run with.
+ * for an operation. A member's boot file has two parts: the boot ticket, which permits one start that creates or joins a cluster,
+ * and the fence, which says which data the member may run with. "Claim" is short for PersistentVolumeClaim.
  *
  * Property names, operation types, and step names are stored, and operators of other versions read them. To rename a property,
  * keep its stored name in `stored-journal.ts`.
@@ -17,8 +18,8 @@ import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
 /**
- * Settings that are pinned, which means stored so that an upgrade of the operator does not change them. They follow the spec, and
- * not the operator's defaults.
+ * The inputs of the pod template besides the spec. They are pinned, which means stored here, so that an upgrade of the operator
+ * does not change them. A new spec can change them, but new defaults of the operator do not.
  */
 export interface PinnedSettings {
   /** The image's tag, which names a version or one build of a version. */
@@ -57,8 +58,8 @@ export interface LastGoodTemplate extends TemplateSource {
   /** The StatefulSet's revision of this template, which its pods have as a label. */
   readonly revision: string;
   /**
-   * The members whose disks a newer minor version may have written since. The version in this template may be unable to
-   * read those disks.
+   * The members that may have run a newer minor version since this template was in use. The version in this template may be
+   * unable to read their disks.
    */
   readonly upgradedDisks: readonly string[];
 }
@@ -67,7 +68,7 @@ export interface LastGoodTemplate extends TemplateSource {
 export interface FailedRollout {
   /** The StatefulSet's revision of the template that failed. */
   readonly revision: string;
-  /** Digest of that template. A new spec that results in the same template is not tried again. */
+  /** The digest of that template. A new spec that results in the same template is not tried again. */
   readonly template: string;
   /** The UID of the pod that failed. Null if the pod could not be created. */
   readonly podUid: string | null;
@@ -105,9 +106,10 @@ export type MemberReplacement =
   | "Diverged"
   /** The member's process still fails after its pod was recreated. */
   | "KeepsFailing"
-  /** A QuorateTask asked for the replacement, or a surge member had taken the member's place in a zone or on a node. */
+  /** A QuorateTask asked for the replacement, or the member is in the wrong zone or on the wrong node (see `Surge.displaced`). */
   | "Asked";
 
+/** The steps of replacing a cluster's CA, in order. */
 export type RotationPhase = "TrustBoth" | "SignWithNew" | "TrustNewAlone";
 
 /** `refusal` says why the snapshot cannot be restored. It is null if the snapshot can be restored. */
@@ -124,7 +126,10 @@ export interface DataSource extends RestoreSource {
 /** The properties that each type of operation stores in addition to `OperationHead`. */
 interface OperationStates {
   Bootstrap: {
-    /** UIDs of claims that existed before the cluster. Each must be known to be empty before the first member gets its ticket. */
+    /**
+     * The UIDs of claims that existed before the cluster was created. They may have data, so the first member gets its ticket
+     * only when all of them are known to be empty.
+     */
     readonly priorClaims: readonly string[];
     /** The nonce of the only bootstrap ticket. Null before the ticket is issued. */
     readonly nonce: string | null;
@@ -233,11 +238,16 @@ interface OperationStates {
     /** The result of the check that runs before the members stop. Null before the check ends, or if no member runs. */
     readonly verdict: RestoreCheckResult | null;
     /**
-     * Absent if one Job both builds and replaces the data. That is the case in a new cluster, and if an earlier release has
-     * stopped the members or runs the Job.
+     * A restore in place has two Jobs: `Build` writes the new data next to the old data, and `Replace` exchanges the two. Absent
+     * if a single Job does both, which happens in these cases:
+     * - The restore creates a new cluster.
+     * - An earlier release of the operator has already stopped the members, or started the Job.
      */
     readonly stage?: RestoreStage | undefined;
-    /** Whether the other members were a quorum without the first one when they stopped. */
+    /**
+     * Whether the other members were a quorum without the first one when they stopped. The Jobs work on the first member's
+     * volume, so if `Replace` gets stuck, the others can start again without that member.
+     */
     readonly isFirstSpare?: boolean;
     /** Whether Jobs read the claim with the backups through a relay, which is a Job that serves the claim to other nodes. */
     readonly isRelayed?: boolean;
@@ -270,7 +280,10 @@ export interface FinishedOperation {
   readonly message: string;
 }
 
-/** The record of a task that destroys data, and therefore must not run again. */
+/**
+ * The record of a task that destroys data, and therefore must run only once. Velero and GitOps tools can create the same
+ * QuorateTask again with another UID, and this record keeps such a copy from running.
+ */
 export interface TaskRecord {
   /** The UID of the only QuorateTask that may run. Null if none may run. */
   readonly uid: string | null;
@@ -290,8 +303,9 @@ export interface Surge {
   /** Whether the surge member is due to leave, or has left. */
   readonly isOver: boolean;
   /**
-   * The ID of a member whose replacement landed in another member's zone or on its node, because the surge member had the free
-   * place. That member is replaced a second time, to take the place that the surge member frees. Null if there is none.
+   * The ID of a member that must be replaced a second time, or null if there is none. For example, with three zones, the surge
+   * member may hold a zone while the new pod of a replaced member lands in the zone of another member. The second replacement
+   * moves that pod to the zone that the surge member frees. The same applies to nodes.
    */
   readonly displaced: string | null;
   /** Set if the member has joined for a move to other volumes: the StorageClass that the members are leaving. */
@@ -351,8 +365,9 @@ export interface Journal {
    */
   readonly upgradedFrom?: { readonly image: string; readonly commit: string };
   /**
-   * For each member, the earlier versions that may have been the last to write its disk. The pinned minor version is not listed.
-   * Absent if there are no such versions.
+   * For each member, the versions that the template has left behind, but that may still be the last to have written the member's
+   * disk. After an upgrade from 0.2.0 to 0.3.0, for example, each member has 0.2.0 here until it runs 0.3. The pinned minor
+   * version is not listed. Absent if there are no such versions.
    */
   readonly versionsLeft?: Readonly<Record<string, readonly string[]>>;
   /** The last handled value of the annotation `quorate.io/rotate-authority`; null if there was none. */
@@ -395,7 +410,7 @@ export function revised(journal: Journal, changes: Partial<Journal>): Journal {
   return { ...journal, ...changes, version: 1, revision: journal.revision + 1 };
 }
 
-/** Moves the current operation into the history. */
+/** Returns the changes to the journal that move the current operation into the history. */
 export function finished(
   journal: Journal,
   outcome: FinishedOperation["outcome"],
@@ -431,8 +446,8 @@ export function withBootFile(
   member: string,
   file: BootFile | null,
 ): Readonly<Record<string, BootFile>> {
-  const rest = Object.entries(journal.boot).filter(([name]) => name !== member);
-  return Object.fromEntries(file === null ? rest : [...rest, [member, file]]);
+  const others = Object.entries(journal.boot).filter(([name]) => name !== member);
+  return Object.fromEntries(file === null ? others : [...others, [member, file]]);
 }
 
 /** Whether a restore in place has not stopped the members yet. The snapshot must be verified before they stop. */
@@ -444,8 +459,8 @@ export function isBeforeStop(
 }
 
 /**
- * Whether an abandoned restore may have replaced this member's data. That is the only case in which a fence has a higher
- * incarnation than the cluster.
+ * Whether an abandoned restore may have replaced this member's data. The operator then gives the member's fence a higher
+ * incarnation than the cluster has, which it does in no other case.
  */
 export function isDiskInDoubt({ boot, incarnation }: Journal, member: string): boolean {
   return (boot[member]?.fence?.incarnation ?? 0) > incarnation;

@@ -1,4 +1,4 @@
-/** The command line of a member, the same for every member. */
+/** Builds the members' command line for the pod template. It is the same for all members: Kubernetes fills in `$(POD_NAME)`. */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { PREFIX_LIMIT_BYTES_MIN } from "../../api/schema/cluster-server.ts";
@@ -25,18 +25,19 @@ export function buildArguments(
   pinned: PinnedSettings,
 ): string[] {
   const { transport } = pinned;
-  const listens = hasCertificates(transport) ? "https" : "http";
-  const scheme = advertisedBy(transport);
+  // The two schemes can differ while the cluster moves to TLS or away from it.
+  const listenScheme = hasCertificates(transport) ? "https" : "http";
+  const advertisedScheme = advertisedBy(transport);
   const host = podHost(key, "$(POD_NAME)", pinned.clusterDomain);
   const { server } = spec;
   return [
     `--boot-dir=${BOOT_DIR}`,
     "--name=$(POD_NAME)",
     `--data-dir=${MEMBER_DIR}`,
-    `--listen-client-urls=${listens}://0.0.0.0:${CLIENT_PORT}`,
-    `--advertise-client-urls=${scheme}://${host}:${CLIENT_PORT}`,
-    `--listen-peer-urls=${listens}://0.0.0.0:${PEER_PORT}`,
-    `--initial-advertise-peer-urls=${scheme}://${host}:${PEER_PORT}`,
+    `--listen-client-urls=${listenScheme}://0.0.0.0:${CLIENT_PORT}`,
+    `--advertise-client-urls=${advertisedScheme}://${host}:${CLIENT_PORT}`,
+    `--listen-peer-urls=${listenScheme}://0.0.0.0:${PEER_PORT}`,
+    `--initial-advertise-peer-urls=${advertisedScheme}://${host}:${PEER_PORT}`,
     `--listen-metrics-urls=http://0.0.0.0:${PROBE_PORT}`,
     ...(hasCertificates(transport) ? tlsArguments(spec, transport) : []),
     `${QUOTA_FLAG}${quotaOf({ spec, pinned })}`,
@@ -87,6 +88,7 @@ function tlsArguments({ tls }: DefaultedClusterSpec, transport: Transport): stri
     // A peer is accepted if the peer CA signed its certificate. The names in the certificate cannot be checked against the peer's
     // address, because a pod has no reverse DNS entry before it is ready.
     "--peer-skip-client-san-verification=true",
+    // These flags make the TLS ports accept plaintext too.
     ...(servesClients(transport, "http") ? [ACCEPT_CLIENTS] : []),
     ...(servesPeers(transport, "http") ? [ACCEPT_PEERS] : []),
   ];

@@ -1,4 +1,4 @@
-/** Metadata that all objects of a cluster share. */
+/** Builds the metadata that all Kubernetes objects of a cluster share: labels, annotations, and the reference to their owner. */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { apiVersion } from "../../kube/resources.ts";
 import type { AddedMetadata, QuorateCluster } from "../../api/gen/types.ts";
@@ -39,7 +39,10 @@ export function metadataOf(
   };
 }
 
-/** An object of this cluster, with the digest by which `differs` recognizes a change. */
+/**
+ * Builds an object that the cluster owns. `stamped` adds the object's digest as an annotation, from which the operator later sees
+ * whether the object must be applied again.
+ */
 export function owned(
   cluster: QuorateCluster,
   resource: Resource,

@@ -1,4 +1,4 @@
-/** The images of a restore's Jobs. Pure. */
+/** Chooses the images of a restore's Jobs, and how they are pulled. All functions are pure. */
 import type { DefaultedImageSpec } from "../../api/gen/types.ts";
 import { defaultPullPolicy } from "../../runtime/config.ts";
 import { findContainer } from "../model/containers.ts";
@@ -26,8 +26,9 @@ export function restoreImagesOf(
   journal: Journal,
   lacksOperatorImage = false,
 ): RestoreImages {
-  const given = findContainer(cluster.spec.jobTemplate, TRANSFER_CONTAINER)?.image;
-  if (typeof given === "string") return { image: given, programImage: given };
+  const templateImage = findContainer(cluster.spec.jobTemplate, TRANSFER_CONTAINER)?.image;
+  if (typeof templateImage === "string")
+    return { image: templateImage, programImage: templateImage };
   const { spec, pinned } = templateSource(journal);
   const image = imageOf(spec, pinned);
   return { image, programImage: lacksOperatorImage ? image : defaults.image };
@@ -42,7 +43,7 @@ export function pullSettingsOf(
   journal: Journal,
   image: string,
 ): DefaultedImageSpec {
-  const ofMembers = templateSource(journal).spec.image;
-  if (cluster.spec.image?.pullPolicy !== undefined) return ofMembers;
-  return { ...ofMembers, pullPolicy: defaultPullPolicy(image, defaults.pullsDefaultImage) };
+  const memberSettings = templateSource(journal).spec.image;
+  if (cluster.spec.image?.pullPolicy !== undefined) return memberSettings;
+  return { ...memberSettings, pullPolicy: defaultPullPolicy(image, defaults.pullsDefaultImage) };
 }

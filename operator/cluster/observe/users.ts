@@ -18,7 +18,10 @@ import { type ObservedState, isFollowing } from "../model/observed-state.ts";
 
 const NONE: OrphanedUsers = { deleted: [], others: [] };
 
-/** Resolves to the orphaned users, or to null if the members do not answer or the cluster is frozen. */
+/**
+ * Resolves to the orphaned users, split into those that the operator has deleted before and the others. Resolves to null if the
+ * members do not answer or the cluster is frozen.
+ */
 export async function findOrphanedUsers(
   kube: KubeApi,
   admin: Admin,
@@ -29,15 +32,15 @@ export async function findOrphanedUsers(
   if (!observed.memberList.known || isFrozen(observed)) return null;
   const roles = await admin.roles().catch(() => null);
   if (roles === null) return null;
-  const made = roles.flatMap((role) => userOfRole(role) ?? []);
-  if (made.length === 0) return NONE;
+  const createdUsers = roles.flatMap((role) => userOfRole(role) ?? []);
+  if (createdUsers.length === 0) return NONE;
   const managed = await managedUsers(kube, observed.cluster);
   const orphans: string[] = [];
-  for (const name of made.filter((each) => !managed.has(each)).toSorted()) {
-    const held = await admin.rolesOf(name).catch(() => null);
-    if (held === null) return null;
+  for (const name of createdUsers.filter((each) => !managed.has(each)).toSorted()) {
+    const userRoles = await admin.rolesOf(name).catch(() => null);
+    if (userRoles === null) return null;
     // A user without the role was created by a person, and only has the same name.
-    if (held.includes(roleOf(name))) orphans.push(name);
+    if (userRoles.includes(roleOf(name))) orphans.push(name);
   }
   if (orphans.length === 0) return NONE;
   const deleted = await recordedDeletions(kube, observed);
@@ -47,6 +50,7 @@ export async function findOrphanedUsers(
   };
 }
 
+/** Resolves to the names of the cluster's users that have a QuorateUser. */
 async function managedUsers(kube: KubeApi, cluster: QuorateCluster): Promise<ReadonlySet<string>> {
   const { name, namespace = "" } = cluster.metadata;
   const { items } = await kube.list<QuorateUser>(QUORATE_USER, { namespace });
@@ -54,13 +58,15 @@ async function managedUsers(kube: KubeApi, cluster: QuorateCluster): Promise<Rea
   return new Set(own.map(({ metadata, spec }) => spec.userName ?? metadata.name));
 }
 
+/** Resolves to the users that were deleted from this cluster, or from the cluster whose data has just been restored into it. */
 async function recordedDeletions(
   kube: KubeApi,
   observed: ObservedState,
 ): Promise<ReadonlySet<string>> {
   const { name, namespace = "" } = observed.cluster.metadata;
   const deleted: string[] = [];
-  for (const cluster of new Set([name, (await restoredCluster(kube, observed)) ?? name])) {
+  const restoredFrom = (await restoredCluster(kube, observed)) ?? name;
+  for (const cluster of new Set([name, restoredFrom])) {
     const ref = { namespace, name: clusterNames(cluster).deletedUsers };
     deleted.push(...deletedUsersIn(await kube.get<ConfigMap>(CONFIG_MAP, ref), cluster));
   }

@@ -3,6 +3,7 @@
  * list as a learner. The operator then gives the learner a boot ticket, and promotes it when it has caught up. New members and
  * replaced ones join in the same way.
  *
+ * A slot is what belongs to one ordinal of the StatefulSet: the pod, the claim, and the entry in the member list (`slot.member`).
  * `slot.boot` is what the pod reports about its disk and its start. `journal.boot` has the boot files, which tell each pod
  * whether it may join (the ticket), and as which member it may run (the fence).
  */
@@ -37,31 +38,32 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
   if (operation.abandoned !== null)
     return planJoinRollback(view, operation, slot, operation.abandoned);
   if (slot?.member != null && !slot.member.isLearner) {
-    const boot = revoked(view, slot.name);
-    return finish(view, "Done", `${slot.name} is a voter`, { boot });
+    const withoutTicket = revoked(view, slot.name);
+    return finish(view, "Done", `${slot.name} is a voter`, { boot: withoutTicket });
   }
+  // Copying a large database may take a learner longer than the deadline of a step allows.
   const extension = slot?.member == null ? null : extendDeadline(view, operation, slot);
   if (extension !== null) return extension;
   const reason = reasonToAbandon(view, operation);
   if (reason !== null) return proceed(view, operation, { step: "Abandon", abandoned: reason });
-  if (slot?.member == null)
-    return slot === null
-      ? wait("AwaitPod", `${operation.member} has no pod yet`)
-      : planAnnouncement(view, slot);
-  return slot.pod === null
-    ? wait("AwaitPod", `${operation.member} has no pod yet`)
-    : planPromotion(view, operation, slot, slot.member.id);
+  if (slot === null) return wait("AwaitPod", `${operation.member} has no pod yet`);
+  if (slot.member === null) return planAnnouncement(view, slot);
+  if (slot.pod === null) return wait("AwaitPod", `${operation.member} has no pod yet`);
+  return planPromotion(view, operation, slot, slot.member.id);
 }
 
 /**
- * Returns what may interrupt the join. While a learner is joining in time or is being removed, only an outage may. Otherwise, any
- * other waiting work may interrupt the join too.
+ * Returns what may interrupt the join:
+ * - While the join is being undone, only an outage.
+ * - Before the learner is in the member list, any waiting work, such as a repair or a newer spec.
+ * - After that, only an outage, because the learner will probably be promoted soon.
+ * - Once the join has taken too long, any waiting work again. Except in an outage, the learner is removed first.
  */
 export function exitOfJoin(view: ClusterView, operation: Operation<"AddMember">): Exit {
   if (operation.abandoned !== null) return { yieldsTo: "outage" };
   if (slotOf(view, operation.member)?.member == null) return { yieldsTo: "otherWork" };
-  // A learner that makes progress will be promoted soon. But a learner whose deadline was extended must not delay repairs any
-  // longer than the original deadline allowed.
+  // The deadline may have been extended for a learner that is catching up. That must not delay repairs, so the time since the
+  // start counts too.
   const isSlow = view.observed.now - Date.parse(operation.startedAt) > STEP_MS;
   if (!isSlow && !isLate(view, operation)) return { yieldsTo: "outage" };
   return {
@@ -86,12 +88,14 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
     return "the join of the additional member is taking too long";
   if (surge?.ordinal === ordinal && volumeMove !== undefined && !isMoveWanted(view))
     return "the move to new volumes was canceled";
+  // The member is surplus if the cluster no longer needs its ordinal, such as ordinal 3 after a change from 5 replicas to 3.
   const isSurplus = neededMembers(view, wanted) <= ordinal && ordinal > 0;
-  // The join of a surplus member continues if the spec asks for hibernation, or if the member fills a gap below a voter.
+  // A surplus member joins anyway if the spec asks for hibernation, or if a voter has a higher ordinal, so that it fills a gap.
   const wantsHibernation = wanted <= 0;
   const fillsGap = ordinal < view.voters.length;
   if (isSurplus && !wantsHibernation && !fillsGap) return `the spec asks for ${wanted} members now`;
-  // Another member that needs to be replaced, and that may be removed without waiting for this join.
+  // Only one operation runs at a time, so the join gives way to another member that needs to be replaced. It does not if that
+  // replacement would wait for this join, or if the removal would leave fewer than two voters.
   const broken = view.slots.find(
     (slot) =>
       slot.name !== operation.member &&
@@ -103,7 +107,10 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
   return null;
 }
 
-/** Adds the learner to the member list once its pod waits with an empty disk, and no older ticket is left. */
+/**
+ * Returns the next step toward adding the learner to the member list. The learner is added once its pod waits with an empty disk,
+ * no older boot file is left, and enough members are healthy. Until then, the step removes an obstacle or waits.
+ */
 export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   const { boot, claim, pod } = slot;
   if (pod === null && claim !== null && isTerminating(claim))
@@ -112,11 +119,11 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
       `the claim ${claim.metadata.name} is still being deleted. After that, ${slot.name} starts with a new claim`,
     );
   if (pod === null) return wait("AwaitPod", `${slot.name} has no pod yet`);
-  const [other] = view.learners;
-  if (other !== undefined)
+  const [otherLearner] = view.learners;
+  if (otherLearner !== undefined)
     return wait(
       "AwaitLearner",
-      `${slot.name} cannot join while there is another learner: ${other.peerUrls.join(", ")}`,
+      `${slot.name} cannot join while there is another learner: ${otherLearner.peerUrls.join(", ")}`,
     );
   const file = bootFileOf(view, slot.name);
   if (file.ticket !== null || file.fence !== null)
@@ -138,13 +145,14 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   const { transport } = slot;
   if (transport !== null && !slot.peerUrl.startsWith(`${advertisedBy(transport)}:`))
     return { kind: "deletePod", name: slot.name, uid: slot.pod?.metadata.uid ?? "" };
-  // The members would reject the addition otherwise, because they count the new member as failed.
+  // The members reject an addition unless they would still have a quorum with one more voter that is down.
   const quorum = quorumOf(view.voters.length + 1);
   if (view.voters.length > 1 && healthyVoters(view) < quorum)
     return wait("AwaitQuorum", `${quorum} healthy members are needed before ${slot.name} is added`);
   return { kind: "memberAdd", peerUrl: slot.peerUrl };
 }
 
+/** Returns the next step for the learner `id`: issue its ticket, wait until it has started and caught up, and promote it. */
 function planPromotion(
   view: ClusterView,
   operation: Operation<"AddMember">,
@@ -158,7 +166,8 @@ function planPromotion(
   if (boot === null || isTerminating(assertDefined(slot.pod, "the slot has a pod")))
     return wait("AwaitStart", `${slot.name} has not started: ${describePod(view, slot)}`);
   if (boot.phase === "AwaitingTicket") {
-    // The pod has an empty disk. Only a learner that has started has its ticket revoked, or its name in the member list.
+    // The pod has an empty disk, so the learner either has not started yet or has lost its disk. A start leaves two traces: the
+    // learner's name appears in the member list, and the operator revokes its ticket.
     const hasRunBefore = ticket === null || slot.member?.name !== "";
     return hasRunBefore
       ? proceed(view, operation, {

@@ -1,6 +1,8 @@
 /**
- * Chooses the members' pull policy if the spec has none. The choice is saved in the accepted spec, so a newer operator restarts
- * no member.
+ * Chooses the members' `imagePullPolicy` if the spec has none. The default is `IfNotPresent`, except for the default image name.
+ * Anyone could publish an image under that name, so it gets `Never` unless the operator is configured to pull it.
+ *
+ * The choice is saved in the accepted spec, so that a newer operator with other defaults restarts no member.
  */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { defaultPullPolicy, repositoryOf } from "../../runtime/config.ts";
@@ -10,33 +12,35 @@ import type { ObservedState } from "../model/observed-state.ts";
 import { buildOf } from "./formats.ts";
 
 /**
- * Returns the spec with its pull policy. `before` is the members' current container, if there is one. Members that already pull
- * from a repository continue to do so.
+ * Returns the spec with its pull policy. `currentContainer` is the members' container, if they have one yet. If it is already
+ * allowed to pull from the same repository, it stays allowed, even if the default is `Never`.
  */
 export function withPullPolicy(
   { cluster, defaults }: ObservedState,
   source: TemplateSource,
-  before: { readonly image?: unknown; readonly imagePullPolicy?: unknown } | undefined,
+  currentContainer: { readonly image?: unknown; readonly imagePullPolicy?: unknown } | undefined,
 ): DefaultedClusterSpec {
   const { spec } = source;
   if (cluster.spec.image?.pullPolicy !== undefined) return spec;
   const { image } = buildOf(source);
-  const isPulled =
-    typeof before?.image === "string" &&
-    repositoryOf(before.image) === repositoryOf(image) &&
-    before.imagePullPolicy !== "Never";
-  const pullPolicy = isPulled
+  const alreadyPullsRepository =
+    typeof currentContainer?.image === "string" &&
+    repositoryOf(currentContainer.image) === repositoryOf(image) &&
+    currentContainer.imagePullPolicy !== "Never";
+  const pullPolicy = alreadyPullsRepository
     ? "IfNotPresent"
     : defaultPullPolicy(image, defaults.pullsDefaultImage);
   return { ...spec, image: { ...spec.image, pullPolicy } };
 }
 
-/** Returns the result of `withPullPolicy` for a spec that is about to replace the accepted spec. */
+/**
+ * Like `withPullPolicy`, for a spec that is about to replace the accepted spec. The accepted spec gives the current container.
+ */
 export function withNextPullPolicy(
   { observed, journal: { accepted, pinned } }: ClusterView,
   spec: DefaultedClusterSpec,
 ): DefaultedClusterSpec {
   const { image } = buildOf({ spec: accepted.spec, pinned });
-  const before = { image, imagePullPolicy: accepted.spec.image.pullPolicy };
-  return withPullPolicy(observed, { spec, pinned }, before);
+  const currentContainer = { image, imagePullPolicy: accepted.spec.image.pullPolicy };
+  return withPullPolicy(observed, { spec, pinned }, currentContainer);
 }

@@ -1,4 +1,7 @@
-/** Removes a member, its disk and its pod. The new pod waits with an empty disk, and `AddMember` lets it join like any other. */
+/**
+ * Plans the steps of the operation `ReplaceMember`: it removes a member from the member list, and then deletes its claim and its
+ * pod. The new pod waits with an empty disk, and `AddMember` lets it join like any other.
+ */
 import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
@@ -25,9 +28,9 @@ export function planReplaceMemberStep(
   if (view.memberList === null) return awaitMemberList();
   const slot = slotOf(view, operation.member);
   if (slot === null) return finish(view, "Done", `${operation.member} does not exist`);
-  // A member with the same peer URL and another ID is already the replacement.
   if (slot.member !== null && slot.member.id === operation.memberId)
     return remove(view, operation, slot, slot.member.id);
+  // A member with the same peer URL and another ID is already the replacement.
   if (slot.member !== null) return finish(view, "Done", `${slot.name} was already replaced`);
   return deleteDiskAndPod(view, operation, slot);
 }
@@ -37,10 +40,11 @@ export function planReplaceMemberStep(
  * is still deleted later.
  */
 export function exitOfReplacement(view: ClusterView, operation: Operation<"ReplaceMember">): Exit {
-  const beside = withAbandonedReplacement(view.journal, operation);
-  return { ...exitOfRemoval(view, operation), beside };
+  const journalChanges = withAbandonedReplacement(view.journal, operation);
+  return { ...exitOfRemoval(view, operation), beside: journalChanges };
 }
 
+/** Returns the next step toward removing the member from the member list. */
 function remove(
   view: ClusterView,
   operation: Operation<"ReplaceMember">,
@@ -58,14 +62,15 @@ function remove(
       `${slot.name} cannot be removed yet (${operation.reason}): ${why}`,
     );
   }
-  // Only a member that still serves waits for a backup. That is a member whose replacement was requested (`Asked`), or a member
-  // with a deleted claim, which may be healthy until its pod stops.
+  // A backup may be reading from a member that still serves, so the removal waits for it. Two kinds of member still serve: one
+  // that is replaced on request (`Asked`), and one whose claim was deleted, which may be healthy until its pod stops.
   const isServing =
     operation.reason === "Asked" || (operation.reason === "ClaimDeleted" && mayServe(view, slot));
   if (isServing && isBackupReading(view.observed))
     return wait("AwaitBackup", "a backup is reading from a member");
   if (operation.reason === "Asked" && view.leader?.name === slot.name) {
-    const targetId = successorsOf(view)[0]?.member?.id;
+    const nextLeader = successorsOf(view)[0];
+    const targetId = nextLeader?.member?.id;
     if (targetId !== undefined) return { kind: "moveLeader", from: slot.name, targetId };
   }
   return { kind: "memberRemove", id };
@@ -87,23 +92,26 @@ function deleteDiskAndPod(
     return write(view, { boot: withBootFile(journal, slot.name, null) });
   const { claim, pod } = slot;
   const claimUid = claim?.metadata.uid ?? null;
-  // `isKept` means that a finalizer keeps the deleted pod.
+  // The wait ends at the deadline, or as soon as it is clear that a finalizer keeps the deleted pod.
   const isDoneWaiting = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
-  // The operation has the UIDs of the old claim and the old pod, because their successors have the same names.
+  // The new claim and the new pod have the same names as the old ones, so the old ones are recognized by their UIDs.
   if (claim !== null && claimUid !== null && claimUid === operation.claimUid) {
     if (!isTerminating(claim))
       return {
         kind: "deleteClaim",
         name: claim.metadata.name,
         uid: claimUid,
+        // The deletion fails if a member still has this peer URL.
         vacated: slot.peerUrl,
       };
+    // Kubernetes keeps a deleted claim until the pod that uses it is gone.
     if (pod !== null && !isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: pod.metadata.uid ?? "" };
     if (!isDoneWaiting)
       return wait("AwaitDiskGone", `the claim ${claim.metadata.name} is still being deleted`);
   }
-  // A pod that never ran does not protect its claim, and would wait forever for the deleted claim.
+  // The old pod can outlast its claim, because a pod that never ran does not keep a claim from being deleted. Such a pod would
+  // wait forever for that claim.
   if (pod !== null && pod.metadata.uid === operation.podUid) {
     if (!isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: operation.podUid };

@@ -4,7 +4,7 @@
  * steps. An old volume is deleted only while all members are healthy.
  *
  * A surge member on a new volume joins first, and proves that the new settings work. Until then (`awaitsProof`), the
- * StatefulSet's claim template keeps the earlier settings.
+ * StatefulSet's claim template keeps the earlier settings. Messages call the surge member the "additional member".
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -41,6 +41,7 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
   const { journal, observed } = view;
   if (journal.volumeMove !== undefined) return planNextMember(view);
   const move = { task: task.metadata.uid ?? "", startedAt: new Date(observed.now).toISOString() };
+  // An obstacle, such as an unhealthy member, may pass, so the task waits for a while. The checks after that fail it at once.
   const obstacle = obstacleOf(view);
   if (obstacle === null && onOutdatedVolumes(view).length === 0)
     return end(view, move, "Done", NOTHING_OUTDATED);
@@ -48,15 +49,15 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
     return isIdleTooLong(view, task.metadata.creationTimestamp)
       ? end(view, move, "Failed", `nothing was changed, because ${obstacle}`)
       : null;
-  const refusal = excessDataText(view) ?? retainedClaimText(view);
-  if (refusal !== null) return end(view, move, "Failed", `nothing was changed, because ${refusal}`);
+  const blocker = excessDataText(view) ?? retainedClaimText(view);
+  if (blocker !== null) return end(view, move, "Failed", `nothing was changed, because ${blocker}`);
   const formerClass = onOutdatedVolumes(view)[0]?.claim?.spec?.storageClassName ?? "";
   return write(view, { ...withSurge(view, { formerClass }), volumeMove: move });
 }
 
 /** Creates the claim of the surge member before its pod, because the claim template has the earlier settings. */
 export function planSurgeClaim(view: ClusterView): Action | null {
-  const slot = surgeOf(view);
+  const slot = surgeSlotOf(view);
   if (slot === null || view.journal.surge?.isOver === true || !isMoveWanted(view)) return null;
   return slot.claim === null && slot.pod === null
     ? { kind: "createNewVolume", ordinal: slot.ordinal }
@@ -71,21 +72,23 @@ export function planVolumeMoveEnd(view: ClusterView): Action | null {
   const move = view.journal.volumeMove;
   if (move === undefined) return null;
   const outdated = namesOf(onOutdatedVolumes(view));
-  const rest = outdated === "" ? "" : `. Members on outdated volumes: ${outdated}`;
-  if (!isMoveWanted(view)) return end(view, move, "Abandoned", `${TASK_DELETED}${rest}`);
+  const outdatedNote = outdated === "" ? "" : `. Members on outdated volumes: ${outdated}`;
+  if (!isMoveWanted(view)) return end(view, move, "Abandoned", `${TASK_DELETED}${outdatedNote}`);
   const failure = failureOf(view, move);
-  if (failure !== null) return end(view, move, "Failed", `${failure}${rest}`);
+  if (failure !== null) return end(view, move, "Failed", `${failure}${outdatedNote}`);
   return outdated === "" && obstacleOf(view) === null
     ? end(view, move, "Done", NOTHING_OUTDATED)
     : null;
 }
 
 /**
- * Recreates the unbound claim of a joining member after the StorageClass has changed. If the new class runs out of volumes in the
- * middle of a move, going back to the old class must help the waiting member.
+ * Recreates the unbound claim of a joining member if its StorageClass is no longer the one in the spec. For example, the new
+ * class may run out of volumes in the middle of a move, and the user then goes back to the old class. The waiting member's claim
+ * still asks for the new class, and would never be bound.
  */
 export function planStrandedJoin(view: ClusterView): Action | null {
   if (view.memberList === null || view.spec.storage.storageClassName === undefined) return null;
+  // Until the claim template is updated, a recreated claim would get the same class again.
   if (isTemplateOutdated(view)) return null;
   const joining = view.slots.filter(
     (slot) => slot.member === null && slot.ordinal < view.journal.size && !isSurge(view, slot),
@@ -110,9 +113,10 @@ export function describeVolumeMove(view: ClusterView): string {
 
 function planNextMember(view: ClusterView): Action {
   const obstacle = obstacleOf(view);
-  // An impaired member goes first, because it may be the reason for the move. A healthy leader goes last,
-  // so that leadership moves only once.
-  const rank = (slot: MemberSlot): number => Number(slot === view.leader) - Number(slot.isImpaired);
+  // The lowest rank goes first. That is an impaired member (-1), because it may be the reason for the move. A healthy leader (1)
+  // goes last, so that leadership moves only once.
+  const rank = (slot: MemberSlot): number =>
+    (slot === view.leader ? 1 : 0) - (slot.isImpaired ? 1 : 0);
   const [next] = onOutdatedVolumes(view).toSorted((a, b) => rank(a) - rank(b));
   if (obstacle === null && next !== undefined) return beginReplacement(view, next, "Asked", null);
   return wait("AwaitMove", `members are moving to new volumes: ${obstacle ?? NOTHING_OUTDATED}`);
@@ -130,6 +134,7 @@ function obstacleOf(view: ClusterView): string | null {
   const unhealthy = slots.find(({ ordinal, isHealthy }) => ordinal < size && !isHealthy);
   if (unhealthy !== undefined)
     return unboundText(view) ?? `${unhealthy.name} is not a healthy voter`;
+  // All pods below `size` are healthy voters, so an unhealthy voter or a learner cannot be one of them.
   if (voters.length !== healthyVoters(view) || view.learners.length > 0)
     return "the cluster has a member without a pod";
   const alarms = valueOf(observed.alarms);
@@ -145,10 +150,11 @@ function obstacleOf(view: ClusterView): string | null {
 /** Returns why the move has failed, or null if it has not. Unlike a repair, a move never continues without its surge member. */
 function failureOf(view: ClusterView, move: VolumeMove): string | null {
   const { journal, observed, spec } = view;
-  const slot = surgeOf(view);
+  const slot = surgeSlotOf(view);
+  // The surge member has the first ordinal after the regular members: with 3 replicas, it has the ordinal 3.
   if (slot === null || spec.replicas !== slot.ordinal)
     return "the number of members has changed during the move";
-  // `surge-end.ts` has given up on the surge member.
+  // During a move, the surge is over only if `surge-end.ts` has given up on the surge member.
   if (journal.surge?.isOver === true)
     return `the additional member ${slot.name} could not join with a new volume of ${classText(specOf(observed.cluster).storage)}: ${describePod(view, slot)}`;
   if (slot.claim !== null && !meets(slot.claim, specOf(observed.cluster).storage))
@@ -162,15 +168,16 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
 }
 
 /**
- * Whether the move has made no progress for too long. Later tasks wait for the move, so the move must not wait forever. The time
- * that operations take does not count.
+ * Whether more than `STEP_MS` have passed both since the time `since` and since the last operation succeeded. So a move that
+ * keeps replacing members is never idle. Later tasks wait for the move, so the move must not wait forever.
  */
 function isIdleTooLong({ journal, observed }: ClusterView, since: string = ""): boolean {
-  const last = journal.history.findLast(({ outcome }) => outcome === "Done");
-  const times = [since, last?.finishedAt ?? since].map((time) => Date.parse(time));
+  const lastSuccess = journal.history.findLast(({ outcome }) => outcome === "Done");
+  const times = [since, lastSuccess?.finishedAt ?? since].map((time) => Date.parse(time));
   return observed.now - Math.max(...times) > STEP_MS;
 }
 
+/** Returns a message that names a member whose claim has no volume yet, or null if there is none. */
 function unboundText({ journal, slots }: ClusterView): string | null {
   const slot = slots.find(
     ({ ordinal, claim }) => ordinal < journal.size && claim?.status?.phase === "Pending",
@@ -190,20 +197,23 @@ function excessDataText(view: ClusterView): string | null {
     return `the data leaves too little room on the new volume of ${cramped.name}: ${REMEDIES.makeDataFit()}`;
   const bytes = sizeOfExcessData(view);
   if (bytes === null) return null;
-  const [data, quota] = [bytes, quotaBackendBytes(specOf(view.observed.cluster))].map((each) =>
-    roundedQuantity(each, 2),
-  );
+  const quotaBytes = quotaBackendBytes(specOf(view.observed.cluster));
+  const data = roundedQuantity(bytes, 2);
+  const quota = roundedQuantity(quotaBytes, 2);
   return `the database takes ${data}, which leaves too little room in the new quota of ${quota}: ${REMEDIES.makeDataFit()}`;
 }
 
-/** Returns a message if a claim from before a scale-in still has the ordinal that the surge member needs, and otherwise null. */
+/**
+ * Returns a message if a claim that was kept after a scale-in is in the way of the surge member, and otherwise null. The surge
+ * member would get the ordinal `journal.size`, and so a claim of the same name.
+ */
 function retainedClaimText({ journal, observed, slots }: ClusterView): string | null {
   if (!slots.some(({ ordinal }) => ordinal === journal.size)) return null;
   const name = claimName(observed.cluster.metadata.name, journal.size);
   return `the retained claim ${name} has the name that the claim of the additional member needs: ${REMEDIES.deleteClaimBeforeMove()}`;
 }
 
-function surgeOf(view: ClusterView): MemberSlot | null {
+function surgeSlotOf(view: ClusterView): MemberSlot | null {
   return view.slots.find((slot) => isSurge(view, slot) && slot.ordinal < view.journal.size) ?? null;
 }
 

@@ -1,7 +1,11 @@
 /**
  * Reads and writes one value file, which holds large records outside LevelDB. Only the process that creates a file appends to it.
- * A finished file is sealed by appending its index (see `file-index.ts`). A deleted record is dead, but stays in the file until
- * the live records are rewritten into a new file.
+ * A finished file is sealed by appending its index. A deleted record is dead, but stays in the file until the live records are
+ * rewritten into a new file.
+ *
+ * A file begins with a random salt, which the index repeats, so that a client's data cannot be mistaken for an index. Each record
+ * has a header and a value, and the value is the payload followed by a CRC. `file-index.ts` has the exact format. Methods
+ * identify a record by `at`, its number in the file, counted from 0.
  */
 import { randomBytes } from "node:crypto";
 import { readSync } from "node:fs";
@@ -59,7 +63,7 @@ export class ValueFile {
   isFaulty = false;
   readonly #salt: Uint8Array;
   #handle: FileHandle;
-  /** The number of holders that keep the file open: the store, and each view or read that may need the file. */
+  /** The number of holders that keep the file open: the store, and each read or view (snapshot of the store) that may need it. */
   #holders = 1;
   #unsyncedBytes = 0;
 
@@ -78,9 +82,9 @@ export class ValueFile {
     try {
       const { size } = await handle.stat();
       const salt = Uint8Array.from(await readAt(handle, 0, SALT_BYTES));
-      const sealed = await readIndex(handle, size, salt);
-      const index = sealed ?? FileIndex.ofHeaders(await readAt(handle, 0, size));
-      return new ValueFile(path, handle, { salt, index, isSealed: sealed !== null });
+      const storedIndex = await readIndex(handle, size, salt);
+      const index = storedIndex ?? FileIndex.ofHeaders(await readAt(handle, 0, size));
+      return new ValueFile(path, handle, { salt, index, isSealed: storedIndex !== null });
     } catch (error) {
       await handle.close();
       throw error;
@@ -96,6 +100,7 @@ export class ValueFile {
     prepareCachedReads(handle.fd);
   }
 
+  /** The size of the file. `index.bytes` is where the records end, and `index.encodedBytes` is the size of the index itself. */
   get bytes(): number {
     return this.index.bytes + (this.isSealed ? this.index.encodedBytes : 0);
   }
@@ -170,9 +175,10 @@ export class ValueFile {
     const from = this.index.offsetOf(at) + HEADER_BYTES;
     let done = 0;
     try {
-      // A read of 0 bytes means the end of the file. `more` starts at -1 only to enter the loop.
-      for (let more = -1; more !== 0 && done < into.length; done += more) {
-        more = readSync(this.#handle.fd, into, done, into.length - done, from + done);
+      while (done < into.length) {
+        const bytesRead = readSync(this.#handle.fd, into, done, into.length - done, from + done);
+        if (bytesRead === 0) break;
+        done += bytesRead;
       }
     } catch (error) {
       this.#onReadFailed(error);
@@ -218,6 +224,7 @@ export class ValueFile {
     const { index, isSealed } = this;
     const { count } = index;
     using scan = this.beginScan();
+    // Each round reads and checks the records [from, end), which take about `CHUNK_BYTES`.
     for (let from = 0, end = 0; from < count; from = end) {
       const origin = index.offsetOf(from);
       scan.reach(origin);
@@ -292,10 +299,10 @@ async function readIndex(
   salt: Uint8Array,
 ): Promise<FileIndex | null> {
   if (size < TRAILER_BYTES) return null;
-  const bytes = indexBytesOf(await readAt(handle, size - TRAILER_BYTES, TRAILER_BYTES), salt);
-  if (bytes === 0 || bytes > size) return null;
-  const index = FileIndex.decode(await readAt(handle, size - bytes, bytes));
-  return index?.bytes === size - bytes ? index : null;
+  const indexBytes = indexBytesOf(await readAt(handle, size - TRAILER_BYTES, TRAILER_BYTES), salt);
+  if (indexBytes === 0 || indexBytes > size) return null;
+  const index = FileIndex.decode(await readAt(handle, size - indexBytes, indexBytes));
+  return index?.bytes === size - indexBytes ? index : null;
 }
 
 /** Reads `size` bytes at `offset`, or fewer if the file ends before that. */
@@ -304,10 +311,13 @@ async function readAt(handle: FileHandle, offset: number, size: number): Promise
   return bytes.subarray(0, await readInto(handle, offset, bytes));
 }
 
+/** Fills `into` with the bytes at `offset`. Resolves to their number, which is smaller if the file ends first. */
 async function readInto(handle: FileHandle, offset: number, into: Uint8Array): Promise<number> {
   let done = 0;
-  for (let more = -1; more !== 0 && done < into.length; done += more) {
-    more = (await handle.read(into, done, into.length - done, offset + done)).bytesRead;
+  while (done < into.length) {
+    const { bytesRead } = await handle.read(into, done, into.length - done, offset + done);
+    if (bytesRead === 0) break;
+    done += bytesRead;
   }
   return done;
 }

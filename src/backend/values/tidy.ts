@@ -1,7 +1,10 @@
 /**
- * Decides which value files are rewritten to free the space of dead (deleted) records, and converts a store between its formats.
- * In format 1, LevelDB holds large records whole. In format 2, they are in value files, and LevelDB holds their summaries.
- * `writer.usesValueFiles` is true if the store should be in format 2.
+ * Decides which value files are rewritten to free the space of dead (deleted) records, and converts a store between its formats:
+ * - In format 1, LevelDB holds large records whole.
+ * - In format 2, they are in value files, and LevelDB holds only a short summary of each.
+ *
+ * `writer.usesValueFiles` is true if the store should be in format 2. Records are ordered by revision, and each value file holds
+ * one range of them. `Parts` has the components of the store, of which `records` is LevelDB. `rewrite.ts` moves the records.
  *
  * The work is done in runs, each of which takes steps until nothing is due. A routine run is the periodic one. A thorough run is
  * part of a defragmentation, and also rewrites files with few dead records.
@@ -28,7 +31,10 @@ import {
 } from "./rewrite.ts";
 import { isLarge, LARGE_VALUE_BYTES } from "./summary.ts";
 
-/** This file says that LevelDB holds no large record, so that a start need not look for one. No data depends on it. */
+/**
+ * The name of a marker file, which says that LevelDB holds no large record, so that a start need not look for one. No data
+ * depends on the file.
+ */
 export const SEPARATED = "SEPARATED";
 /**
  * A file is rewritten if more than this share of it is dead. At one half, a rewrite copies at most a byte for each byte it frees.
@@ -41,7 +47,7 @@ const SMALL_SHARE = 1 / 4;
  * worth of records were converted.
  */
 const UNCOMPACTED_FILES = 4;
-/** The most slices of records that one step of a conversion searches for large ones. */
+/** One step of a conversion searches at most this many slices (batches of rows from LevelDB) for large records. */
 const SEARCH_SLICES = 32;
 /** Makes `slicesOf` return summaries instead of reading the value files. */
 const AS_SUMMARIES = true;
@@ -72,13 +78,14 @@ export function conversionGrowth({ count, bytes }: Pick<BucketTotals, "count" | 
 }
 
 export class Tidier {
-  /** Size of converted records that LevelDB still holds, too. */
+  /** The size of the records that were moved to value files, but still take space in LevelDB until its tables are compacted. */
   duplicateBytes = 0;
   /** Whether a step is in progress, which may create a file. */
   isWorking = false;
-  /** See `Values.pauseConversion`. */
+  /** Whether the conversion to format 2, which needs more space, is paused. Dead records are still freed. */
   isPaused = false;
   readonly #parts: Parts;
+  /** Counts the runs. It serves only as the clock for `#skippedUntil`. */
   #runs = 0;
   /** The run in which each unreadable file is tried again. */
   readonly #skippedUntil = new WeakMap<ValueFile, number>();
@@ -87,30 +94,30 @@ export class Tidier {
    * revisions could keep the run from ever ending.
    */
   #thoroughFiles = new WeakSet<ValueFile>();
-  /**
-   * Where the search for whole large records in LevelDB continues; null if none are left. This is valid only while
-   * `ValueWriter.wholeRecords` equals `#wholeRecordsAtSearch`.
-   */
+  /** The key at which the search for whole large records in LevelDB continues, or null if the search is complete. */
   #searchFrom: Uint8Array | null;
   /**
-   * The value of `ValueWriter.wholeRecords`, which counts large records written whole to LevelDB, when the search for them began.
+   * The value of `writer.wholeRecords` when the search began. That counter changes whenever large records are written whole to
+   * LevelDB. The search may have missed those, so it starts over if the two differ.
    */
   #wholeRecordsAtSearch = 0;
   /** The key from which LevelDB has not been compacted since its records were converted. */
   #uncompactedFrom: Uint8Array = KEYS.from;
   #hasSeparatedFile: boolean;
   /**
-   * During a conversion back to format 1: the file whose records were copied to LevelDB, and the views that may still see their
-   * summaries.
+   * During a conversion back to format 1: the file whose records were just copied to LevelDB, and the views (snapshots of the
+   * store for readers) that were open at that time. Those views may still see the summaries of the records.
    */
   #copied: { readonly file: ValueFile; readonly views: readonly object[] } | null = null;
 
+  /** `found` describes the store when it was opened. `isMarked` says whether it had the file `SEPARATED`. */
   constructor(parts: Parts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
     this.#parts = parts;
     this.#hasSeparatedFile = found.isMarked;
     this.#searchFrom = found.isMarked || found.isEmpty ? null : KEYS.from;
   }
 
+  /** Whether the store is completely in the format that `writer.usesValueFiles` asks for. */
   get isConverted(): boolean {
     const { files, writer } = this.#parts;
     if (!writer.usesValueFiles) return !files.isUsed;
@@ -136,10 +143,11 @@ export class Tidier {
     const readErrors: unknown[] = [];
     while (this.#nextStep(pause) !== null) {
       await pause();
-      // `usesValueFiles` may have changed during the pause.
+      // The step is chosen again, because `usesValueFiles` may have changed during the pause.
       const step = this.#nextStep(pause);
       if (step !== null) await this.#runStep(step, readErrors);
     }
+    // The file with the latest delete was spared in this run (see `#isDue`). The next run spares it only after a new delete.
     files.shrinking = null;
     await this.#updateSeparatedFile();
     if (readErrors.length > 0) throw readErrors[0];
@@ -150,14 +158,15 @@ export class Tidier {
    * would fail the next step too, and is thrown.
    */
   async #runStep({ file, work }: Step, readErrors: unknown[]): Promise<void> {
-    const soundBefore = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
+    const filesWithoutFault = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
     this.isWorking = true;
     try {
       await work();
     } catch (error) {
       if (file === null || !isReadError(error)) throw error;
-      // If a file has just turned out to be faulty, the next attempt rewrites it alone, and reads none of its dead records.
-      const hasNewFault = soundBefore.some(({ isFaulty }) => isFaulty);
+      // A failed read can mark a file as faulty. Then it is worth trying again at once, because a faulty file is rewritten
+      // without its neighbors, and none of its dead records are read. Otherwise the file is skipped for a while.
+      const hasNewFault = filesWithoutFault.some(({ isFaulty }) => isFaulty);
       if (hasNewFault) return;
       this.#skippedUntil.set(file, this.#runs + SKIPPED_RUNS);
       readErrors.push(error);
@@ -230,13 +239,13 @@ export class Tidier {
     return file;
   }
 
-  /** Rewrites a file together with neighbors that are due or small, as many as fit into one. */
+  /** Rewrites a file together with neighbors that are due or small, as many as fit into one file of `fileBytes`. */
   async #reclaim(file: ValueFile): Promise<void> {
     const { all, active, fileBytes } = this.#parts.files;
     const group = [file];
     let room = fileBytes - file.liveBytes;
     // Returns whether `other` joins the group, and if so, subtracts its live records from `room`.
-    const admit = (other: ValueFile | undefined): other is ValueFile => {
+    const reserveRoom = (other: ValueFile | undefined): other is ValueFile => {
       // Files are not joined until the conversion is complete, because any number of whole records may lie between two files.
       if (!this.isConverted) return false;
       if (other === undefined || other === active || other.liveBytes > room) return false;
@@ -246,8 +255,9 @@ export class Tidier {
       return true;
     };
     const at = all.indexOf(file);
-    for (let other = at - 1; admit(all[other]); other--) group.unshift(all[other] as ValueFile);
-    for (let other = at + 1; admit(all[other]); other++) group.push(all[other] as ValueFile);
+    for (let other = at - 1; reserveRoom(all[other]); other--)
+      group.unshift(all[other] as ValueFile);
+    for (let other = at + 1; reserveRoom(all[other]); other++) group.push(all[other] as ValueFile);
     await rewrite(this.#parts, rangeOf(group), group);
   }
 
@@ -265,6 +275,7 @@ export class Tidier {
       this.#searchFrom = await this.#convertFrom(from);
       return;
     }
+    // The search is complete or paused, or many duplicates have piled up. Compacting the searched range frees the duplicates.
     const end = from ?? KEYS.end;
     await writer.flushing(async () => records.compact(this.#uncompactedFrom, end));
     this.#uncompactedFrom = end;
@@ -281,14 +292,14 @@ export class Tidier {
     const previous = fileUpTo(files.all, main, sub);
     // Files must not overlap. If the records begin within the range of an existing file, which happens only after an interrupted
     // conversion, that file is rewritten with them. Otherwise they get a new file, which ends before the following one.
-    const isWithin =
+    const isWithinPrevious =
       previous !== undefined && Buffer.compare(found.from, rangeOf([previous]).end) < 0;
-    const old = isWithin ? [await this.#ensureSealed(previous)] : [];
+    const replacedFiles = isWithinPrevious ? [await this.#ensureSealed(previous)] : [];
     const following = files.all[previous === undefined ? 0 : files.all.indexOf(previous) + 1];
     const limit = following === undefined ? KEYS.end : rangeOf([following]).from;
     const end = Buffer.compare(found.end, limit) < 0 ? found.end : limit;
-    const range = isWithin ? rangeOf(old) : { from: found.from, end };
-    this.duplicateBytes += await rewrite(this.#parts, range, old);
+    const range = isWithinPrevious ? rangeOf(replacedFiles) : { from: found.from, end };
+    this.duplicateBytes += await rewrite(this.#parts, range, replacedFiles);
     return range.end;
   }
 
@@ -299,7 +310,8 @@ export class Tidier {
   async #search(
     from: Uint8Array,
   ): Promise<{ readonly found: KeyRange | null; readonly next: Uint8Array | null }> {
-    let [first, last]: (Uint8Array | undefined)[] = [];
+    let first: Uint8Array | undefined;
+    let last: Uint8Array | undefined;
     let [bytes, slices] = [0, 0];
     let next: Uint8Array | null = null;
     for await (const slice of slicesOf(this.#parts, { from, end: KEYS.end }, AS_SUMMARIES)) {

@@ -28,7 +28,8 @@ export async function verifyArchive(
   const histories = await archive.inventory(signal);
   const problems: string[] = [];
   let [segments, bases, bytes] = [0, 0, 0];
-  const check = async (work: () => Promise<void>): Promise<boolean> => {
+  // Resolves to whether the file that `work` verifies is intact.
+  const recordIfDamaged = async (work: () => Promise<void>): Promise<boolean> => {
     try {
       await retryIfDamaged(work, log);
       return true;
@@ -42,17 +43,19 @@ export async function verifyArchive(
   for (const history of histories) {
     log(`reading ${archive.objects.uri(history.folder)}`);
     for (const base of history.bases.filter(({ isComplete }) => isComplete)) {
-      await check(() => verifyBase(archive, base, signal));
+      await recordIfDamaged(() => verifyBase(archive, base, signal));
       bases++;
     }
-    for (const { first, segments: stored } of runsOf(history)) {
+    // A run is a stretch of the log without a gap. The chain checks that each of its segments continues the one before.
+    for (const { first, segments: runSegments } of runsOf(history)) {
       let chain = new SegmentChain(first - 1, 0);
-      // A run is a stretch of the log without a gap, and the chain checks that each segment continues the one before. Two
-      // archivers may have stored the same entries. Segments that only repeat others are left out, as in a restore.
-      for (const range of pathAfter(stored, first - 1)) {
-        const isWhole = await check(() => verifyNext(archive, history, range, chain, signal));
+      // Two archivers may have stored the same entries. `pathAfter` leaves out segments that only repeat others, as in a restore.
+      for (const range of pathAfter(runSegments, first - 1)) {
+        const isIntact = await recordIfDamaged(() =>
+          verifyNextSegment(archive, history, range, chain, signal),
+        );
         // Start a new chain after a damaged segment, so that the later segments are still checked. The term 0 means unknown.
-        if (!isWhole) chain = new SegmentChain(range.last, 0);
+        if (!isIntact) chain = new SegmentChain(range.last, 0);
         segments++;
         bytes += range.bytes;
       }
@@ -83,7 +86,7 @@ async function verifyBase(
   await verifySnapshot(archive.objects, `${folder}/${manifest.file}`, expected, signal);
 }
 
-async function verifyNext(
+async function verifyNextSegment(
   archive: ArchiveStore,
   { folder }: History,
   range: StoredSegment,

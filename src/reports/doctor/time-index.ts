@@ -1,7 +1,13 @@
-/** Indexes items by time, to find those that happened at about the same time. */
+/**
+ * Indexes items such as events and faults by time. The rules of `doctor` use this to find what happened at about the same time,
+ * and so may be cause and effect.
+ */
 import type { Period } from "./fault.ts";
 
-/** Returns the items whose periods come within `NEAR_MS` of a period, in their original order. May return further items. */
+/**
+ * Searches the index. Returns the items whose periods come within `NEAR_MS` of `period`, in their original order. The result may
+ * have other items too, so the caller must still compare the times.
+ */
 export type Near<Item> = (period: Period) => readonly Item[];
 
 /** More than any rule allows between a cause and its effect. */
@@ -16,20 +22,22 @@ export function indexByTime<Item>(
   items: readonly Item[],
   periodOfItem: (item: Item) => Period,
 ): Near<Item> {
-  const slots = new Map<number, number[]>();
-  const long: number[] = [];
+  // Items are stored as their positions in `items`, so that a search can restore their order.
+  const positionsBySlot = new Map<number, number[]>();
+  const longItemPositions: number[] = [];
   for (const [at, item] of items.entries()) {
-    const own = slotsOf(periodOfItem(item), 0);
-    if (own === null) long.push(at);
-    for (const slot of own ?? []) {
-      if (!slots.has(slot)) slots.set(slot, []);
-      slots.get(slot)?.push(at);
+    const itemSlots = slotsOf(periodOfItem(item), 0);
+    if (itemSlots === null) longItemPositions.push(at);
+    for (const slot of itemSlots ?? []) {
+      if (!positionsBySlot.has(slot)) positionsBySlot.set(slot, []);
+      positionsBySlot.get(slot)?.push(at);
     }
   }
   return (period) => {
-    const found = slotsOf(period, NEAR_MS)?.flatMap((slot) => slots.get(slot) ?? []);
-    if (found === undefined) return items;
-    return [...new Set([...long, ...found])]
+    const searchedSlots = slotsOf(period, NEAR_MS);
+    if (searchedSlots === null) return items;
+    const positions = searchedSlots.flatMap((slot) => positionsBySlot.get(slot) ?? []);
+    return [...new Set([...longItemPositions, ...positions])]
       .toSorted((a, b) => a - b)
       .flatMap((at) => items[at] ?? []);
   };
