@@ -14,10 +14,12 @@ export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
   "network-thread": "src/grpc/threads/network-thread",
 };
 
+/** The dependencies in package.json. */
 export const MANIFEST = JSON.parse(readFileSync("package.json", "utf8")) as Readonly<
   Record<"dependencies" | "optionalDependencies", Readonly<Record<string, string>>>
 >;
 
+/** The options with which esbuild bundles the sources into ES modules for Node. */
 export const MODULES = {
   bundle: true,
   splitting: true,
@@ -38,6 +40,7 @@ export function licenses(bundles: readonly Metafile[]): string {
   const folders = bundles
     .flatMap(({ outputs }) => Object.values(outputs))
     .flatMap(({ inputs }) => Object.keys(inputs))
+    // Keeps the package's folder, such as node_modules/@grpc/grpc-js, and drops the project's own files.
     .flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
   return [...new Set(folders)]
     .toSorted()
@@ -54,5 +57,6 @@ function licenseIn(folder: string): string {
   const { license } = JSON.parse(read("package.json")) as { readonly license?: string };
   if (license === undefined) throw new Error(`${folder} has no license`);
   const readme = names.filter((name) => /^readme\.md$/i.test(name)).map(read);
-  return `${license}\n${/^#* *Licen[cs]e\b[^]*/im.exec(readme.join(""))?.[0] ?? ""}`;
+  const fromLicenseHeading = /^#* *Licen[cs]e\b[^]*/im.exec(readme.join(""))?.[0] ?? "";
+  return `${license}\n${fromLicenseHeading}`;
 }

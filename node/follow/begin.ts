@@ -1,7 +1,7 @@
 /**
- * Makes this cluster follow the cluster that has taken over from it in a switch, which is a planned takeover. No data is copied,
- * because the switch froze this cluster (stopped its writes) while both clusters had the same data. A cluster with any other
- * history is rejected.
+ * Implements `quorate ctl follow begin`, which turns a former primary into a standby of the cluster that has taken over from it.
+ * That works only after a switch, which is a planned takeover. The switch froze this cluster (stopped its writes) while both
+ * clusters had the same data, so no data has to be copied. A cluster with any other history is rejected.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
@@ -34,10 +34,10 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     );
   // Look for members whose release cannot follow a cluster, or is unknown.
   const includesUnknown = true;
-  const lacking = membersWithout(context, ENTRY_RULES.follow, includesUnknown);
-  if (lacking.length > 0)
+  const unsupportedMembers = membersWithout(context, ENTRY_RULES.follow, includesUnknown);
+  if (unsupportedMembers.length > 0)
     throw preconditionError(
-      `upgrade ${lacking.join(", ")} first, or start any of them that are not running`,
+      `upgrade ${unsupportedMembers.join(", ")} first, or start any of them that are not running`,
     );
   const client = await openOther(context.config.follow);
   try {
@@ -47,8 +47,9 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     const { follow, header } = status;
     // The other cluster's record of its takeover. The `ended…` fields say where in its own log it stopped following this cluster.
     const takeover = follow ?? storedFollow();
-    const reason = differenceFrom(context, takeover);
+    const reason = whyCannotFollow(context, takeover);
     if (reason !== null) throw preconditionError(reason);
+    // This cluster reads the other one's log from the entry after the takeover.
     const begin = storedFollow({
       source: FollowSource.quorate,
       clusterId: header?.clusterId ?? 0n,
@@ -66,20 +67,20 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
 }
 
 /** Returns why this cluster cannot follow the other one from the point of the takeover, or null if it can. */
-function differenceFrom(
+function whyCannotFollow(
   { identity, machine }: Pick<StandbyContext, "identity" | "machine">,
   takeover: StoredFollow,
 ): string | null {
-  const own = identity.clusterId.toString(16);
+  const ownId = identity.clusterId.toString(16);
   if (takeover.state !== FollowState.off)
     return "the other cluster follows another one itself: switch to it first";
   if (takeover.clusterId !== identity.clusterId)
     return takeover.clusterId === 0n
       ? "the cluster at --follow-endpoints has never taken over from another one"
-      : `the cluster at --follow-endpoints has taken over from ${takeover.clusterId.toString(16)}, and not from this one, ${own}`;
+      : `the cluster at --follow-endpoints has taken over from ${takeover.clusterId.toString(16)}, and not from this one, ${ownId}`;
   if (takeover.freezeId === 0n)
     return `the other cluster was promoted without a switch, so this one may have writes that it lacks: ${CREATE_AGAIN}`;
-  // A freeze is a CORRUPT alarm whose member ID identifies the switch.
+  // A freeze is stored as a CORRUPT alarm, with the ID of the switch (`freezeId`) in place of a member ID.
   if (!machine.alarms.isCorrupt(takeover.freezeId))
     return `the other cluster took over in a different switch from the one that froze this cluster: ${CREATE_AGAIN}`;
   if (takeover.source !== FollowSource.quorate)

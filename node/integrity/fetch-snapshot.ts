@@ -45,6 +45,7 @@ export async function fetchSnapshot(
     (bytes: Buffer) => bytes,
     new (grpcJs().Metadata)(),
   );
+  // This member has opened the call, so the snapshot arrives in its responses, and the receiver's replies go out as requests.
   const receiver = new SnapshotReceiver(
     {
       reply: (reply) => {
@@ -75,6 +76,7 @@ export async function fetchSnapshot(
   }
 }
 
+/** Provides the store into which the `SnapshotReceiver` writes. `done` resolves with its directory once it is complete. */
 class FetchTarget implements SnapshotTarget {
   readonly done: Deferred<string> = deferred<string>();
   readonly #parts: FetchParts;
@@ -98,6 +100,7 @@ class FetchTarget implements SnapshotTarget {
     const isRemoved = (): boolean => false;
     const refused = refusalOf(this.#parts.identity, handshake, isRemoved);
     if (refused !== "") return refused;
+    // The header's `mark` names the last log entry that the snapshot contains.
     return mark.index < this.#request.least
       ? "the snapshot ends before this member's log starts"
       : "";

@@ -3,10 +3,14 @@
  * had applied the log up to an index by a certain time. A mark is late if the entries since the previous mark may be more than a
  * few seconds older than that time, for example because the member was down.
  *
- * The member adds at most one mark a second, in memory and in the file `times`. It keeps the marks of a day, and older ones as
- * long as they tell the time of a version that the store has. The limits below allow about 16 MiB.
+ * The member adds at most one mark a second, in memory and in the file `times`. It keeps all marks of the last day. It keeps an
+ * older mark as long as the store has a version of a key that was written between the previous mark and that one, so that it can
+ * still tell when the key was written. The limits below allow about 16 MiB.
  *
- * The file is not synced, so a power cut may damage its end. Damage costs only marks: the file is read up to it.
+ * In this file, an index is that of a log entry, and a position is the number of a mark in the list, starting at 0.
+ *
+ * The file is not synced, so a power cut may damage its end. That loses only the marks from the first damaged one on. The file
+ * is a series of marks with this layout:
  *
  * ```
  * offset  0  8 bytes  index of the entry, big-endian as all numbers
@@ -33,8 +37,11 @@ const LATE_OFFSET = 24;
 const READERS_OFFSET = 25;
 const READERS_BYTES = 3;
 const CHECKED_BYTES = 28;
-/** How many marks are kept. An old mark is kept together with the previous mark, which tells where its revisions begin. */
-const KEPT: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128 * 1024 };
+/**
+ * How many marks are kept. Recent marks are kept without gaps: at least those of a day, and those since the last compaction up to
+ * `recentMax`. Up to `oldMax` older marks are kept, each together with the previous mark, which tells where its revisions begin.
+ */
+const KEPT_MARKS: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128 * 1024 };
 /** Unneeded marks are dropped, and the file is rewritten, after this many new marks. */
 const DROP_EVERY_MARKS = 3_600;
 /** A full buffer grows by this many marks. */
@@ -49,14 +56,15 @@ export class LogTimes {
   /** The marks as in the file, oldest first. */
   #bytes: Buffer;
   #count: number;
-  /** How many of the marks the file has, if it need not be rewritten. */
-  #saved: number;
+  /** How many of the marks are in the file. Meaningless while `#needsRewrite` is set. */
+  #savedCount: number;
   #needsRewrite: boolean;
   #saving: Promise<void> | null = null;
+  /** Whether the last save failed. Only the first failure of a series is logged. */
   #isFailing = false;
   /** When `note` was last called, whether or not it added a mark. */
   #notedUnixMs = 0;
-  #dropAtCount = KEPT.recentMin + DROP_EVERY_MARKS;
+  #dropAtCount = KEPT_MARKS.recentMin + DROP_EVERY_MARKS;
   #isDropping = false;
   /** How often all marks were discarded. `maybeThin` uses it to notice that its positions are no longer valid. */
   #resets = 0;
@@ -72,8 +80,8 @@ export class LogTimes {
     this.#logger = logger;
     this.#space = space;
     this.#bytes = bytes;
-    this.#count = validMarks(bytes);
-    this.#saved = this.#count;
+    this.#count = countValidMarks(bytes);
+    this.#savedCount = this.#count;
     this.#needsRewrite = this.#count * MARK_BYTES !== bytes.length;
     if (this.#needsRewrite)
       logger.warn({ path, marks: this.#count }, "discarded the damaged end of the log's times");
@@ -96,7 +104,10 @@ export class LogTimes {
     return position === this.#count ? null : this.#mark(position);
   }
 
-  /** Returns the marks between which the store reached `revision`. If no later mark exists yet, `now` takes its place. */
+  /**
+   * Returns the marks between which the store reached `revision`: `previous` is the last one before it, and `next` the first one
+   * at or after it. If there is no such `next` yet, `now`, the member's current state, takes its place.
+   */
   around(
     revision: number,
     now: Omit<LogMark, "isLate">,
@@ -105,6 +116,7 @@ export class LogTimes {
     if ((this.last?.index ?? 0) > now.index)
       return { previous: null, next: { ...now, isLate: true } };
     const position = this.#search((at) => this.#revisionOf(at) < revision);
+    // Entries after the last mark were applied since the last call of `note`, so `now` is late if that call is long ago.
     const isLate = Math.abs(now.unixMs - this.#notedUnixMs) > MARK_DELAY_MS_MAX;
     return {
       previous: position === 0 ? null : this.#mark(position - 1),
@@ -140,10 +152,10 @@ export class LogTimes {
     // Each mark ends a stretch of revisions. `findKept` looks for the stretches from which the store still has versions.
     const stretches = { count: this.#count, endOf: (at: number) => this.#revisionOf(at) };
     this.#isDropping = true;
-    const kept = await findKept(store, stretches, KEPT);
+    const kept = await findKept(store, stretches, KEPT_MARKS);
     this.#isDropping = false;
-    if (kept !== null && resets === this.#resets) this.#keep(kept);
-    this.#dropAtCount = Math.max(this.#count, KEPT.recentMin) + DROP_EVERY_MARKS;
+    if (kept !== null && resets === this.#resets) this.#keepOnly(kept);
+    this.#dropAtCount = Math.max(this.#count, KEPT_MARKS.recentMin) + DROP_EVERY_MARKS;
   }
 
   /** Waits for the write in progress. */
@@ -154,7 +166,7 @@ export class LogTimes {
   #append({ index, revision, unixMs, isLate }: LogMark, readers: number): void {
     const at = this.#count * MARK_BYTES;
     if (at + MARK_BYTES > this.#bytes.length) {
-      // A write in progress still reads the old bytes.
+      // The old buffer stays unchanged, because a write in progress may still read it.
       const grown = Buffer.alloc(at + GROWTH_MARKS * MARK_BYTES);
       this.#bytes.copy(grown, 0, 0, at);
       this.#bytes = grown;
@@ -171,18 +183,18 @@ export class LogTimes {
 
   /** Never rejects: the member works without the file, and the next call tries again. */
   async #save(): Promise<void> {
-    const isWhole = this.#needsRewrite;
+    const isRewrite = this.#needsRewrite;
     const count = this.#count;
-    const from = isWhole ? 0 : this.#saved;
+    const from = isRewrite ? 0 : this.#savedCount;
     const bytes = this.#bytes.subarray(from * MARK_BYTES, count * MARK_BYTES);
     this.#needsRewrite = false;
     try {
-      // A second copy could take the room that the store needs.
-      if (isWhole && !this.#space.fits(bytes.length)) throw new Error("the disk is nearly full");
-      if (isWhole)
+      // A rewrite briefly needs room for a second copy of the file, and the store may need that room.
+      if (isRewrite && !this.#space.fits(bytes.length)) throw new Error("the disk is nearly full");
+      if (isRewrite)
         await replaceFile(this.#path, (file) => file.writeFile(bytes), { isAdvisory: true });
       else await this.#appendToFile(bytes);
-      this.#saved = count;
+      this.#savedCount = count;
       this.#isFailing = false;
     } catch (error) {
       // The file's content is unknown after a failed write.
@@ -194,8 +206,8 @@ export class LogTimes {
   }
 
   /** Keeps only the marks at the positions `old` and from `recentFrom` on, and the mark before each of them. */
-  #keep({ recentFrom, old }: Kept): void {
-    // A write in progress still reads the old bytes.
+  #keepOnly({ recentFrom, old }: Kept): void {
+    // The marks are copied to a new buffer, because a write in progress may still read the old one.
     const kept = Buffer.alloc((2 * old.length + 1 + this.#count - recentFrom) * MARK_BYTES);
     let keptBytes = 0;
     let copiedEnd = 0;
@@ -267,7 +279,7 @@ function seal(bytes: Buffer, at: number): void {
 }
 
 /** The number of valid marks before the first invalid one. Their indexes ascend. */
-function validMarks(bytes: Buffer): number {
+function countValidMarks(bytes: Buffer): number {
   let last = 0n;
   let count = 0;
   for (let at = 0; at + MARK_BYTES <= bytes.length; at += MARK_BYTES, count++) {

@@ -1,6 +1,9 @@
 /**
- * Measures how long a read from the disk takes. The reads of clients cannot show that, because each member gets different reads,
- * most reads are cached, and LevelDB reads through page faults.
+ * Measures how long a read from the disk takes, for the health monitor, which decides whether the member is impaired. The probe
+ * reads one block with direct I/O, which bypasses the page cache.
+ *
+ * The reads of clients cannot serve as the measure, because each member gets different reads, most reads are cached, and LevelDB
+ * reads through page faults.
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
@@ -16,11 +19,12 @@ export class ReadProbe {
    * loop.
    */
   #file: Promise<FileHandle> | null = null;
-  #beganMs = Number.NEGATIVE_INFINITY;
+  #beganAtMs = Number.NEGATIVE_INFINITY;
   #isReading = false;
-  #lastMs = 0;
-  /** The event loop's total idle time when the latest read began, and its idle time during the last completed read. */
+  #lastDurationMs = 0;
+  /** The event loop's total idle time when the latest read began. */
   #idleBeforeMs = 0;
+  /** The event loop's idle time during the last completed read. */
   #lastIdleMs = 0;
 
   /** `path` is a file that is not empty, and seldom changes. */
@@ -30,7 +34,7 @@ export class ReadProbe {
 
   /** The duration of the last read, or of the one in progress if that is longer. */
   delayMs(nowMs: number): number {
-    return Math.max(this.#lastMs, this.#isReading ? nowMs - this.#beganMs : 0);
+    return Math.max(this.#lastDurationMs, this.#isReading ? nowMs - this.#beganAtMs : 0);
   }
 
   /** The part of `delayMs` in which the event loop had nothing to do. A busy loop learns late that the read has ended. */
@@ -40,9 +44,9 @@ export class ReadProbe {
 
   /** Reads one block, unless a read is in progress or the last one began less than `everyMs` ago. */
   async maybeRead(nowMs: number, everyMs: number): Promise<void> {
-    if (this.#isReading || nowMs - this.#beganMs < everyMs) return;
+    if (this.#isReading || nowMs - this.#beganAtMs < everyMs) return;
     this.#isReading = true;
-    this.#beganMs = nowMs;
+    this.#beganAtMs = nowMs;
     this.#idleBeforeMs = loopIdleMs();
     try {
       const file = await (this.#file ??= open(this.#path, constants.O_RDONLY | constants.O_DIRECT));
@@ -51,7 +55,7 @@ export class ReadProbe {
       // Errors are ignored. Some file systems have no direct I/O, and finding damage is the job of the scrub.
       this.close();
     }
-    this.#lastMs = performance.now() - nowMs;
+    this.#lastDurationMs = performance.now() - nowMs;
     this.#lastIdleMs = loopIdleMs() - this.#idleBeforeMs;
     this.#isReading = false;
   }

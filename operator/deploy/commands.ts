@@ -14,6 +14,7 @@ import { images, release } from "./release.ts";
 import { ARCHITECTURES, tarball } from "./tarball.ts";
 import { undeploy } from "./undeploy.ts";
 
+/** The flags of all scripts. A help text ends with the flag's default in parentheses, if there is one. */
 const FLAGS = {
   context: text(null, "context of the kubeconfig (the current one)"),
   namespace: text(null, "namespace of the sample cluster (that of the context)"),
@@ -27,39 +28,44 @@ const FLAGS = {
     `version in the name of the top folder, if an installer expects another (${ETCD_VERSION})`,
   ),
 };
+/** The width of the column of flag names in the help. */
 const NAME_COLUMNS = 18;
 type Flag = keyof typeof FLAGS;
 type Values = Partial<Record<Flag, string>>;
 
 interface Script {
-  readonly does: string;
+  readonly description: string;
   readonly flags: readonly Flag[];
   run(values: Values): void | Promise<void>;
 }
 
 const SCRIPTS: Readonly<Record<string, Script>> = {
   deploy: {
-    does: "Builds the image, loads it into kind, minikube or k3d or pushes it to --registry, and installs the operator and a cluster.",
+    description:
+      "Builds the image, loads it into kind, minikube or k3d or pushes it to --registry, and installs the operator and a cluster.",
     flags: ["context", "namespace", "registry", "builder", "storage-class"],
     run: deploy,
   },
   undeploy: {
-    does: "Deletes what `npm run deploy` has created, and keeps the data.",
+    description: "Deletes what `npm run deploy` has created, and keeps the data.",
     flags: ["context", "namespace"],
     run: undeploy,
   },
   release: {
-    does: "Builds images, tarballs, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
+    description:
+      "Builds images, tarballs, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
     flags: ["registry", "builder", "output"],
     run: release,
   },
   images: {
-    does: "Builds only the images of a release, for this machine's architecture. Publishes nothing.",
+    description:
+      "Builds only the images of a release, for this machine's architecture. Publishes nothing.",
     flags: ["registry", "builder", "output"],
     run: images,
   },
   tarball: {
-    does: "Builds a tarball for Linux with etcd, etcdctl and etcdutl, which need no Node.js.",
+    description:
+      "Builds a tarball for Linux with etcd, etcdctl and etcdutl, which need no Node.js.",
     flags: ["architecture", "etcd-version", "output"],
     run: tarball,
   },
@@ -70,11 +76,11 @@ function readFlags(name: string, table: FlagTable, args: string[]): Values {
   // npm takes the flags before `--` as its own settings, and passes them on only as `npm_config_` variables. Without this check,
   // the command would silently use another context than the one that the user named. `registry` is exempt, because npm has a
   // setting of that name.
-  const taken = flags.find(
+  const takenByNpm = flags.find(
     (flag) => flag !== "registry" && `npm_config_${flag.replace("-", "_")}` in process.env,
   );
-  if (taken !== undefined)
-    throw new Failure(`Put -- before the flags: npm run ${name} -- --${taken}=…`);
+  if (takenByNpm !== undefined)
+    throw new Failure(`Put -- before the flags: npm run ${name} -- --${takenByNpm}=…`);
   const error = (problem: FlagProblem): Failure =>
     new Failure(`${describeProblem(problem)}\nSee \`npm run ${name} -- --help\`.`);
   const values = Object.fromEntries(scanFlags(table, args, { ...PLAIN, error }).given);
@@ -91,7 +97,7 @@ try {
   const table = Object.fromEntries(script.flags.map((flag) => [flag, FLAGS[flag]]));
   if (args.includes("--help"))
     say(
-      `npm run ${name} -- [FLAGS]\n\n${script.does}\n\n${flagHelp(table, NAME_COLUMNS).trimEnd()}`,
+      `npm run ${name} -- [FLAGS]\n\n${script.description}\n\n${flagHelp(table, NAME_COLUMNS).trimEnd()}`,
     );
   else await script.run(readFlags(name, table, args));
 } catch (thrown) {

@@ -54,7 +54,7 @@ const RETRY_MS = 10_000;
 /** The time between reconciles while the cluster has authentication off. Authentication may be turned on soon. */
 const NOT_ENFORCED_MS = 60_000;
 
-/** A user with everything that its decisions need. */
+/** The QuorateUser that is being reconciled, with the defaults of its spec and its names filled in. */
 interface Subject {
   readonly user: QuorateUser;
   readonly spec: DefaultedUserSpec;
@@ -110,11 +110,11 @@ async function provide(
   const { name } = spec.clusterRef;
   if (cluster === null) return waiting("ClusterNotFound", `there is no QuorateCluster ${name}`);
   const others = await namesakes(kube, subject);
-  const rival = others.find((other) => isOlder(other, user));
-  if (rival !== undefined)
+  const olderNamesake = others.find((other) => isOlder(other, user));
+  if (olderNamesake !== undefined)
     return blocked(
       "NameTaken",
-      `the QuorateUser ${rival.metadata.name} already manages the user ${userName}: delete one of the two QuorateUsers`,
+      `the QuorateUser ${olderNamesake.metadata.name} already manages the user ${userName}: delete one of the two QuorateUsers`,
     );
   const { endpoint, clusterID } = cluster.status ?? {};
   if (endpoint === undefined || clusterID === undefined)
@@ -128,7 +128,8 @@ async function provide(
   const admin = await connectAsRoot(kube, admins, cluster);
   if (admin === null)
     return waiting("ClusterNotReady", `no member of the cluster ${name} has an address`);
-  // If a user of this name was deleted earlier, the name has to leave the record of deleted users before the user is recreated.
+  // The operator keeps a record of deleted users, so that it can remove them again after a restore. If a user of this name was
+  // deleted earlier, the name has to leave that record before the user is recreated.
   await forgetDeletion(kube, cluster, userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
   const result = await setUser(admin, storeUser(subject, login), {
@@ -207,7 +208,8 @@ async function ensureSecret(
     );
   const passwordSecretName = spec.passwordSecretRef?.name;
   const passwordSecret = passwordSecretName === undefined ? null : await read(passwordSecretName);
-  // The password in use is kept if it came from that Secret, which an earlier release may have decoded in another way.
+  // An earlier release may have decoded the same password Secret in another way, for example by keeping a trailing newline. If
+  // the password in use is such a reading of the Secret, `givenPassword` keeps it, because applications log in with it.
   const inUse = existing === null ? [] : [verbatimPassword(existing) ?? ""];
   const { password: given, problem } = givenPassword(passwordSecret ?? undefined, inUse);
   if (passwordSecretName !== undefined && given === null)
@@ -217,7 +219,7 @@ async function ensureSecret(
     );
   const password = byCertificate ? null : passwordFor(existing, given);
   const names = clusterNames(cluster.metadata.name);
-  let issued: Login["tls"] = null;
+  let loginTls: Login["tls"] = null;
   if (tls !== undefined) {
     const clientTls = await read(names.clientTls);
     const ca = textOf(clientTls ?? undefined, "ca.crt");
@@ -227,9 +229,9 @@ async function ensureSecret(
       clientTls === null ? null : certificateFor({ ...sources, clientTls }, commonName, wall());
     if (ca === null || pair === null)
       return waiting("NotIssued", "the certificate authority of the cluster cannot sign yet");
-    issued = { certificate: pair.certificate, key: pair.key, ca };
+    loginTls = { certificate: pair.certificate, key: pair.key, ca };
   }
-  const login = { userName, endpoint, tls: issued, password };
+  const login = { userName, endpoint, tls: loginTls, password };
   const secret = buildSecret(user, secretName, login, cluster.spec.inheritedMetadata);
   const isCurrent =
     isOwned &&
@@ -263,8 +265,8 @@ function storeUser({ spec, userName }: Subject, { password }: Pick<Login, "passw
 const ACCESS = { Read: "read", Write: "write", ReadWrite: "readwrite" } as const;
 
 function permissionOf({ key, prefix, range, access }: DefaultedUserPermission): StorePermission {
-  const place = range ?? (prefix === undefined ? (key ?? "") : { prefix });
-  return { access: ACCESS[access], range: place };
+  const keys = range ?? (prefix === undefined ? (key ?? "") : { prefix });
+  return { access: ACCESS[access], range: keys };
 }
 
 /** Resolves to the other QuorateUsers that name the same user of the same cluster. */
@@ -292,12 +294,13 @@ async function finalize(
 ): Promise<ReconcileResult> {
   const { kube, admins } = context;
   const { user, spec, userName } = subject;
-  const isKept =
+  // If the cluster is gone or is being deleted, there is nothing to remove the user from.
+  const staysInCluster =
     cluster === null ||
     cluster.metadata.deletionTimestamp !== undefined ||
     spec.deletionPolicy === "Retain" ||
     (await namesakes(kube, subject)).length > 0;
-  if (!isKept) {
+  if (!staysInCluster) {
     // The deletion is recorded, so that the user is removed again if a restore brings it back. The user is removed first, because
     // a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
     const outcome =

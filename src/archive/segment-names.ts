@@ -2,8 +2,8 @@
  * Names the segments, the files of an archived log. A name has the indexes of the first and the last entry, so a listing shows
  * what an archive contains:
  *
- *   000000000000a3f1-000000000000a4ff.qlog
- *   tail.qlog                                the time up to which nothing followed the last segment
+ *   000000000000a3f1-000000000000a4ff.qlog   the entries from 0xa3f1 to 0xa4ff
+ *   tail.qlog                                no entries; see `TAIL_NAME`
  */
 
 /** Entries of a log, both inclusive. */
@@ -12,7 +12,7 @@ export interface IndexRange {
   readonly last: number;
 }
 
-/** The name of the tail, a segment without entries that only records until when the log had no further entry. */
+/** The name of the tail, a segment without entries. It records a time up to which no entry had followed the last segment. */
 export const TAIL_NAME = "tail.qlog";
 
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.qlog$/;
@@ -36,7 +36,8 @@ export function hex16(index: number): string {
 
 /**
  * Returns the fewest ranges that cover the entries after `index`, in order, up to the end or to the first gap. Ranges may
- * overlap, because two archivers may have written at the same time.
+ * overlap, because two archivers may have written at the same time. For 1-5, 3-9, 6-8, 10-12, and 20-25, the path after
+ * index 0 is 1-5, 3-9, and 10-12.
  */
 export function pathAfter<Range extends IndexRange>(
   ranges: readonly Range[],
@@ -47,11 +48,13 @@ export function pathAfter<Range extends IndexRange>(
   // `path` covers the entries up to `reached`. Of the ranges that continue it without a gap, `best` reaches farthest.
   let best: Range | null = null;
   for (const range of ranges.toSorted((a, b) => a.first - b.first)) {
+    // This range and all later ones begin too late to continue `path`, so no range can beat `best` any more.
     if (range.first > reached + 1 && best !== null) {
       path.push(best);
       reached = best.last;
       best = null;
     }
+    // If the range does not continue the path even now, there is a gap.
     if (range.first > reached + 1) break;
     if (range.last > (best?.last ?? reached)) best = range;
   }

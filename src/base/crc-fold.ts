@@ -1,10 +1,15 @@
 /**
- * Speeds up a CRC by first shortening ("folding") the message to a few hundred bytes that have the same CRC. Node.js does not use
- * the processor's CRC instructions, and a CRC by tables takes a fifth of the time of a large write or list.
+ * Speeds up the CRCs of `checksum.ts` by first shortening ("folding") the message to a few hundred bytes that have the same CRC.
+ * Node.js does not use the processor's CRC instructions, and a CRC by tables takes a fifth of the time of a large write or list.
  *
- * Adding a multiple of the CRC's polynomial to a message does not change its CRC. With a multiple that has few terms, each byte
- * can thus be removed by XORing it into a few later bytes. That needs no table and works on 16 bytes at a time (Sam Russell,
- * "Chorba: A novel CRC32 implementation", 2024). JavaScript has no vectors, so that loop is WebAssembly.
+ * Adding (XORing) a multiple of the CRC's polynomial to a message does not change its CRC. Take x^300 + x^155 + x^117 + x^89 + 1,
+ * a multiple for CRC-32. Its highest exponent, 300, is its degree. Its eighth power is a multiple too, and has the same terms
+ * with eight times the exponents, so the exponents can count bytes instead of bits. Adding it at the right place zeroes one byte,
+ * and XORs that byte into the four bytes that lie `degree - exponent` later: 145, 183, 211, and 300. If that is done for one byte
+ * after the other, only the last 300 bytes remain.
+ *
+ * This needs no table and works on 16 bytes at a time (Sam Russell, "Chorba: A novel CRC32 implementation", 2024). JavaScript has
+ * no vectors, so that loop is WebAssembly.
  */
 
 /** Node's type declarations lack `WebAssembly`. */
@@ -27,13 +32,16 @@ export type Crc = (bytes: Uint8Array, before?: number) => number;
 
 const VECTOR_BYTES = 16;
 const STEP_BYTES = 4 * VECTOR_BYTES;
-/** The memory has the shortened message at 0, then zeros, then a chunk of the message. */
+/** A long message is folded in chunks. The WebAssembly memory has the shortened message at 0, then zeros, and the chunk here. */
 const CHUNK_AT = 1024;
 const CHUNK_BYTES = 32 * 1024;
 /** Below this length, shortening saves nothing. */
 const FOLDED_BYTES_MIN = 1536;
-/** Passing this as `before` makes the CRC's register start at zero. */
-const NO_STATE = 0xffff_ffff;
+/**
+ * A `Crc` starts its register at the inverse of `before`, so this value starts it at zero. A shortened message needs that,
+ * because `fold` has already mixed the real `before` into it.
+ */
+const ZERO_REGISTER = 0xffff_ffff;
 
 /** The encodings of the WebAssembly instructions that `assemble` uses. */
 const CODE = {
@@ -58,20 +66,23 @@ const CODE = {
 };
 
 /**
- * Returns a faster version of `crc`. The sum of x^e over `exponents` must be a multiple of the CRC's polynomial. The exponents
- * must be below 480 and descend. The first must exceed the second by at least 16, so that a vector does not depend on itself.
+ * Returns a faster version of `crc`. The `exponents` must meet these conditions:
+ * - The sum of x^e over all of them is a multiple of the CRC's polynomial.
+ * - They descend, and are below 480, so that the shortened message and the zeros fit before `CHUNK_AT`.
+ * - The first exceeds the second by at least 16, so that a vector does not depend on itself.
  */
 export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Crc {
+  // Undefined until the first long message, and null if the WebAssembly cannot run.
   let folder: Folder | null | undefined;
   return (bytes, before = 0) => {
     if (bytes.length < FOLDED_BYTES_MIN) return crc(bytes, before);
-    if (folder === undefined) folder = folderOf(exponents);
+    if (folder === undefined) folder = tryCreateFolder(exponents);
     if (folder === null) return crc(bytes, before);
-    if (bytes.length <= CHUNK_BYTES) return crc(folder.fold(bytes, before), NO_STATE);
+    if (bytes.length <= CHUNK_BYTES) return crc(folder.fold(bytes, before), ZERO_REGISTER);
     let sum = before;
     let at = 0;
     for (; bytes.length - at >= FOLDED_BYTES_MIN; at += CHUNK_BYTES)
-      sum = crc(folder.fold(bytes.subarray(at, at + CHUNK_BYTES), sum), NO_STATE);
+      sum = crc(folder.fold(bytes.subarray(at, at + CHUNK_BYTES), sum), ZERO_REGISTER);
     return crc(bytes.subarray(at), sum);
   };
 }
@@ -80,7 +91,7 @@ export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Cr
  * Returns a `Folder`, or null if its WebAssembly cannot run. V8 needs SSE4.1 for that, which some virtual machines hide, and
  * gigabytes of address space, which `ulimit -v` may deny.
  */
-function folderOf(exponents: readonly [number, ...number[]]): Folder | null {
+function tryCreateFolder(exponents: readonly [number, ...number[]]): Folder | null {
   try {
     return new Folder(exponents);
   } catch {
@@ -89,7 +100,7 @@ function folderOf(exponents: readonly [number, ...number[]]): Folder | null {
 }
 
 class Folder {
-  readonly #add: Exports["add"];
+  readonly #xorInto: Exports["add"];
   readonly #memory: Uint8Array;
   readonly #buffer: Buffer;
   readonly #words: DataView;
@@ -99,7 +110,7 @@ class Folder {
   constructor([degree, ...lower]: readonly [number, ...number[]]) {
     const { memory, add } = new WebAssembly.Instance(new WebAssembly.Module(assemble(lower)))
       .exports;
-    this.#add = add;
+    this.#xorInto = add;
     this.#memory = new Uint8Array(memory.buffer);
     this.#buffer = Buffer.from(memory.buffer);
     this.#words = new DataView(memory.buffer);
@@ -121,10 +132,10 @@ class Folder {
     memory.copyWithin(0, tailAt, end);
     // Fold the bytes before those forward: each byte takes in the bytes that lie `degree - exponent` before it. The first bytes
     // read the zeros before the chunk.
-    this.#add(CHUNK_AT, CHUNK_AT - degree, tailAt - degree);
+    this.#xorInto(CHUNK_AT, CHUNK_AT - degree, tailAt - degree);
     // Fold the result into the shortened message. Its bytes must not be XORed into each other, so they are zeroed in the chunk.
     memory.fill(0, tailAt, end);
-    this.#add(0, tailAt - degree, tailAt);
+    this.#xorInto(0, tailAt - degree, tailAt);
     return this.#shortened;
   }
 }

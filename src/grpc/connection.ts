@@ -67,7 +67,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   readonly #settings: PeerSettings = new PeerSettings();
   readonly #abuse: AbuseMeter;
   readonly #pings: PingPolicy;
+  /** The client's certificate. Undefined until it is first needed, and null if the client has none. */
   #certificate: PeerCertificate | null | undefined = undefined;
+  /** How many bytes of the client's preface have arrived. */
   #prefaceBytes = 0;
   #settingsSeen = false;
   /** When `drain` was called; null if it was not. */
@@ -79,13 +81,13 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #lost = false;
   #openedAtMs: number;
   /** When the unfinished header block began. */
-  #blockSinceMs = 0;
+  #headerBlockBeganAtMs = 0;
   #lastReadMs: number;
   #pingSentAtMs: number | null = null;
   #receivedBytes = 0;
   /** The totals at the last `takeTraffic`. */
-  #takenCalls = 0;
-  #takenBytes = 0;
+  #reportedCalls = 0;
+  #reportedBytes = 0;
 
   constructor(engine: Engine, socket: ServerSocket, onClosed: (connection: Connection) => void) {
     const { limits } = engine;
@@ -121,11 +123,11 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
 
   /** Returns the traffic since this method was last called, or null if there was none. */
   takeTraffic(): ConnectionTraffic | null {
-    const calls = this.#streams.opened - this.#takenCalls;
-    const bytes = this.#receivedBytes + this.#writer.sentBytes - this.#takenBytes;
+    const calls = this.#streams.opened - this.#reportedCalls;
+    const bytes = this.#receivedBytes + this.#writer.sentBytes - this.#reportedBytes;
     if (bytes === 0) return null;
-    this.#takenCalls += calls;
-    this.#takenBytes += bytes;
+    this.#reportedCalls += calls;
+    this.#reportedBytes += bytes;
     const head = this.#streams.usualHead;
     return {
       calls,
@@ -148,8 +150,17 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
 
   /** Called when the last open stream has closed. Ends the connection if the final GOAWAY was sent. */
   onAllClosed(): void {
+    if (this.#hasSentFinalGoaway()) this.#end();
+  }
+
+  #hasSentFinalGoaway(): boolean {
     // `acceptedMax`, the highest stream id that is accepted, is lowered only with the final GOAWAY.
-    if (this.#streams.acceptedMax !== STREAM_ID_MAX) this.#end();
+    return this.#streams.acceptedMax !== STREAM_ID_MAX;
+  }
+
+  /** Whether a header block has begun, and still lacks its last CONTINUATION frame. */
+  #isInHeaderBlock(): boolean {
+    return this.#streams.block.openStream !== 0;
   }
 
   destroy(): void {
@@ -175,7 +186,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#sendPing(DRAIN_PING);
   }
 
-  /** See `ServerCall.reconnect`. */
+  /** Drains the connection if it is open and at least this old, and returns whether it did. See `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean {
     const isDue = this.engine.clock.now() - this.#openedAtMs >= ageMsLeast;
     if (!isDue || this.#drainedAtMs !== null || this.#endedAtMs !== null) return false;
@@ -196,8 +207,8 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
       this.#ignoreNewStreams();
     const { handshakeTimeoutMs } = this.engine.limits;
     const isHeaderBlockLate =
-      this.#streams.block.openStream !== 0 &&
-      nowMs - this.#blockSinceMs >= Math.min(handshakeTimeoutMs, HEADER_BLOCK_MS_MAX);
+      this.#isInHeaderBlock() &&
+      nowMs - this.#headerBlockBeganAtMs >= Math.min(handshakeTimeoutMs, HEADER_BLOCK_MS_MAX);
     const isHandshakeLate = !this.#settingsSeen && nowMs - this.#openedAtMs >= handshakeTimeoutMs;
     if (isHeaderBlockLate || isHandshakeLate) this.destroy();
     else this.#checkKeepalive(nowMs);
@@ -243,7 +254,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     end: number,
   ): void {
     if (this.#endedAtMs !== null || this.#lost) return;
-    if (this.#streams.block.openStream !== 0 && type !== FrameType.continuation) {
+    if (this.#isInHeaderBlock() && type !== FrameType.continuation) {
       throw new ConnectionError(ErrorCode.protocolError, "another frame within a header block");
     }
     if (!this.#settingsSeen && (type !== FrameType.settings || (flags & Flag.ack) !== 0)) {
@@ -257,6 +268,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   /** Handles bytes from the client. The first ones are the preface. */
   receive(chunk: Buffer): void {
     const { engine } = this;
+    // The clock caches the time, and a new turn of the event loop has begun.
     engine.clock.expire();
     engine.counters.bytesReceived += chunk.length;
     this.#receivedBytes += chunk.length;
@@ -287,7 +299,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #onHeaders(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
     if ((streamId & 1) === 0)
       throw new ConnectionError(ErrorCode.protocolError, "HEADERS with an even stream id");
-    if ((flags & Flag.endHeaders) === 0) this.#blockSinceMs = this.engine.clock.now();
+    if ((flags & Flag.endHeaders) === 0) this.#headerBlockBeganAtMs = this.engine.clock.now();
     this.#streams.block.onHeaders(flags, streamId, bytes, from, end);
   }
 
@@ -306,7 +318,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
         break;
       case FrameType.ping:
         expectLength(length, 8);
-        expectConnection(streamId);
+        expectNoStreamId(streamId);
         this.#onPing((flags & Flag.ack) !== 0, bytes, from);
         break;
       case FrameType.rstStream:
@@ -314,7 +326,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
         this.#streams.onReset(streamId);
         break;
       case FrameType.settings:
-        expectConnection(streamId);
+        expectNoStreamId(streamId);
         this.#onSettings((flags & Flag.ack) !== 0, bytes, from, end);
         break;
       case FrameType.priority:
@@ -324,8 +336,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
         this.#streams.block.onContinuation(flags, streamId, bytes, from, end);
         break;
       case FrameType.goaway:
-        expectConnection(streamId);
+        expectNoStreamId(streamId);
         if (length < 8) throw new ConnectionError(ErrorCode.frameSizeError, "GOAWAY is too short");
+        // A client's GOAWAY has no effect here, so it counts like a frame of an unknown type.
         this.#abuse.note(Abuse.unknown, this.engine.clock.now());
         break;
       case FrameType.pushPromise:
@@ -338,6 +351,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
 
   #onWindowUpdate(streamId: number, bytes: Buffer, from: number, length: number): void {
     expectLength(length, 4);
+    // The mask clears the reserved highest bit.
     const increment = readUint32(bytes, from) & WINDOW_MAX;
     const writer = this.#writer;
     // The client may send one WINDOW_UPDATE for each frame that the server has sent. Any more count as abuse.
@@ -402,6 +416,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     if (streamId === 0)
       throw new ConnectionError(ErrorCode.protocolError, "PRIORITY without a stream");
     this.#abuse.note(Abuse.priority, this.engine.clock.now());
+    // The frame begins with a flag bit, which the mask clears, and the 31 bits of the parent's stream id.
     const selfDependent = length === 5 && (readUint32(bytes, from) & WINDOW_MAX) === streamId;
     if (length === 5 && !selfDependent) return;
     const code = selfDependent ? ErrorCode.protocolError : ErrorCode.frameSizeError;
@@ -412,7 +427,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
 
   /** Sends the final GOAWAY, unless it was sent already, and ignores new streams from now on. */
   #ignoreNewStreams(): void {
-    if (this.#streams.acceptedMax !== STREAM_ID_MAX || this.#endedAtMs !== null) return;
+    if (this.#hasSentFinalGoaway() || this.#endedAtMs !== null) return;
     this.#streams.acceptedMax = this.#streams.lastStreamId;
     writeGoaway(this.#writer.output, this.#streams.lastStreamId, ErrorCode.noError, "");
     this.#writer.touch();
@@ -441,7 +456,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   }
 }
 
-function expectConnection(streamId: number): void {
+function expectNoStreamId(streamId: number): void {
   if (streamId !== 0)
     throw new ConnectionError(ErrorCode.protocolError, "a connection frame with a stream id");
 }

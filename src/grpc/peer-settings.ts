@@ -8,21 +8,22 @@ import {
   readUint32,
 } from "./frame.ts";
 
-/** The client's SETTINGS that matter to a server that neither pushes nor compresses headers. */
+/** The client's HTTP/2 SETTINGS that matter to a server that neither pushes nor compresses headers. */
 export class PeerSettings {
   initialWindowBytes: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
 
   /** Applies a SETTINGS payload. Returns by how much the window of open streams changes. */
   apply(bytes: Uint8Array, from: number, end: number): number {
-    const before = this.initialWindowBytes;
+    const oldWindowBytes = this.initialWindowBytes;
+    // Each setting has 6 bytes: an identifier of 2 bytes, and a value of 4.
     if ((end - from) % 6 !== 0)
       throw new ConnectionError(ErrorCode.frameSizeError, "SETTINGS with an invalid length");
     for (let at = from; at < end; at += 6) {
       const id = ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
       this.#set(id, readUint32(bytes, at + 2));
     }
-    return this.initialWindowBytes - before;
+    return this.initialWindowBytes - oldWindowBytes;
   }
 
   #set(id: number, value: number): void {

@@ -1,6 +1,6 @@
 /**
- * Computes the differences between two values, in bounded time and size. If two texts differ, the result always shows a
- * difference.
+ * Computes a unified diff of two versions of a value, for the history of a key and for the console. Its time and its size are
+ * bounded. If two texts differ, the result always shows a difference.
  */
 import { diffArrays } from "diff";
 import type { ValueDiff } from "./history-report.ts";
@@ -41,7 +41,7 @@ export function diffTexts(before: string, after: string, areCut = false): ValueD
   if (areCut && hunks.length > 1 && endsDiffer) hunks.pop();
   const all = hunks.flat();
   const kept = all.length > LINES_MAX ? withShortRuns(all) : all;
-  const lines = kept.map((line) => narrowed(line, kept));
+  const lines = kept.map((line) => cutLongLine(line, kept));
   const isChangedLineCut = kept.some((line, at) => line !== lines[at] && !line.startsWith(" "));
   return { lines, isCut: all.length > LINES_MAX || isChangedLineCut };
 }
@@ -57,9 +57,11 @@ function editsOf(before: string[], after: string[]): string[] {
 
 /** Like `editsOf`, in linear time. The edits are correct, but not always the fewest. */
 function quickEditsOf(before: readonly string[], after: readonly string[]): string[] {
-  // A line's surplus is how much more often it occurs in the rest of `before` than in the rest of `after`. Where the texts
-  // differ, the new line counts as added if `after` has extra copies of it and `before` has no extra copy of the old line.
-  // Otherwise the old line counts as removed.
+  // A line's surplus is how much more often it occurs in the rest of `before` than in the rest of `after`. A positive surplus
+  // means that copies of the line must be removed, and a negative one that copies must be added.
+  //
+  // Where the texts differ, the new line counts as added if it must be added somewhere, and the old line need not be removed.
+  // Otherwise the old line counts as removed. For [a, b] and [x, a, b], a has the surplus 0 and x has -1, so x is added.
   const surpluses = new Map<string, number>();
   const surplusOf = (line: string): number => surpluses.get(line) ?? 0;
   const count = (line: string, by: number): unknown => surpluses.set(line, surplusOf(line) + by);
@@ -122,28 +124,32 @@ function hunksOf(edits: readonly string[]): string[][] {
  */
 function withShortRuns(all: readonly string[]): string[] {
   const kept: string[] = [];
-  let run = 0;
+  // How many consecutive lines so far have the sign of the current line.
+  let runLength = 0;
   for (const [at, line] of all.entries()) {
     if (kept.length >= LINES_MAX) break;
     const sign = line.charAt(0);
-    if (++run <= RUN_LINES_MAX) kept.push(line);
+    if (++runLength <= RUN_LINES_MAX) kept.push(line);
     if (all[at + 1]?.startsWith(sign)) continue;
-    const rest = run - RUN_LINES_MAX;
+    const omitted = runLength - RUN_LINES_MAX;
     const verb = sign === "+" ? "added" : "removed";
-    if (rest > 0) kept.push(`@@ ${rest} more ${rest === 1 ? "line" : "lines"} ${verb} @@`);
-    run = 0;
+    if (omitted > 0) kept.push(`@@ ${omitted} more ${omitted === 1 ? "line" : "lines"} ${verb} @@`);
+    runLength = 0;
   }
   return kept;
 }
 
-/** Cuts a long line to the part that begins shortly before it first differs from the most similar line of the other text. */
-function narrowed(line: string, all: readonly string[]): string {
+/**
+ * Cuts a long line so that its change stays visible. The line is compared with the lines of the opposite sign, and the one that
+ * matches it the longest is taken to be its other version. The result begins shortly before the two differ.
+ */
+function cutLongLine(line: string, all: readonly string[]): string {
   if (line.length <= LINE_CHARACTERS_MAX) return line;
   const sign = line.charAt(0);
   const opposite = { "+": "-", "-": "+" }[sign];
   const others = all.filter((other) => other.charAt(0) === opposite);
-  const change = Math.max(1, ...others.map((other) => firstChange(line, other)));
-  const from = Math.max(1, change - LEAD_CHARACTERS);
+  const changeColumn = Math.max(1, ...others.map((other) => firstChange(line, other)));
+  const from = Math.max(1, changeColumn - LEAD_CHARACTERS);
   // Three characters are reserved for the sign and two ellipses. A character that the cut has split in half is removed.
   const end = from + LINE_CHARACTERS_MAX - 3;
   const part = line.slice(from, end).replaceAll(/\p{Surrogate}/gu, "");

@@ -1,4 +1,7 @@
-/** Reports which keys clients watch, and how far behind their watchers are. */
+/**
+ * Reports which keys clients watch, and how far behind their watchers are, for `quorate ctl watchers`, the console, and the
+ * doctor. Each member knows only its own watchers, so all are asked. The report's `gaps` say what could not be seen, and why.
+ */
 import { clientInfo, type WatcherInfo } from "../api/gen/holders.ts";
 import { Holders } from "../api/gen/methods.ts";
 import { prefixEnd, toKey } from "../base/bytes.ts";
@@ -9,7 +12,7 @@ import { askEach, surveyMembers } from "./members.ts";
 import { shownKey } from "./report.ts";
 
 /** As the start of a range, this is the lowest key. As the end, it means no upper bound. */
-const ZERO = "\0";
+const ZERO_BYTE_KEY = "\0";
 
 export async function readWatchers(
   client: Client,
@@ -26,6 +29,7 @@ export async function readWatchers(
   const watchers = answers.flatMap(({ member, response }) =>
     response.watchers.map((watcher): ShownWatcher => ({
       member: member.label,
+      // A watch ID has 64 bits. One that a number cannot hold exactly is shown as a string.
       watchId: Number.isSafeInteger(Number(watcher.watchId))
         ? Number(watcher.watchId)
         : String(watcher.watchId),
@@ -45,12 +49,12 @@ function showRange(watcher: WatcherInfo): Pick<ShownWatcher, "key" | "kind" | "e
   const [from, to] = [toKey(watcher.key), toKey(watcher.rangeEnd)];
   if (to === "") return { key, kind: "key", end: null, rangeText: key.text };
   if (to === prefixEnd(from)) return { key, kind: "prefix", end: null, rangeText: `${key.text}*` };
-  if (to === ZERO)
+  if (to === ZERO_BYTE_KEY)
     return {
       key,
       kind: "fromKey",
       end: null,
-      rangeText: from === ZERO ? "*" : `[${key.text}, ...)`,
+      rangeText: from === ZERO_BYTE_KEY ? "*" : `[${key.text}, ...)`,
     };
   const end = shownKey(watcher.rangeEnd);
   return { key, kind: "range", end, rangeText: `[${key.text}, ${end.text})` };

@@ -20,10 +20,12 @@ export interface LogEntry {
 export interface StateMachineOptions {
   readonly backend: Backend;
   readonly clock: Clock;
+  /** Lets long work, such as a compaction, run in slices that share the event loop. */
   readonly scheduler: Scheduler;
   /** Delays small writes to the store, so that more can join them. Without it, they are not delayed. */
   readonly runSoon?: RunSoon;
   readonly valueCacheBytes: number;
+  /** The values of --compaction-batch-limit and --compaction-sleep-interval. */
   readonly compactionBatchRevisions: number;
   readonly compactionSleepMs: number;
   readonly compactionObserver?: CompactionObserver;
@@ -42,13 +44,19 @@ export interface StateMachineEvents {
   onReply(sequence: number, reply: Reply): void;
   /** Called with the changes of one revision, in order. For an entry of a followed cluster, `command` is the one from its log. */
   onChanges(revision: Revision, changes: readonly Change[], command: Command): void;
-  /** Called before an entry revokes a lease, which may not exist. `request` is valid until this returns. */
+  /**
+   * Called before an entry revokes a lease, even one that does not exist. `origin` is the user or the member that the entry comes
+   * from. `request` is valid only until this returns.
+   */
   onRevoking(lease: bigint, origin: Origin, request: RequestId): void;
   /** Called when a member was added, removed or changed. */
   onMembers(): void;
   /** Called when users, roles or permissions have changed. */
   onAuth(): void;
-  /** Called when this cluster starts or stops following another, or their data diverge. The revision may have been raised. */
+  /**
+   * Called when this cluster starts or stops following another, or when their data diverge. If the cause is the promotion of this
+   * standby, the store's revision may have been raised too.
+   */
   onFollowState(): void;
   /** Called after each entry with a command. */
   onApplied(kind: CommandKind["kind"], succeeded: boolean): void;

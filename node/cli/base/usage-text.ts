@@ -46,6 +46,7 @@ export function usageOptions(
   return { prefix: fromPrintable(prefix), by: by ?? undefined, depth: depth ?? undefined, limit };
 }
 
+/** The numeric columns of the table of sizes, each with its title, its field, and its formatter. */
 const FIGURES: readonly (readonly [string, keyof UsageFigures, (figure: number) => string])[] = [
   ["KEYS", "keys", (keys) => keys.toLocaleString("en-US")],
   ["LIVE", "liveBytes", size],
@@ -61,15 +62,17 @@ const FIGURES: readonly (readonly [string, keyof UsageFigures, (figure: number) 
  */
 export function usageText(report: UsageReport, width: number | null, writers: string = ""): string {
   const { rows, other, largest } = report;
-  const limits = limitsWithoutRow(report).map((limit) => [
+  const limitRows = limitsWithoutRow(report).map((limit) => [
     limit.prefix.text,
     size(limit.usedBytes),
     limitText(limit),
   ]);
-  const values = largest.slice(0, LARGEST_SHOWN).map(({ key, bytes }) => [key.text, size(bytes)]);
+  const largestRows = largest
+    .slice(0, LARGEST_SHOWN)
+    .map(({ key, bytes }) => [key.text, size(bytes)]);
   const details = [
-    limits.length === 0 ? "" : columns(["LIMITED PREFIX", "LIVE", "LIMIT"], limits, width),
-    values.length === 0 ? "" : columns(["LARGEST VALUES", "SIZE"], values, width),
+    limitRows.length === 0 ? "" : columns(["LIMITED PREFIX", "LIVE", "LIMIT"], limitRows, width),
+    largestRows.length === 0 ? "" : columns(["LARGEST VALUES", "SIZE"], largestRows, width),
     writers,
     ...[summarySentences(report).join(" "), warningOf(report)].map(
       (text) => text && `${fitText(text, width)}\n`,
@@ -113,8 +116,9 @@ function warningOf({ space }: UsageReport): string {
 }
 
 /**
- * Whether recent growth would fill the quota soon. `growthMs` is the period over which the growth was measured. A forecast from a
- * long or unknown period gets no warning, and appears in the summary instead.
+ * Whether the store would soon reach its quota at the rate at which it is growing right now. `growthMs` is the period over which
+ * the growth was measured, and only a short period shows the current rate. A forecast from a long or unknown period gets no
+ * warning, and appears in the summary instead.
  */
 function isNearlyFull({ fullInMs, growthMs }: UsageSpace): boolean {
   return (fullInMs ?? Infinity) < NEAR_FULL_MS && (growthMs ?? Infinity) < TREND_MS_MIN;
@@ -124,19 +128,21 @@ function isNearlyFull({ fullInMs, growthMs }: UsageSpace): boolean {
 function summarySentences(report: UsageReport): string[] {
   const { revision, ageMs, sinceUnixMs, space } = report;
   const ago = agoText(ageMs);
-  const said = [`Counted${ago} at revision ${revision}.`];
+  const sentences = [`Counted${ago} at revision ${revision}.`];
   if (sinceUnixMs !== null)
-    said.push(`Growth is since ${age(Date.now() - sinceUnixMs)} ago${growerOf(report)}.`);
-  if (space === null) return said;
+    sentences.push(
+      `Growth is since ${age(Date.now() - sinceUnixMs)} ago${topGrowthClause(report)}.`,
+    );
+  if (space === null) return sentences;
   const { dbBytes, quotaUsedBytes, quotaBytes, fullInMs, growthMs } = space;
-  const takes = `The database takes ${size(quotaBytes === null ? dbBytes : quotaUsedBytes)}`;
-  if (quotaBytes === null) return [...said, `${takes}.`];
+  const sizeClause = `The database takes ${size(quotaBytes === null ? dbBytes : quotaUsedBytes)}`;
+  if (quotaBytes === null) return [...sentences, `${sizeClause}.`];
   const hasForecast = fullInMs !== null && fullInMs > 0 && fullInMs < FORECAST_MS_MAX;
   const rate = growthMs === null ? "this rate" : `the rate of the last ${age(growthMs)}`;
   // If the quota is nearly full, the warning has the forecast.
   const forecast =
     hasForecast && !isNearlyFull(space) ? `, and reaches it in ${age(fullInMs)} at ${rate}` : "";
-  return [...said, `${takes} of its quota of ${size(quotaBytes)}${forecast}.`];
+  return [...sentences, `${sizeClause} of its quota of ${size(quotaBytes)}${forecast}.`];
 }
 
 function agoText(ageMs: UsageReport["ageMs"]): string {
@@ -145,9 +151,9 @@ function agoText(ageMs: UsageReport["ageMs"]): string {
 }
 
 /** Returns a clause that names the row that grew the most, with its share of the growth. It is empty if nothing grew. */
-function growerOf({ rows, total }: UsageReport): string {
+function topGrowthClause({ rows, total }: UsageReport): string {
   const [top] = rows.toSorted((a, b) => (b.grewBytes ?? 0) - (a.grewBytes ?? 0));
-  const [own, all] = [top?.grewBytes ?? 0, total.grewBytes ?? 0];
-  if (top === undefined || own <= 0 || all <= 0) return "";
-  return `: ${Math.min(100, Math.round((100 * own) / all))}% of it is ${top.name}`;
+  const [topBytes, totalBytes] = [top?.grewBytes ?? 0, total.grewBytes ?? 0];
+  if (top === undefined || topBytes <= 0 || totalBytes <= 0) return "";
+  return `: ${Math.min(100, Math.round((100 * topBytes) / totalBytes))}% of it is ${top.name}`;
 }

@@ -1,4 +1,4 @@
-/** The commands get, put, del and compaction. */
+/** The commands get, put, del and compaction of `quorate ctl`, which behave like those of etcdctl. */
 import { KV } from "../../../src/api/gen/methods.ts";
 import {
   type DeleteRangeRequest,
@@ -33,7 +33,8 @@ import {
 } from "./kv-text.ts";
 import { readValue } from "./too-large.ts";
 
-const PAUSE_MS = 2_000;
+/** How long `del KEY RANGE_END` waits without --range, so that the user can interrupt it. */
+const DELETE_DELAY_MS = 2_000;
 
 export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = false): void {
   ctl.show({
@@ -84,9 +85,9 @@ function showDelete(ctl: Context, answer: DeleteRangeResponse, isKeyOnly = false
   });
 }
 
-async function pause(ctl: Context): Promise<void> {
+async function waitBeforeDelete(ctl: Context): Promise<void> {
   await new Promise<void>((resolve) => {
-    const timer = setTimeout(resolve, PAUSE_MS);
+    const timer = setTimeout(resolve, DELETE_DELAY_MS);
     ctl.io.signal.addEventListener("abort", () => {
       clearTimeout(timer);
       resolve();
@@ -109,7 +110,7 @@ export const KV_COMMANDS = [
       "show-secrets": flag.boolean(false, "with --decode, show the contents of Kubernetes Secrets"),
     },
     formats(line) {
-      // Three flags allow only one format each.
+      // This runs before the command, and also rejects the flags that do not work with the chosen output format.
       const format = formatOf(line.flags);
       if (getRequest(line).countOnly && format !== "fields")
         throw badArgs("--count-only is only for `--write-out=fields`");
@@ -180,7 +181,7 @@ export const KV_COMMANDS = [
           `Warning: Keys between ${quote(key)} and ${quote(end)} will be deleted. Please interrupt the command within ` +
             "next 2 seconds to cancel. You can provide `--range` flag to avoid the delay.",
         );
-        await pause(ctl);
+        await waitBeforeDelete(ctl);
       }
       const answer = await (await ctl.client()).call(KV.deleteRange, request, "write");
       showDelete(ctl, answer);

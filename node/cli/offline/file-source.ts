@@ -1,4 +1,4 @@
-/** Uses a snapshot file as the data of a new member. */
+/** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { encodeStoredMember } from "../../../src/api/gen/command.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
@@ -19,6 +19,7 @@ import { StoreWriter } from "../../storage/store-writer.ts";
 export interface CheckedFile {
   readonly file: SnapshotFile;
   readonly digest: Buffer;
+  /** What the snapshot says about itself, such as its revision and its last log index. */
   readonly facts: EtcdFacts;
 }
 
@@ -42,7 +43,7 @@ export class FileSource implements MemberSource {
   readonly digest: Buffer;
   readonly #file: SnapshotFile;
   readonly #io: CommandIo;
-  readonly #follow: number | null;
+  readonly #followSource: number | null;
 
   /**
    * Opens and checks the snapshot. If the new cluster is to follow the cluster that the snapshot comes from, `follow` is the kind
@@ -60,11 +61,12 @@ export class FileSource implements MemberSource {
 
   private constructor(file: SnapshotFile, io: CommandIo, digest: Buffer, follow: number | null) {
     this.#file = file;
-    this.#follow = follow;
+    this.#followSource = follow;
     this.#io = io;
     this.digest = digest;
   }
 
+  /** Fills the empty store in `path`. `members` replace the snapshot's members, and `bump` is added to its revision. */
   async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
     const backend = await openStore(path);
     try {
@@ -82,11 +84,12 @@ export class FileSource implements MemberSource {
   }
 
   /**
-   * Adapts the snapshot's records to the new cluster. `following` makes the cluster follow the one that the snapshot comes from.
-   * Otherwise, `bumped` raises the revision, and `thawed` removes the alarm that keeps a frozen cluster from accepting writes.
+   * Adapts the snapshot's records to the new cluster:
+   * - For a cluster that is to follow the one that the snapshot comes from, `following` sets that up.
+   * - For any other, `bumped` raises the revision, and `thawed` removes the alarm with which a frozen cluster rejects writes.
    */
   #prepare(reading: EtcdReading, bump: number): AsyncIterable<readonly ImportedRecord[]> {
-    if (this.#follow !== null) return following(reading, this.#follow);
+    if (this.#followSource !== null) return following(reading, this.#followSource);
     return thawed(bump === 0 ? reading.records() : bumped(reading, bump));
   }
 

@@ -23,7 +23,7 @@ import { quietOptions } from "../../boot/quiet-options.ts";
 import { SOURCE_FLAGS } from "./restore-flags.ts";
 import { openRestoreSource } from "./restore-source.ts";
 
-const ROWS = 500;
+const ROWS_PER_READ = 500;
 
 export const COMMAND = command({
   usage: "FILE",
@@ -36,18 +36,23 @@ export const COMMAND = command({
     ...SOURCE_FLAGS,
   },
   async run(flags, io, [path]) {
+    // The default configuration, without flags or environment variables.
     const config = loadConfig([], {});
     const prefix = toKey(Buffer.from(flags.prefix));
     const source = await openRestoreSource(path, flags, config, io);
     const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
     try {
-      const path = join(folder, "store");
-      // Restore into a temporary store. A store needs a member, so it gets a placeholder. The 0 leaves the revision as it is.
+      const storePath = join(folder, "store");
+      // Restore into a temporary store. A store needs a member, so it gets a placeholder.
       const member = storedMember({ id: 1n });
-      await source.fill(path, [member], 0);
+      const revisionBump = 0;
+      await source.fill(storePath, [member], revisionBump);
       const { options, failed } = quietOptions(config);
-      const machine = await openStateMachine(options, path, { memberId: member.id as MemberId });
+      const machine = await openStateMachine(options, storePath, {
+        memberId: member.id as MemberId,
+      });
       try {
+        // `failed` rejects if the store fails in the background.
         await Promise.race([print(machine.store, prefix, io), failed]);
       } finally {
         await machine.close();
@@ -64,7 +69,7 @@ async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
   for (let from: Key = prefix, more = true; more;) {
     io.signal.throwIfAborted();
     // Revision 0 means the newest revision, which is always readable.
-    const found = await store.range(plainQuery(from, end, 0, ROWS));
+    const found = await store.range(plainQuery(from, end, 0, ROWS_PER_READ));
     if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
     if (from === prefix && found.rows.length === 0) io.stderr.write("no keys found\n");
     const lines = found.rows.map((row) =>
@@ -73,6 +78,7 @@ async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
     if (!io.stdout.write(lines.join(""))) await once(io.stdout, "drain");
     const last = found.rows.at(-1);
     more = found.more && last !== undefined;
+    // Appending a zero byte gives the lowest key after the last one.
     if (last !== undefined) from = `${keyOf(last)}\0` as Key;
   }
 }

@@ -1,11 +1,14 @@
-/** Checks JSON, with the error texts of Go's encoding/json, which clients of etcd's gateway know. */
+/**
+ * Checks the syntax of the JSON in a request to the HTTP API, for `json-splitter.ts`. The errors have the texts of Go's
+ * encoding/json, which clients of etcd's gateway know.
+ */
 import { QuorateError } from "../../../src/base/errors.ts";
 
 /** How deep values may be nested. Go allows ten thousand levels, but no request needs even a hundred. */
 const DEPTH_MAX = 1_000;
 
-/** Characters of a string that need no escape. */
-const PLAIN = /[ !#-[\]-\uffff]*/y;
+/** Matches the characters of a string that need no escape: all but control characters, the quote, and the backslash. */
+const UNESCAPED_RUN = /[ !#-[\]-\uffff]*/y;
 
 /** The error for invalid JSON. The client gets `text`. */
 export function badJson(text: string): QuorateError {
@@ -97,10 +100,11 @@ class JsonChecker {
     this.at++;
     for (;;) {
       // The regular expression is much faster for long strings, such as a value of 1 MiB.
-      PLAIN.lastIndex = this.at;
-      PLAIN.test(this.#text);
-      this.at = PLAIN.lastIndex;
+      UNESCAPED_RUN.lastIndex = this.at;
+      UNESCAPED_RUN.test(this.#text);
+      this.at = UNESCAPED_RUN.lastIndex;
       const code = this.#text.charCodeAt(this.at);
+      // The run ends at the closing quote (0x22), at a backslash (0x5c), or at an error.
       if (code === 0x22) break;
       // A control character, or NaN at the end of the text.
       if (!(code >= 0x20)) this.#fail("in string literal");
@@ -170,6 +174,7 @@ function isDigit(text: string): boolean {
 /** Quotes the first UTF-8 byte of the character at `at`, as Go's error texts do. */
 function quote(text: string, at: number): string {
   const byte = Buffer.from(String.fromCodePoint(text.codePointAt(at) ?? 0))[0] ?? 0;
+  // The single quote is escaped, and the double quote is not.
   if (byte === 0x27) return `'\\''`;
   if (byte === 0x22) return `'"'`;
   const letter = String.fromCharCode(byte);

@@ -3,6 +3,9 @@
  * taken from `rows` one buffer, or part, at a time, as the client receives them. The memory of all replies counts toward one
  * limit, the `ResponseBudget`.
  *
+ * A part goes through these steps: `#take` takes it from `rows`, it may wait in `#queuedParts`, `next` gives it to the
+ * connection, and `onSent` returns its buffer to the pool. Every reply ends with `abort`, even one that was sent completely.
+ *
  * A row in a value file is read from disk only when its part is taken. Until then, a compaction must not delete the row, so a
  * slow client can make a compaction wait.
  */
@@ -32,15 +35,15 @@ export class RangeReply implements OutgoingReply, ReplySource {
   readonly #context: KvContext;
   readonly #call: UnaryCall;
   /** Parts that were taken from `rows` before the client can receive them, and their size. */
-  readonly #ahead: Part[] = [];
-  #aheadBytes = 0;
+  readonly #queuedParts: Part[] = [];
+  #queuedBytes = 0;
   /** The memory that the reply will probably need. It is reserved in the budget while rows are being read, and is 0 otherwise. */
   #expectedBytes: number;
   /** Size of the part that is being sent. */
-  #partBytes = 0;
+  #sendingBytes = 0;
   /** Bytes of this reply in the `ResponseBudget`. */
   #budgetBytes = 0;
-  #timer: NodeJS.Timeout | null = null;
+  #compactionTimer: NodeJS.Timeout | null = null;
   #compactionWaitMs = 0;
   #isReleased = false;
 
@@ -66,7 +69,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     if (this.#isReleased) return null;
     this.takenAtMs = performance.now();
     try {
-      const part = this.#ahead.shift() ?? this.#take();
+      const part = this.#queuedParts.shift() ?? this.#take();
       if (!(part instanceof Promise)) return this.#passOn(part);
       return part.then(
         (read) => this.#passOn(read),
@@ -85,13 +88,16 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.abort();
   }
 
-  /** Frees the memory. This also runs after the last part. If the reply is not complete, the read or the reply ends early. */
+  /**
+   * Frees the reply's memory. After the last part, this is the normal end of the reply. Before that, it also stops the reading of
+   * the rows, or cuts off the reply.
+   */
   abort(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.rows.release();
-    this.#ahead.length = 0;
-    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#queuedParts.length = 0;
+    if (this.#compactionTimer !== null) clearInterval(this.#compactionTimer);
     this.#context.responses.removeOutgoing(this);
     this.#updateBudget();
   }
@@ -125,34 +131,37 @@ export class RangeReply implements OutgoingReply, ReplySource {
 
   #sendParts(head: Uint8Array, first: Buffer): void {
     // The head is copied, because all encoders share one output buffer.
-    const own = takeBuffer(head.length).subarray(0, head.length);
-    own.set(head);
-    this.#ahead.push(own, first);
-    this.#aheadBytes += own.length;
+    const headCopy = takeBuffer(head.length).subarray(0, head.length);
+    headCopy.set(head);
+    this.#queuedParts.push(headCopy, first);
+    this.#queuedBytes += headCopy.length;
     this.#updateBudget();
     this.takenAtMs = performance.now();
     this.#context.responses.addOutgoing(this);
     // `filed` has the rows that are in value files. Only those rows can make a compaction wait.
     if (this.rows.filed !== null)
-      this.#timer = setInterval(() => this.#checkCompaction(), COMPACTION_CHECK_MS).unref();
-    this.#call.replyParts(own.length + this.rows.bytes, this);
+      this.#compactionTimer = setInterval(
+        () => this.#checkCompaction(),
+        COMPACTION_CHECK_MS,
+      ).unref();
+    this.#call.replyParts(headCopy.length + this.rows.bytes, this);
   }
 
-  /** Takes the next part from `rows`. It counts toward `#aheadBytes` until `#passOn` gives it to the connection. */
+  /** Takes the next part from `rows`. It counts toward `#queuedBytes` until `#passOn` gives it to the connection. */
   #take(): Part {
     const { rows } = this;
-    const before = rows.takenBytes;
+    const takenBytesBefore = rows.takenBytes;
     const part = rows.take();
-    this.#aheadBytes += rows.takenBytes - before;
+    this.#queuedBytes += rows.takenBytes - takenBytesBefore;
     this.#updateBudget();
     return part;
   }
 
   /** Accounts for a part that goes to the connection, and frees the reply if that is the last part. */
   #passOn(part: Buffer): Buffer {
-    this.#aheadBytes -= part.length;
-    this.#partBytes = part.length;
-    if (this.rows.isTaken && this.#ahead.length === 0) this.abort();
+    this.#queuedBytes -= part.length;
+    this.#sendingBytes = part.length;
+    if (this.rows.isTaken && this.#queuedParts.length === 0) this.abort();
     else this.#updateBudget();
     return part;
   }
@@ -170,19 +179,20 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.#compactionWaitMs += COMPACTION_CHECK_MS;
     const fitsIntoBudget = rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes;
     if (fitsIntoBudget) {
-      this.#readRest().catch(() => {});
+      // `#onFailed` has already logged the error and aborted the reply.
+      this.#readRemainingRows().catch(() => {});
     } else if (this.#compactionWaitMs >= COMPACTION_WAIT_MS_MAX) this.abort();
   }
 
-  async #readRest(): Promise<void> {
+  async #readRemainingRows(): Promise<void> {
     const { rows } = this;
-    if (this.#timer !== null) clearInterval(this.#timer);
+    if (this.#compactionTimer !== null) clearInterval(this.#compactionTimer);
     this.#expectedBytes = this.#budgetBytes + rows.bytes - rows.takenBytes;
     this.#updateBudget();
     try {
       while (!this.#isReleased && !rows.isTaken) {
         const part = this.#take();
-        this.#ahead.push(part);
+        this.#queuedParts.push(part);
         await part;
         await new Promise((resolve) => setImmediate(resolve));
       }
@@ -205,7 +215,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
 
   /** Sets this reply's share of the budget to the memory that the reply holds, or expects to hold if that is more. */
   #updateBudget(): void {
-    const held = this.rows.heldBytes + this.#aheadBytes + this.#partBytes;
+    const held = this.rows.heldBytes + this.#queuedBytes + this.#sendingBytes;
     const bytes = this.#isReleased ? 0 : Math.max(held, this.#expectedBytes);
     const change = bytes - this.#budgetBytes;
     this.#budgetBytes = bytes;

@@ -26,7 +26,10 @@ export function buildPodMonitor(
   );
 }
 
-/** Returns the PrometheusRule with the alerts for calls that fail, or soon will. The chart has the other alerts. */
+/**
+ * Returns the cluster's PrometheusRule. It has only the alerts that say that clients' calls fail, or soon will. The other alerts
+ * come with the operator's Helm chart.
+ */
 export function buildRules(
   cluster: QuorateCluster,
   { replicas, monitoring }: DefaultedClusterSpec,
@@ -36,7 +39,7 @@ export function buildRules(
   const hasPodMonitor = monitoring.podMonitor !== "Disabled";
   const rules = clusterRules({ pods, replicas, hasPodMonitor }).map((rule) => ({
     ...rule,
-    // The aggregations leave no labels, and Alertmanager finds the receiver by the namespace.
+    // Each rule aggregates over the members, which drops all labels. Alertmanager needs the namespace to find the receiver.
     labels: { ...rule.labels, namespace, quorate_io_cluster: name },
     annotations: {
       summary: `${rule.annotations.summary} See kubectl quorate status ${name} -n ${namespace}`,

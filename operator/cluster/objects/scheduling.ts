@@ -1,4 +1,9 @@
-/** Affinity and topology constraints that spread members over nodes and zones. */
+/**
+ * Builds the affinity and the topology constraints that spread members over nodes and zones.
+ *
+ * They depend on the cluster's layout revision, the version of the pod template that the operator generates (`layout.ts`). In
+ * "v1", they count all pods of the cluster. From "v2" on, they leave out the surge member.
+ */
 import type { DefaultedSchedulingSpec } from "../../api/gen/types.ts";
 import { SURGE_LABEL, selectorOf } from "../model/names.ts";
 
@@ -6,12 +11,16 @@ const HOST = "kubernetes.io/hostname";
 const ZONE = "topology.kubernetes.io/zone";
 
 /**
- * Leaves out the surge member, an extra member that exists only while others are replaced. If it counted, the scheduler would
- * find the replaced member's zone or node no better than that of another member.
+ * Leaves out the surge member, an extra member that exists only while others are replaced. Suppose that three members are in the
+ * zones a, b, and c, and that the one in c is replaced while the surge member is there too. If the surge member counted, all
+ * three zones would look equally full, and the replacement might go to a or b.
  */
 const WITHOUT_SURGE = { matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }] };
 
-/** Infers the layout revision of an existing template or pod. If the layouts make no difference to it, the result is "v1". */
+/**
+ * Infers the layout revision of an existing template or pod from whether its spec mentions the surge label. A spec without
+ * spreading rules is the same in both layouts, and counts as "v1".
+ */
 export function layoutOf(podOrTemplate: object): string {
   return JSON.stringify(Reflect.get(podOrTemplate, "spec") ?? {}).includes(SURGE_LABEL)
     ? "v2"
@@ -27,21 +36,23 @@ export function schedulingOf(
     matchLabels: selectorOf(cluster),
     ...(layout === "v1" ? {} : WITHOUT_SURGE),
   };
-  const term = { topologyKey: HOST, labelSelector };
-  const apart =
+  const hostTerm = { topologyKey: HOST, labelSelector };
+  const antiAffinity =
     hosts === "Required"
-      ? { requiredDuringSchedulingIgnoredDuringExecution: [term] }
+      ? { requiredDuringSchedulingIgnoredDuringExecution: [hostTerm] }
       : {
-          preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm: term }],
+          preferredDuringSchedulingIgnoredDuringExecution: [
+            { weight: 100, podAffinityTerm: hostTerm },
+          ],
         };
-  const spread = {
+  const zoneSpread = {
     maxSkew: 1,
     topologyKey: ZONE,
     whenUnsatisfiable: zones === "Required" ? "DoNotSchedule" : "ScheduleAnyway",
     labelSelector,
   };
   return {
-    ...(hosts === "Ignored" ? {} : { affinity: { podAntiAffinity: apart } }),
-    ...(zones === "Ignored" ? {} : { topologySpreadConstraints: [spread] }),
+    ...(hosts === "Ignored" ? {} : { affinity: { podAntiAffinity: antiAffinity } }),
+    ...(zones === "Ignored" ? {} : { topologySpreadConstraints: [zoneSpread] }),
   };
 }

@@ -1,4 +1,7 @@
-/** Finds the cluster that `spec.follow` names. */
+/**
+ * Finds out how a standby or a read replica reaches the cluster that its `spec.follow` names. The spec either refers to another
+ * QuorateCluster, or gives endpoints and Secrets. The result is `known`, or `unknown` with a message for the user.
+ */
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { FollowSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi } from "../../kube/api.ts";
@@ -18,15 +21,16 @@ export async function findFollowed(
   const { follow } = spec;
   if (follow === undefined) return null;
   const { name, namespace = "" } = metadata;
-  const referred = follow.cluster?.clusterRef?.name;
-  if (referred === undefined) return await readAddress(kube, namespace, follow);
-  if (referred === name)
+  const followedName = follow.cluster?.clusterRef?.name;
+  if (followedName === undefined) return await readAddress(kube, namespace, follow);
+  if (followedName === name)
     return unknown(`a cluster cannot follow itself: ${REMEDIES.followAnother()}`);
-  const found = await kube.get<QuorateCluster>(QUORATE_CLUSTER, { namespace, name: referred });
+  const found = await kube.get<QuorateCluster>(QUORATE_CLUSTER, { namespace, name: followedName });
   if (found === null)
-    return unknown(`there is no QuorateCluster ${referred}: ${REMEDIES.createFollowed()}`);
+    return unknown(`there is no QuorateCluster ${followedName}: ${REMEDIES.createFollowed()}`);
   const endpoint = found.status?.endpoint;
-  if (endpoint === undefined) return unknown(`the QuorateCluster ${referred} has not started yet`);
+  if (endpoint === undefined)
+    return unknown(`the QuorateCluster ${followedName} has not started yet`);
   return known({ ...addressOf(found, endpoint), maxStaleness: stalenessOf(follow) });
 }
 
@@ -44,7 +48,8 @@ function addressOf(
   const hasTls = scheme === "https";
   // In the mode `Server`, members do not check client certificates, so root's password is needed.
   const isRootByCertificate = hasTls && tls?.client.mode !== "Server";
-  // With `ExtraNames`, the members' certificate lacks the Service's name. So the first extra name is expected instead.
+  // With `ExtraNames`, the members' certificate lacks the Service's name, so the first extra name is expected instead.
+  // `serverNamesOf` lists the Service's name, and then the extra names.
   const [, firstExtraName] =
     tls?.client.names === "ExtraNames" ? serverNamesOf(metadata, { tls }) : [];
   return {
@@ -59,6 +64,7 @@ function addressOf(
   };
 }
 
+/** Returns how to reach a cluster that the spec gives by its endpoints, after checking the Secrets that the spec names. */
 async function readAddress(
   kube: KubeApi,
   namespace: string,
@@ -72,21 +78,24 @@ async function readAddress(
   } = follow.etcd ?? follow.cluster ?? {};
   const read = async (name: string | undefined): Promise<Secret | null | undefined> =>
     name === undefined ? undefined : await kube.get<Secret>(SECRET, { namespace, name });
-  const [tls, user] = [await read(tlsSecretRef?.name), await read(userSecretRef?.name)];
+  const [tlsSecret, userSecret] = [await read(tlsSecretRef?.name), await read(userSecretRef?.name)];
   const problem =
-    lacks(tls, tlsSecretRef?.name, ["ca.crt"]) ??
-    lacks(user, userSecretRef?.name, ["username", "password"]);
+    secretProblem(tlsSecret, tlsSecretRef?.name, ["ca.crt"]) ??
+    secretProblem(userSecret, userSecretRef?.name, ["username", "password"]);
   if (problem !== null) return unknown(problem);
-  const hasCertificate = ["tls.crt", "tls.key"].every((key) => textOf(tls ?? undefined, key));
+  const hasCertificate = ["tls.crt", "tls.key"].every((key) => textOf(tlsSecret ?? undefined, key));
   return known({
     source: follow.etcd === undefined ? "quorate" : "etcd",
     endpoints,
     serverName: serverName ?? null,
-    tls: tls == null ? null : { secretName: tls.metadata.name, hasCertificate },
+    tls: tlsSecret == null ? null : { secretName: tlsSecret.metadata.name, hasCertificate },
     user:
-      user == null
+      userSecret == null
         ? null
-        : { secretName: user.metadata.name, name: textOf(user, "username")?.trim() ?? "" },
+        : {
+            secretName: userSecret.metadata.name,
+            name: textOf(userSecret, "username")?.trim() ?? "",
+          },
     maxStaleness: stalenessOf(follow),
   });
 }
@@ -94,14 +103,15 @@ async function readAddress(
 /** Returns `maxStaleness`, or null if the duration is zero, which means that there is no limit. */
 function stalenessOf({ cluster }: FollowSpec): string | null {
   const { maxStaleness = "0s" } = cluster ?? {};
-  return /[1-9]/.test(maxStaleness) ? maxStaleness : null;
+  const isZero = !/[1-9]/.test(maxStaleness);
+  return isZero ? null : maxStaleness;
 }
 
 /**
  * Returns what is wrong with a Secret that the spec names, or null if it has all `keys`. `secret` is null if it does not exist,
  * and undefined if the spec names none.
  */
-function lacks(
+function secretProblem(
   secret: Secret | null | undefined,
   name: string | undefined,
   keys: readonly string[],

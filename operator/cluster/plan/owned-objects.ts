@@ -1,5 +1,9 @@
 /**
- * Creates, updates, and deletes the Kubernetes objects that the cluster owns, in every reconcile and also during an operation.
+ * Plans the creation, update, and deletion of the Kubernetes objects that the cluster owns, in every reconcile and also during an
+ * operation. The functions are pure: where a comment says that one writes or deletes, it returns the actions that do so.
+ *
+ * A desired object is what the spec asks for, and a live object is what the API server has. A slot is one ordinal of the
+ * StatefulSet, with its pod, claim, and member.
  */
 import { type Action, type AppliedObject, stalled } from "../model/action.ts";
 import {
@@ -57,49 +61,54 @@ export function planPodObjects(view: ClusterView): readonly Action[] {
       (resource === SERVICE && metadata.name === peerService) ||
       (resource === NETWORK_POLICY && isNew(view));
     const live = owned.get(`${kind}/${metadata.name}`);
-    // A new cluster also waits if an object with the needed name belongs to another owner. `applied` reports that object.
+    // A new cluster also waits if an object with the needed name belongs to another owner. `planApply` reports that object.
     return isNeeded && (live === undefined || (isNew(view) && !belongsTo(live, cluster)));
   });
-  return applied(view, missing);
+  return planApply(view, missing);
 }
 
 export function planOwnedObjects(view: ClusterView): readonly Action[] {
   const desired = desiredObjects(view);
-  const unrouted = routeProblems(view.spec, view.observed.served.has(TLS_ROUTE.kind));
+  const routeMessages = routeProblems(view.spec, view.observed.served.has(TLS_ROUTE.kind));
   return [
-    ...applied(view, desired),
+    ...planApply(view, desired),
     ...planObsoleteObjects(view, desired),
-    ...unrouted.map((message) => stalled("NoRoute", message)),
+    ...routeMessages.map((message) => stalled("NoRoute", message)),
   ];
 }
 
 /** Applies the StatefulSet. Called after `planPodObjects`, since pods need those objects. */
 export function planStatefulSet(view: ClusterView): readonly Action[] {
-  return applied(view, [desiredStatefulSet(view)]);
+  return planApply(view, [desiredStatefulSet(view)]);
 }
 
-/** Returns one action that applies the missing and changed objects, and a stalled wait for each object that has another owner. */
-function applied(view: ClusterView, wanted: readonly AppliedObject[]): Action[] {
-  const wrong: AppliedObject[] = [];
-  const foreign: Action[] = [];
+/**
+ * Returns one action that applies the missing and changed objects. An object that the cluster neither owns nor can adopt is left
+ * alone, and gets a `stalled` action, which asks the user to delete or rename it.
+ */
+function planApply(view: ClusterView, wanted: readonly AppliedObject[]): Action[] {
+  const toApply: AppliedObject[] = [];
+  const foreignWaits: Action[] = [];
   for (const desired of wanted) {
     const { kind, metadata } = desired.object;
     const live = view.observed.owned.get(`${kind}/${metadata.name}`);
-    if (live === undefined) wrong.push(desired);
+    if (live === undefined) toApply.push(desired);
     else if (!belongsTo(live, view.observed.cluster)) {
       const message = `${kind} ${metadata.name} already exists and belongs to another owner: ${REMEDIES.deleteForeignObject()}`;
-      foreign.push(stalled("ForeignObject", message));
+      foreignWaits.push(stalled("ForeignObject", message));
     } else if (differs(desired.object, live)) {
       const field = changedField(desired.object, live);
       const object = withAssignedFamily(desired.object, live);
-      wrong.push({ ...desired, object, ...(field === null ? {} : { changedField: field }) });
+      toApply.push({ ...desired, object, ...(field === null ? {} : { changedField: field }) });
     }
   }
-  return wrong.length === 0 ? foreign : [{ kind: "apply", objects: wrong }, ...foreign];
+  return toApply.length === 0
+    ? foreignWaits
+    : [{ kind: "apply", objects: toApply }, ...foreignWaits];
 }
 
 /** Kinds that the spec may turn off. */
-const OPTIONAL: readonly Resource[] = [
+const OPTIONAL_KINDS: readonly Resource[] = [
   POD_DISRUPTION_BUDGET,
   NETWORK_POLICY,
   POD_MONITOR,
@@ -109,14 +118,15 @@ const OPTIONAL: readonly Resource[] = [
   TLS_ROUTE,
 ];
 
-/** Deletes objects that the spec does not ask for any more. If the member list cannot be read, the disruption budget stays. */
+/** Deletes objects that the spec does not ask for any more. */
 function planObsoleteObjects(view: ClusterView, desired: readonly AppliedObject[]): Action[] {
   const { cluster, owned } = view.observed;
   const wanted = new Set(desired.map(({ object }) => `${object.kind}/${object.metadata.name}`));
   return [...owned].flatMap(([key, live]): Action[] => {
-    const resource = OPTIONAL.find(({ kind }) => key.startsWith(`${kind}/`));
-    // The Service of a load balancer stays until the cloud has released it.
+    const resource = OPTIONAL_KINDS.find(({ kind }) => key.startsWith(`${kind}/`));
+    // A terminating object is not deleted again. The Service of a load balancer stays in that state until the cloud releases it.
     if (resource === undefined || wanted.has(key) || isTerminating(live)) return [];
+    // Without the member list, the disruption budget cannot be computed. It is then missing from `desired`, but still needed.
     if (resource === POD_DISRUPTION_BUDGET && view.memberList === null) return [];
     const { name, uid = "" } = live.metadata;
     return isOwned(live, cluster) ? [{ kind: "deleteOwned", resource, name, uid }] : [];
@@ -142,13 +152,18 @@ export function planPodLabels(view: ClusterView): readonly Action[] {
     const role = member !== null && !member.isLearner ? "voter" : "learner";
     const digest = digestOf(bootFileOf(view, name));
     const isRoleKnown = view.memberList !== null;
-    const hasRole = !isRoleKnown || pod.metadata.labels?.[ROLE_LABEL] === role;
+    const isRoleLabelCurrent = !isRoleKnown || pod.metadata.labels?.[ROLE_LABEL] === role;
     const surge = isSurge(view, slot) ? "true" : null;
-    const hasSurge = (pod.metadata.labels?.[SURGE_LABEL] ?? null) === surge;
-    if (hasRole && hasSurge && pod.metadata.annotations?.[BOOT_ANNOTATION] === digest) return [];
+    const isSurgeLabelCurrent = (pod.metadata.labels?.[SURGE_LABEL] ?? null) === surge;
+    if (
+      isRoleLabelCurrent &&
+      isSurgeLabelCurrent &&
+      pod.metadata.annotations?.[BOOT_ANNOTATION] === digest
+    )
+      return [];
     const labels = {
       ...(isRoleKnown ? { [ROLE_LABEL]: role } : {}),
-      ...(hasSurge ? {} : { [SURGE_LABEL]: surge }),
+      ...(isSurgeLabelCurrent ? {} : { [SURGE_LABEL]: surge }),
     };
     const annotations = { [BOOT_ANNOTATION]: digest };
     return [{ kind: "labelPod", name, uid: pod.metadata.uid ?? "", labels, annotations }];
@@ -156,20 +171,22 @@ export function planPodLabels(view: ClusterView): readonly Action[] {
 }
 
 /**
- * Deletes an outdated pod in which nothing runs, since the new template may repair it. An outdated pod whose peers reject its
- * member is deleted too, unless a rollout is waiting for another pod.
+ * Deletes a pod that is stuck with an outdated template, since the new template may repair it. A pod is stuck in two cases:
+ * - Nothing runs in it (`isDown`).
+ * - Its member reports that its peers reject it (`boot.refusal`). This case waits while a rollout is restarting a pod.
  */
 export function planStuckPodDeletion(view: ClusterView): Action | null {
   const { operation } = view.journal;
-  const isRestarting = operation?.type === "Roll" && operation.current !== null;
+  const isRolloutRestartingPod = operation?.type === "Roll" && operation.current !== null;
   const stuck = view.slots.find(
     (slot) =>
       isOutdated(view, slot) &&
       // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
       !keepsFailedTemplate(view, slot) &&
+      // If a voter's claim is being deleted, its data would be lost with the pod.
       !isOnDeletedClaim(view, slot) &&
       !isFencedByUser(view.journal, slot.name) &&
-      (isDown(slot) || (!isRestarting && slot.boot?.refusal !== undefined)),
+      (isDown(slot) || (!isRolloutRestartingPod && slot.boot?.refusal !== undefined)),
   );
   if (stuck?.pod == null) return null;
   return deleteDown(stuck.pod);

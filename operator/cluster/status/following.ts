@@ -20,15 +20,20 @@ export interface FollowingState {
 
 const BEHIND_MS = 60_000;
 /** The fields that change all the time. If only they have changed, `status.follow` is updated at most once a minute. */
-const PROGRESS = { time: "asOf", seconds: "lagSeconds", counter: "revision" } as const;
+const FOLLOW_PROGRESS_FIELDS = {
+  time: "asOf",
+  seconds: "lagSeconds",
+  counter: "revision",
+} as const;
 
 /** Returns the condition Following and `status.follow`, or null if the cluster follows no other one. */
 export function followingState(view: ClusterView, action: Action): FollowingState | null {
   const { observed, journal } = view;
   const { following, cluster, now } = observed;
   if (following === null) return null;
-  const before = cluster.status?.follow;
+  const previous = cluster.status?.follow;
   const { operation } = journal;
+  // Seeding is a Restore operation that takes its snapshot from the followed cluster.
   if (operation?.type === "Restore" && operation.source.followed !== undefined) {
     const progress = action.kind === "wait" ? `: ${action.message}` : "";
     const message = `the first member is copying a snapshot of the other cluster${progress}`;
@@ -45,13 +50,13 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
             "NoAnswer",
             `could not get the replication status from any member: ${following.why}`,
           ] as const);
-    return { condition: condition("Following", null, reason, message), status: before ?? null };
+    return { condition: condition("Following", null, reason, message), status: previous ?? null };
   }
-  const [phase, holds, reason, message] = judge(following.value);
-  const next = statusOf(following.value, phase, holds ? null : message, now);
+  const [phase, isConditionTrue, reason, message] = judge(following.value);
+  const next = statusOf(following.value, phase, isConditionTrue ? null : message, now);
   return {
-    condition: condition("Following", holds, reason, message),
-    status: isStill(before, next, PROGRESS) ? before : next,
+    condition: condition("Following", isConditionTrue, reason, message),
+    status: isStill(previous, next, FOLLOW_PROGRESS_FIELDS) ? previous : next,
   };
 }
 
@@ -68,9 +73,10 @@ export function followingEvents(
   );
 }
 
+/** The phase for `status.follow`, followed by the status, the reason, and the message of the condition Following. */
 type Judgment = readonly [
   phase: FollowStatus["phase"],
-  holds: boolean,
+  isConditionTrue: boolean,
   reason: ClusterReason<"Following">,
   message: string,
 ];
@@ -105,14 +111,14 @@ function statusOf(
   message: string | null,
   now: number,
 ): FollowStatus {
-  const isLive = phase !== "Done";
+  const isDone = phase === "Done";
   return {
     phase,
     revision,
-    ...(lagMs === null || !isLive
+    ...(lagMs === null || isDone
       ? {}
       : { asOf: timeText(now - lagMs), lagSeconds: Math.round(lagMs / 1000) }),
     ...(hashEqualAt === null ? {} : { hashEqualAt: timeText(hashEqualAt) }),
-    ...(message === null || !isLive ? {} : { message }),
+    ...(message === null || isDone ? {} : { message }),
   };
 }

@@ -1,10 +1,15 @@
 /**
- * Reads records from the value files by their revisions. A read from the page cache takes a tenth of the time that passing it to
- * the thread pool would, so the event loop does that itself. Only what is not cached goes to the pool.
+ * Reads records from the value files, which hold the store's large values. The public methods implement those of `Values` in
+ * `backend.ts`, where they are documented. A record is named by its revision (`main` and `sub`), and its payload is read into the
+ * buffer `into` at the offset `at`. A `Place` has the record's file, and in `place.at`, the record's number in that file.
  *
- * Reads of many records are grouped in three ways. A run is records that lie so close together that one system call reads them.
- * A batch is the runs that are read in one go while they are cached. After the first miss of the cache, the remaining runs are
- * read in waves, and the disk works on all misses of a wave at once.
+ * A read from the page cache takes a tenth of the time that passing it to the thread pool would, so the event loop does that
+ * itself. Only a miss, a read whose bytes are not cached, goes to the pool.
+ *
+ * Reads of many records are grouped in three ways:
+ * - A run is records that lie so close together that one system call reads them, into the buffer `run.room`.
+ * - A batch is the runs that are read in one go, as long as there has been no miss.
+ * - After the first miss, the remaining runs are read in waves. The disk works on all misses of a wave at once.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -33,13 +38,16 @@ interface Progress {
 }
 
 export class ValueReader {
-  /** The open views of the store. A conversion back to format 1 waits for some of them to close (`tidy.ts`). */
+  /**
+   * The open views, each of which reads the store as it was at one moment. A conversion back to format 1, which has no value
+   * files, waits for some of them to close (`tidy.ts`).
+   */
   readonly views: Set<object> = new Set();
   readonly #files: ValueFiles;
   readonly #records: Records;
   readonly #pool = new PoolReads();
-  /** Guesses what is cached. Null until the system has said that it cannot tell. */
-  #guess: CacheGuess | null = null;
+  /** Null as long as the system can tell whether bytes are cached. Once it cannot, this guesses instead. */
+  #cacheGuess: CacheGuess | null = null;
 
   constructor(files: ValueFiles, records: Records) {
     this.#files = files;
@@ -53,7 +61,7 @@ export class ValueReader {
 
   readInto(main: number, sub: number, into: Uint8Array, at: number): void {
     const place = findIn(this.#files.all, main, sub);
-    if (place === null) return this.#readConverted({ main, sub, into, at });
+    if (place === null) return this.#readFromLevelDb({ main, sub, into, at });
     const payload = roomFor(place, into, at);
     place.file.readSync(place.at, payload);
     place.file.check(place.at, payload);
@@ -93,17 +101,19 @@ export class ValueReader {
       .slice(progress.done)
       .toSorted((a, b) => a.main - b.main || a.sub - b.sub);
     const isSingle = remaining.length === 1;
-    // A read that has just missed the cache is not tried again at once. With a full pool, `#tryRead` has not tried it at all.
+    // If one read remains, it is the one at which the last batch stopped, and trying the cache again at once would be useless.
+    // The exception is a full pool, with which `#tryRead` gives up without trying the cache.
     const hasJustMissed = isSingle && !this.#pool.isFull;
     let next = 0;
-    // Trying to read uncached bytes makes Linux fetch them, so the disk works on all misses of a wave at once.
-    const wave = (): Promise<void> => {
+    // Tries the cache for the next runs, and then waits for those that missed. A failed try makes Linux fetch the bytes, which is
+    // why the disk works on all misses of a wave at once.
+    const readWave = (): Promise<void> => {
       const missed: Run[] = [];
       let bytes = 0;
       while (next < remaining.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES) {
         const run = this.#runAt(remaining, next, files);
         if (run === null) {
-          this.#readConverted(remaining[next++] as ValueRead);
+          this.#readFromLevelDb(remaining[next++] as ValueRead);
           break;
         }
         next += run.count;
@@ -114,7 +124,7 @@ export class ValueReader {
     };
     // A single read does not queue behind the waves of long lists.
     while (next < remaining.length)
-      await (isSingle ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
+      await (isSingle ? this.#pool.runMiss(readWave) : this.#pool.runWave(readWave));
   }
 
   /**
@@ -126,10 +136,10 @@ export class ValueReader {
   }
 
   #readCached({ file, at }: Place, room: Uint8Array): boolean {
-    const outcome = this.#guess === null ? file.readCached(at, room) : "unknown";
+    const outcome = this.#cacheGuess === null ? file.readCached(at, room) : "unknown";
     if (outcome !== "unknown") return outcome === "read";
-    this.#guess ??= new CacheGuess();
-    return this.#guess.tryRead(room.length, () => file.readSync(at, room));
+    this.#cacheGuess ??= new CacheGuess();
+    return this.#cacheGuess.tryRead(room.length, () => file.readSync(at, room));
   }
 
   #finishIfCached(run: Run): boolean {
@@ -159,7 +169,7 @@ export class ValueReader {
     const { place, room } = run;
     const read = (): Promise<void> => place.file.read(place.at, room);
     await this.#pool.runRead(
-      () => this.#guess?.measure(read) ?? read(),
+      () => this.#cacheGuess?.measure(read) ?? read(),
       () => this.#readCached(place, room),
     );
     run.finish();
@@ -185,7 +195,8 @@ export class ValueReader {
       next += run.count;
       bytes += run.bytes;
     }
-    if (runs.length === 0) return this.#readConverted(reads[progress.done++] as ValueRead);
+    // Without a run, the very next record is in no value file.
+    if (runs.length === 0) return this.#readFromLevelDb(reads[progress.done++] as ValueRead);
     const missedAt = runs.findIndex(({ place, room }) => !this.#tryRead(place, room));
     progress.hasMissed = missedAt >= 0;
     for (const run of progress.hasMissed ? runs.slice(0, missedAt) : runs) {
@@ -195,10 +206,10 @@ export class ValueReader {
   }
 
   /**
-   * Reads a record that is in no value file. A conversion back to format 1, which has no value files, has moved the record to
-   * LevelDB after the caller asked for its size.
+   * Reads a record that is in no value file. The caller found it in one (`sizeOf`), but a conversion back to format 1 has
+   * since moved it to LevelDB.
    */
-  #readConverted({ main, sub, into, at }: ValueRead): void {
+  #readFromLevelDb({ main, sub, into, at }: ValueRead): void {
     const recordKey = recordKeyAt(main, sub);
     into.set(requiredPayload(recordKey, this.#records.getSync(recordKey)), at);
   }

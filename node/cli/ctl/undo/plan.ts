@@ -12,11 +12,15 @@ import type { Scope } from "../../../../src/reports/past-revision.ts";
 
 /** What the user has allowed besides bringing back deleted keys. */
 export interface Choices {
+  /** --overwrite: overwrite keys that were changed or recreated after the target revision. */
   readonly overwrites: boolean;
+  /** --delete-new: delete keys that were created after the target revision. */
   readonly deletesNew: boolean;
+  /** --drop-leases: bring back keys whose lease has ended, without a lease. */
   readonly dropsLeases: boolean;
+  /** --retake-locks: bring back the keys of locks and elections. */
   readonly retakesLocks: boolean;
-  /** Limits the plan to the keys that were deleted at this revision. */
+  /** --deletion: limits the plan to the keys that were deleted at this revision. */
   readonly deletion: number | null;
 }
 
@@ -32,7 +36,10 @@ export interface Step {
   readonly pastRevision: number;
 }
 
-/** A key that `undo` leaves as it is. `action` gives the reason. */
+/**
+ * A key that `undo` leaves as it is. `action` gives the reason: "same" means that there is nothing to undo, and each of the
+ * others that the write would need one of the `Choices`.
+ */
 export interface Skip {
   readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded" | "lock";
   readonly key: Uint8Array;
@@ -62,8 +69,8 @@ export function isStep(decision: Decision): decision is Step {
 
 export class Planner {
   readonly #scope: Scope;
-  /** The target revision. The present revision is `#scope.revision`. */
-  readonly #revision: number;
+  /** The revision of the past. That of the present is `#scope.revision`. */
+  readonly #targetRevision: number;
   readonly #choices: Choices;
   /** A cache of whether each lease still exists. */
   readonly #leases = new Map<bigint, Promise<boolean>>();
@@ -76,13 +83,13 @@ export class Planner {
 
   constructor(scope: Scope, revision: number, choices: Choices) {
     this.#scope = scope;
-    this.#revision = revision;
+    this.#targetRevision = revision;
     this.#choices = choices;
   }
 
   /**
    * Yields a decision for each key, in key order. If a compaction interrupts the reads, this sets `cutAfter` and ends without an
-   * error. The decisions so far are kept, because they may hold the last copy of their values.
+   * error. The decisions so far stay valid, and after the compaction they may hold the only copy of the past values.
    */
   async *decisions(): AsyncGenerator<Decision, void, undefined> {
     try {
@@ -109,7 +116,9 @@ export class Planner {
     const { deletion } = this.#choices;
     // With --deletion, the past has only the keys that existed just before that revision, and no longer exist at that revision.
     await using pastRows =
-      deletion === null ? rowsAt(this.#revision) : without(rowsAt(deletion - 1), rowsAt(deletion));
+      deletion === null
+        ? rowsAt(this.#targetRevision)
+        : without(rowsAt(deletion - 1), rowsAt(deletion));
     await using presentRows = rowsAt(revision);
     const next = async (rows: typeof pastRows): Promise<KeyValue | undefined> =>
       (await rows.next()).value ?? undefined;
@@ -125,18 +134,21 @@ export class Planner {
 
   /** Reads the values that the decisions for this group need, and returns those decisions. */
   async #decideAll(group: readonly Pair[]): Promise<Decision[]> {
+    // The past value is needed if the key was changed or deleted since. The present value is needed only to compare it with that.
     const differing = group.filter(({ past, present }) => past && !isSameVersion(past, present));
-    const replaced = differing.filter(({ present }) => present !== undefined);
-    const [past, present] = await Promise.all([
-      this.#read(differing, this.#revision),
-      this.#read(replaced, this.#scope.revision),
+    const rewritten = differing.filter(({ present }) => present !== undefined);
+    const [pastByKey, presentByKey] = await Promise.all([
+      this.#read(differing, this.#targetRevision),
+      this.#read(rewritten, this.#scope.revision),
     ]);
     // The pairs have no values, so a key that this read missed would be written with an empty value.
     assert(
-      differing.every(({ key }) => past.has(toKey(key))),
+      differing.every(({ key }) => pastByKey.has(toKey(key))),
       "two reads at one revision have the same keys",
     );
-    const sizes = [...past.values(), ...present.values()].map(({ value }) => value.length);
+    const sizes = [...pastByKey.values(), ...presentByKey.values()].map(
+      ({ value }) => value.length,
+    );
     if (sizes.length > 0) {
       // The next group may be twice as large, as long as values of the largest size seen here add up to about `READ_BYTES`.
       const fitting = Math.ceil(READ_BYTES / Math.max(1, ...sizes));
@@ -146,8 +158,8 @@ export class Planner {
       group.map((pair) =>
         this.#decide({
           key: pair.key,
-          past: past.get(toKey(pair.key)) ?? pair.past,
-          present: present.get(toKey(pair.key)) ?? pair.present,
+          past: pastByKey.get(toKey(pair.key)) ?? pair.past,
+          present: presentByKey.get(toKey(pair.key)) ?? pair.present,
         }),
       ),
     );
@@ -214,11 +226,11 @@ export class Planner {
   #leaseExists(lease: bigint): Promise<boolean> {
     const { client, signal } = this.#scope;
     if (this.#leases.size >= KNOWN_LEASES_MAX) this.#leases.clear();
-    const lives =
+    const doesExist =
       this.#leases.get(lease) ??
       client.leases.timeToLive(lease, { signal }).then(({ ttl }) => ttl >= 0);
-    this.#leases.set(lease, lives);
-    return lives;
+    this.#leases.set(lease, doesExist);
+    return doesExist;
   }
 }
 
