@@ -32,8 +32,9 @@ const RETRY_MS = 1_000;
 /** How long to wait for a name to resolve, as in etcd. A container or a pod may appear in DNS only after it has started. */
 const RESOLVE_MS_MAX = 30_000;
 /**
- * In this file, an incarnation is an ID that distinguishes clusters that were created with the same flags. It is not the
- * operator's count of recoveries. This is the incarnation of a cluster that was never restored from a backup.
+ * The `Identity.incarnation` of a cluster that was never restored from a backup. That field distinguishes clusters that were
+ * created with the same flags. The operator's count of recoveries is another field, `fenceIncarnation`, to which this file always
+ * gives its default (`NO_FENCE`).
  */
 const FIRST_INCARNATION = 1n;
 
@@ -43,14 +44,18 @@ export async function bootstrap(
   logger: Logger,
 ): Promise<Bootstrap> {
   const config =
-    given.discovery === null ? given : await discovered(given, given.discovery, logger);
+    given.discovery === null ? given : await withDiscovery(given, given.discovery, logger);
   if (config.initialClusterState !== "new") return await bootstrapExisting(config, dial, logger);
   await checkAdvertised(config, logger);
   return bootstrapNew(config);
 }
 
 /** Completes the configuration by discovery. The module is loaded only here, because it imports the client library. */
-async function discovered(config: Config, discovery: Discovery, logger: Logger): Promise<Config> {
+async function withDiscovery(
+  config: Config,
+  discovery: Discovery,
+  logger: Logger,
+): Promise<Config> {
   const { discover } = await import("../discovery/discover.ts");
   return await discover(config, discovery, logger);
 }
@@ -61,13 +66,13 @@ async function discovered(config: Config, discovery: Discovery, logger: Logger):
  * call `checkAdvertised` first.
  */
 export function bootstrapNew(config: Config, incarnation: bigint = FIRST_INCARNATION): Bootstrap {
-  const own = initialUrls(config);
+  const own = ownUrlsInInitialCluster(config);
   const token =
     incarnation === FIRST_INCARNATION
       ? config.initialClusterToken
       : `${config.initialClusterToken}#${incarnation.toString(16)}`;
-  // A member publishes its client URLs and its name once it has started. SRV records contain no names, so with DNS discovery the
-  // names are empty until then.
+  // With DNS discovery, the list comes from SRV records, which have no member names. A name then stays empty until its member
+  // starts, and publishes the name together with its client URLs.
   const nameless = config.discovery?.kind === "dns";
   const members = Array.from(config.initialCluster, ([name, peerUrls]) =>
     storedMember({ id: memberId(peerUrls, token, null), name: nameless ? "" : name, peerUrls }),
@@ -85,7 +90,7 @@ export function bootstrapNew(config: Config, incarnation: bigint = FIRST_INCARNA
   };
 }
 
-function initialUrls(config: Config): readonly string[] {
+function ownUrlsInInitialCluster(config: Config): readonly string[] {
   const own = config.initialCluster.get(config.name);
   if (own !== undefined) return own;
   throw new QuorateError(
@@ -99,18 +104,18 @@ function initialUrls(config: Config): readonly string[] {
  * If `logger` is not null, waits for names that do not resolve yet.
  */
 export async function checkAdvertised(config: Config, logger: Logger | null): Promise<void> {
-  const [own, advertised] = [initialUrls(config), config.advertisePeerUrls];
+  const [own, advertised] = [ownUrlsInInitialCluster(config), config.advertisePeerUrls];
   const endMs = performance.now() + RESOLVE_MS_MAX;
-  let found = await compareLists(own, advertised);
-  if (found === "unresolved" && logger !== null) {
+  let comparison = await compareLists(own, advertised);
+  if (comparison === "unresolved" && logger !== null) {
     logger.warn({ own, advertised }, "cannot resolve the peer URLs of this member, will retry");
-    while (found === "unresolved" && performance.now() < endMs) {
+    while (comparison === "unresolved" && performance.now() < endMs) {
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-      found = await compareLists(own, advertised);
+      comparison = await compareLists(own, advertised);
     }
   }
-  if (found === "same") return;
-  const unresolved = found === "unresolved" ? ", and one of their names does not resolve" : "";
+  if (comparison === "same") return;
+  const unresolved = comparison === "unresolved" ? ", and one of their names does not resolve" : "";
   throw new QuorateError(
     "configuration",
     `--initial-cluster has ${config.name}=${own.toSorted().join(",")}, but --initial-advertise-peer-urls is ${advertised.toSorted().join(",")}${unresolved}: make them equal`,
@@ -158,7 +163,8 @@ export async function findPeers(
 ): Promise<readonly Member[]> {
   const { own, others } = splitCluster(config);
   const search = { urls: [...new Set([...others, ...known])], own, clusterId: wanted };
-  const attempts = config.bootDir === null ? JOIN_ATTEMPTS : Number.POSITIVE_INFINITY;
+  const hasOperator = config.bootDir !== null;
+  const attempts = hasOperator ? Number.POSITIVE_INFINITY : JOIN_ATTEMPTS;
   return (await awaitMembership(search, attempts, dial, logger)).bootstrap.peers;
 }
 
@@ -242,9 +248,13 @@ export async function findMembership(
 }
 
 /**
- * Returns the member that has one of the URLs `own`. If there is none, resolves the members' host names, and returns the only
- * member whose URL leads to the same address as one of `own`. The names of the members at the URLs `others` are not resolved,
- * because DNS may still give them the address that this member has taken over.
+ * Finds this member in a member list, given its peer URLs `own`:
+ * 1. Returns the member that has one of these URLs.
+ * 2. If there is none, resolves host names, and returns the member whose URL has the same address as one of `own`, provided that
+ *    there is exactly one.
+ *
+ * The second step skips the members at the URLs `others`, which are known to be other members. This member may have taken over
+ * the IP address of one of them, and DNS may still return that address for the old name.
  */
 async function findSelf(
   members: DescribeResponse["members"],

@@ -1,11 +1,13 @@
 /**
- * Lists the kinds of log entries that older releases would apply differently, or not at all. Each kind has a rule, which names
- * the version of the peer protocol that introduced it. Such an entry is proposed only if every member speaks that version.
- * Members that do not speak it are rejected for as long as the log holds the entry.
+ * Keeps members of older releases from applying log entries that they would apply differently, or not at all.
  *
- * A new rule needs a new kind of command, not just a new field. An older release skips a field that it does not know, but stops
- * at a command that it does not know. So a new command also stops an older release that replays its own log, when no peer can
- * reject it.
+ * Each such kind of entry has a rule, which names the version of the peer protocol that introduced it. An entry "needs" the rule
+ * if only members that speak that version apply it correctly. Such an entry is proposed only if every member speaks the version.
+ * For as long as the log holds the entry, peers that do not speak the version are rejected.
+ *
+ * When you add a rule, add a new kind of command for it, not just a new field. Rejecting peers does not help if a member is
+ * downgraded and replays its own log. The older release would silently skip an unknown field there, but it stops at an unknown
+ * command.
  */
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -13,7 +15,10 @@ import type { Wal } from "../../src/wal/wal.ts";
 import type { Links } from "../peer/links.ts";
 import type { Identity } from "../storage/data-dir.ts";
 
-/** The protocol version that a log without such entries needs. It stays 1 even if a release no longer speaks that version. */
+/**
+ * The protocol version that suffices if no entry in the log needs a rule. This is not the oldest version that this release
+ * supports: it stays 1 even if support for version 1 ends.
+ */
 export const FIRST_PROTOCOL = 1;
 
 export interface EntryRule {
@@ -26,13 +31,16 @@ export interface EntryRule {
 }
 
 export const ENTRY_RULES: Readonly<Record<"follow" | "promotion", EntryRule>> = {
-  /** A cluster follows another one, or is frozen: it rejects writes because another cluster takes over. */
+  /**
+   * Needed by all entries while the cluster follows another one, or is frozen (rejects writes because another cluster takes
+   * over). Afterward, the last entry that needed it is the one that ended the following.
+   */
   follow: {
     protocol: 2,
     lastIndex: ({ following, alarms }) =>
       following.isActive || alarms.isFrozen ? Infinity : following.record.endedIndex,
   },
-  /** The promotion of a standby raises the revision. */
+  /** Needed by the entry that promotes a standby, which raises the revision. */
   promotion: { protocol: 3, lastIndex: ({ following }) => following.promotionIndex },
 };
 
@@ -48,6 +56,7 @@ function logNeeds(
   { machine, wal }: Pick<EntryRulesContext, "machine" | "wal">,
   rule: EntryRule,
 ): boolean {
+  // The lower bound of 1 keeps a `lastIndex` of 0, which means that no entry needed the rule, from counting as an entry.
   return rule.lastIndex(machine) >= Math.max(wal.firstIndex(), 1);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Certificates for `npm start -- --tls`: a CA, a certificate for the members and one for clients. They are reused until they
- * expire.
+ * Certificates for `npm start -- --tls`: a CA, a certificate for the members, and one for clients. They are reused until a day
+ * before they expire.
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -22,15 +22,15 @@ export interface DevPki {
 
 export function openDevPki(folder: string): DevPki {
   const path = (name: string): string => join(folder, name);
-  if (!isValid(path("member.pem"))) issueCertificates(folder);
+  if (!isValidForAnotherDay(path("member.pem"))) issueCertificates(folder);
   const [ca, cert, key] = ["ca.pem", "client.pem", "client.key"].map((name) =>
     readFileSync(path(name)),
   );
   return {
-    memberFlags: ["", "peer-"].flatMap((side) => [
-      `--${side}cert-file=${path("member.pem")}`,
-      `--${side}key-file=${path("member.key")}`,
-      `--${side}trusted-ca-file=${path("ca.pem")}`,
+    memberFlags: ["", "peer-"].flatMap((prefix) => [
+      `--${prefix}cert-file=${path("member.pem")}`,
+      `--${prefix}key-file=${path("member.key")}`,
+      `--${prefix}trusted-ca-file=${path("ca.pem")}`,
     ]),
     clientFlags: [
       `--cacert=${path("ca.pem")}`,
@@ -52,7 +52,7 @@ export function openDevPki(folder: string): DevPki {
   };
 }
 
-function isValid(path: string): boolean {
+function isValidForAnotherDay(path: string): boolean {
   return (
     existsSync(path) &&
     new X509Certificate(readFileSync(path)).validToDate.getTime() > Date.now() + DAY_MS

@@ -59,31 +59,34 @@ export async function repair(
 ): Promise<SavedVote | null> {
   const { logger, dataDir } = parts;
   logger.warn({ reason: request.reason }, "rebuilding this member from its peers");
-  // The request, with what this attempt finds out. Its `log` is true if the log is damaged.
-  let current = request;
+  // In a request, `log` is true if the log is damaged as well as the store. This attempt may find that out only now.
+  let updatedRequest = request;
   // The log index that the snapshot must reach, so that the intact log continues it without a gap.
-  let least = 0;
-  if (!current.log) {
+  let snapshotIndexMin = 0;
+  if (!updatedRequest.log) {
     try {
-      least = await parts.probeLog();
+      snapshotIndexMin = await parts.probeLog();
     } catch (error) {
       const known = QuorateError.from(error);
       if (known.code !== "logCorruption") throw error;
       logger.warn({ reason: known.message }, "the log is damaged, too");
-      current = { ...current, log: true };
+      updatedRequest = { ...updatedRequest, log: true };
     }
   }
-  if (current.log) {
-    current = { ...current, savedVote: current.savedVote ?? readLastVote(parts, current) };
-    writeRebuildRequest(dataDir, current);
+  if (updatedRequest.log) {
+    updatedRequest = {
+      ...updatedRequest,
+      savedVote: updatedRequest.savedVote ?? readLastVote(parts, updatedRequest),
+    };
+    writeRebuildRequest(dataDir, updatedRequest);
   }
   // Without its log, the member needs a snapshot with every entry that it may have acknowledged. `fence` asks for that.
-  const options = { fence: current.log, least };
-  const { path, source } = await fetchFromAny(parts, current, options);
+  const options = { fence: updatedRequest.log, least: snapshotIndexMin };
+  const { path, source } = await fetchFromAny(parts, updatedRequest, options);
   // Save which peer sent the snapshot. If the new store is damaged too, the next attempt avoids that peer.
-  writeRebuildRequest(dataDir, { ...current, source });
+  writeRebuildRequest(dataDir, { ...updatedRequest, source });
   dataDir.useStore(path);
-  return current.savedVote;
+  return updatedRequest.savedVote;
 }
 
 /** Reads the last vote from its copy beside the damaged log. Without the vote, this member could vote twice in one term. */
@@ -108,8 +111,8 @@ async function fetchFromAny(
   let reason = "no peer answers";
   while (performance.now() < deadline) {
     for (const { url, described } of await findSources(parts, request, options.fence)) {
-      // Move the damaged files aside only now that a peer has answered, because they may have been the only copy. The move also
-      // frees the space of files that an earlier rebuild set aside.
+      // Move the damaged files aside only now that a peer has answered, because they may have been the only copy. They replace
+      // any files that an earlier rebuild has set aside, which frees that space.
       if (request.log) dataDir.setLogAside();
       dataDir.setStoreAside();
       const source = described.memberId as MemberId;
@@ -161,22 +164,27 @@ async function findSources(
       return described === null ? null : { url, described };
     }),
   );
-  const found = answers.filter((answer): answer is Source => answer !== null).filter(isSameCluster);
+  const found = answers
+    .filter((answer): answer is Source => answer !== null)
+    .filter((source) => isPeerOf(identity, source));
   if (isLogLost) return found.filter(isLeader);
-  const usable = found.filter(({ described }) => !isAvoided(described.memberId));
   // The request lists peers to avoid, whose data was divergent or damaged. If that leaves none, try them anyway: any of them may
   // have the right data.
-  const chosen = usable.length > 0 ? usable : found;
+  const preferred = found.filter(
+    ({ described }) => !request.avoid.includes(described.memberId as MemberId),
+  );
+  const chosen = preferred.length > 0 ? preferred : found;
   return chosen.toSorted((a, b) => Number(isLeader(a)) - Number(isLeader(b)));
+}
 
-  function isSameCluster({ described }: Source): boolean {
-    const { clusterId, incarnation, memberId } = described;
-    const same = clusterId === identity.clusterId && incarnation === identity.incarnation;
-    return same && memberId !== identity.memberId;
-  }
-  function isAvoided(id: bigint): boolean {
-    return request.avoid.includes(id as MemberId);
-  }
+/**
+ * Whether the source is another member of this member's cluster. The `incarnation` of an identity distinguishes clusters that
+ * were created with the same flags, for example by a restore.
+ */
+function isPeerOf(identity: Identity, { described }: Source): boolean {
+  const { clusterId, incarnation, memberId } = described;
+  const isSameCluster = clusterId === identity.clusterId && incarnation === identity.incarnation;
+  return isSameCluster && memberId !== identity.memberId;
 }
 
 function isLeader({ described }: Source): boolean {

@@ -1,7 +1,10 @@
 /**
- * Records marks, each of which says by which time the cluster had committed a log index. Marks let a point in time be translated
- * into a position in the log. The member asks for a read index every second, even if nothing seems to be written. Its own applied
- * index is no evidence, because the member can be far behind without knowing it.
+ * Records marks, each of which says by which time the cluster had committed a log index. Log entries have no timestamps, so a
+ * restore to a point in time uses marks to find its position in the log.
+ *
+ * A member cannot just note its applied index every second. It may be far behind without knowing it, and would then give old
+ * entries the present time. So it first does a linearizable read, which completes only when the member has applied everything
+ * that was committed before the read began. It does that every second, even if nothing seems to be written.
  */
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
@@ -22,34 +25,38 @@ export interface TimeKeeperContext extends Replica {
 
 export class TimeKeeper {
   readonly #context: TimeKeeperContext;
-  /** When the last confirmed read index was requested; null before the first. Entries beyond that index were committed later. */
+  /**
+   * When the last successful read began; null before the first. Entries that the member has applied since that read completed
+   * were committed after this moment.
+   */
   #confirmed: Moment | null = null;
-  #isAsking = false;
+  #isReading = false;
 
   constructor(context: TimeKeeperContext) {
     this.#context = context;
   }
 
-  /** Asks for a read index, and records a mark once that index is applied. Called once a second. */
+  /** Starts a linearizable read, and records a mark when it completes. Called once a second. */
   tick(): void {
-    if (this.#isAsking || this.#context.leader() === NO_MEMBER) return;
+    if (this.#isReading || this.#context.leader() === NO_MEMBER) return;
     const asked = this.#now();
-    this.#isAsking = true;
+    this.#isReading = true;
     this.#context.loop.linearize({
       onReadable: () => {
-        this.#isAsking = false;
+        this.#isReading = false;
         this.#note();
         this.#confirmed = asked;
       },
       onReadFailure: () => {
-        this.#isAsking = false;
+        this.#isReading = false;
       },
     });
   }
 
   /**
-   * Records a mark for the applied index. The mark has the time of the answer, so that no entry is newer than its mark. It is
-   * flagged as late if its entries may have been committed more than MARK_DELAY_MS_MAX earlier.
+   * Records a mark for the applied index, with the current time, so that no entry is newer than its mark. The entries since the
+   * previous mark were committed between `#confirmed` and now. If either clock says that this period is longer than
+   * MARK_DELAY_MS_MAX, they may be much older than the mark, which is then flagged as late.
    */
   #note(): void {
     const { loop, machine, logReaders, logTimes } = this.#context;
@@ -59,7 +66,9 @@ export class TimeKeeper {
       since === null ||
       Math.max(atMs - since.atMs, Math.abs(unixMs - since.unixMs)) > MARK_DELAY_MS_MAX;
     const mark = { index: loop.applied, revision: machine.store.revision, unixMs, isLate };
-    if (logTimes.note(mark, logReaders.named.length)) logReaders.onMark();
+    // A mark also records the number of named readers: the archives and standbys for which the log keeps entries.
+    const wasAdded = logTimes.note(mark, logReaders.named.length);
+    if (wasAdded) logReaders.onMark();
     void logTimes.maybeThin(machine.store);
   }
 

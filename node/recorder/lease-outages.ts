@@ -1,6 +1,7 @@
 /**
- * Records outages: the periods in which this member or a peer could not renew leases. They show whether the cluster is to blame
- * for an expiry. Times are from this member's `performance.now()`.
+ * Records outages: the periods in which this member or a peer could not renew leases. When a lease ends, lease-verdict.ts uses
+ * them to tell whether the cluster is to blame. Peers report their outages in their news, the messages about leases that members
+ * exchange (lease-news.ts). Times are from this member's `performance.now()`.
  */
 import type { ClusterFault } from "../../src/api/lease-ends.ts";
 import type { Span } from "./lease-holder.ts";
@@ -26,7 +27,7 @@ export interface Blame {
   readonly outageMs: number;
 }
 
-/** The client's chance to renew its lease: the period of one TTL after its last renewal. */
+/** The period in which a client could have renewed its lease: one TTL from its last renewal. */
 export interface Chance extends Span {
   /** The member that the client has used last; 0 if unknown. */
   readonly member: bigint;
@@ -37,7 +38,7 @@ export interface Chance extends Span {
 interface PeerState {
   readonly startedUnixMs: number;
   readonly heardMs: number;
-  /** The periods of more than an election timeout in which the peer sent no news about leases (lease-news.ts). */
+  /** The periods of more than an election timeout in which the peer sent no news. */
   readonly silences: Span[];
   /** The outages that the peer has reported about itself. */
   readonly reported: readonly Outage[];
@@ -50,17 +51,17 @@ export class LeaseOutages {
   readonly #electionMs: number;
   readonly #startedMs: number;
   readonly #peers = new Map<bigint, PeerState>();
-  #tickedMs: number;
+  #lastTickMs: number;
   /** The number of renewals that are waiting for their answer. */
-  #waiting = 0;
-  /** When a renewal that had to wait was last answered, or the first one began to wait. */
-  #advancedMs = 0;
+  #waitingRenewals = 0;
+  /** When the waiting renewals last made progress: one of them was answered, or one began to wait while no other did. */
+  #lastProgressMs = 0;
 
   constructor(self: bigint, electionMs: number, nowMs: number) {
     this.#self = self;
     this.#electionMs = electionMs;
     this.#startedMs = nowMs;
-    this.#tickedMs = nowMs;
+    this.#lastTickMs = nowMs;
   }
 
   /**
@@ -68,29 +69,29 @@ export class LeaseOutages {
    * renewals have had no answer for a long time.
    */
   tick(nowMs: number, heartbeatMs: number, hasLeader: boolean): void {
-    const sinceMs = this.#tickedMs;
-    this.#tickedMs = nowMs;
+    const sinceMs = this.#lastTickMs;
+    this.#lastTickMs = nowMs;
     const stoodStillMs = nowMs - sinceMs - heartbeatMs;
-    if (this.#isLong(stoodStillMs)) this.#add(TOO_SLOW, sinceMs, nowMs);
+    if (this.#isLongWait(stoodStillMs)) this.#add(TOO_SLOW, sinceMs, nowMs);
     else if (!hasLeader) this.#add(LEADERLESS, sinceMs, nowMs);
-    else if (this.#waiting > 0 && this.#isLong(nowMs - this.#advancedMs))
-      this.#add(TOO_SLOW, this.#advancedMs, nowMs);
+    else if (this.#waitingRenewals > 0 && this.#isLongWait(nowMs - this.#lastProgressMs))
+      this.#add(TOO_SLOW, this.#lastProgressMs, nowMs);
   }
 
   /** Called when a renewal cannot be answered at once. `onAnswer` must follow, whatever the outcome. */
   onWait(nowMs: number): void {
-    if (this.#waiting++ === 0) this.#advancedMs = nowMs;
+    if (this.#waitingRenewals++ === 0) this.#lastProgressMs = nowMs;
   }
 
   onAnswer(askedMs: number, nowMs: number): void {
-    this.#waiting--;
-    this.#advancedMs = nowMs;
-    if (this.#isLong(nowMs - askedMs)) this.#add(TOO_SLOW, askedMs, nowMs);
+    this.#waitingRenewals--;
+    this.#lastProgressMs = nowMs;
+    if (this.#isLongWait(nowMs - askedMs)) this.#add(TOO_SLOW, askedMs, nowMs);
   }
 
   /**
-   * Called with each message of a peer's news. If the peer has restarted since its previous message, returns the time of that
-   * message; otherwise null.
+   * Called with each message of a peer's news. `startedUnixMs` is when the peer's process started, so a new value shows a
+   * restart. After a restart, returns when the peer was last heard before it. Otherwise returns null.
    */
   onHeard(
     peer: bigint,
@@ -112,24 +113,26 @@ export class LeaseOutages {
    * - The outages that the client's member has reported.
    * - The silence of the client's member. This comes last, because a stall of this member also makes its peers look silent.
    */
-  blame(chance: Chance, isLeader: boolean): Blame | null {
-    const { member } = chance;
+  blame(period: Chance, isLeader: boolean): Blame | null {
+    const { member } = period;
     const isOwnClient = member === this.#self;
-    const ownBlame = isLeader || isOwnClient ? blameOutages(this.#self, this.own, chance) : null;
+    const ownBlame = isLeader || isOwnClient ? blameOutages(this.#self, this.own, period) : null;
     if (ownBlame !== null) return ownBlame;
     if (member === 0n) return null; // the client's member is unknown
     const peer = this.#peers.get(member);
-    const peerBlame = blameOutages(member, peer?.reported ?? [], chance);
+    const peerBlame = blameOutages(member, peer?.reported ?? [], period);
     if (peerBlame !== null) return peerBlame;
-    // This member counts as silent before its own start. A peer has been silent since it was last heard.
+    // `silences` has only the silences of a peer that have ended, so one more is added:
+    // - If the client used this member, it is the time before this process started.
+    // - If the client used a peer, it is the time since that peer was last heard.
     const lastSilence = isOwnClient
       ? { fromMs: Number.NEGATIVE_INFINITY, toMs: this.#startedMs }
-      : { fromMs: peer?.heardMs ?? Number.NEGATIVE_INFINITY, toMs: this.#tickedMs };
-    const outageMs = overlapMs([...(peer?.silences ?? []), lastSilence], chance);
-    return isBlamed(outageMs, chance) ? { fault: "memberLost", member, outageMs } : null;
+      : { fromMs: peer?.heardMs ?? Number.NEGATIVE_INFINITY, toMs: this.#lastTickMs };
+    const outageMs = overlapMs([...(peer?.silences ?? []), lastSilence], period);
+    return isBlamed(outageMs, period) ? { fault: "memberLost", member, outageMs } : null;
   }
 
-  #isLong(waitedMs: number): boolean {
+  #isLongWait(waitedMs: number): boolean {
     return waitedMs > this.#electionMs / 2;
   }
 
@@ -143,15 +146,17 @@ export class LeaseOutages {
 }
 
 /**
- * Returns the blame for `outages` if they were long enough, and otherwise null. If any of them was leaderless, the fault is
- * "leaderLost", because renewals first wait for some time before a member notices that its leader is gone.
+ * Returns the blame for `outages` if they were long enough, and otherwise null.
+ *
+ * A member needs some time to notice that its leader is gone. Renewals wait meanwhile, which is recorded as slowness. So if any
+ * of the outages in the period was leaderless, the fault is "leaderLost" rather than "serverSlow".
  */
-function blameOutages(member: bigint, outages: readonly Outage[], chance: Chance): Blame | null {
-  const outageMs = overlapMs(outages, chance);
-  if (!isBlamed(outageMs, chance)) return null;
+function blameOutages(member: bigint, outages: readonly Outage[], period: Chance): Blame | null {
+  const outageMs = overlapMs(outages, period);
+  if (!isBlamed(outageMs, period)) return null;
   const leaderless = outages.filter(({ isLeaderless }) => isLeaderless);
   return {
-    fault: overlapMs(leaderless, chance) > 0 ? "leaderLost" : "serverSlow",
+    fault: overlapMs(leaderless, period) > 0 ? "leaderLost" : "serverSlow",
     member,
     outageMs,
   };
@@ -161,12 +166,12 @@ function isBlamed(outageMs: number, { fromMs, toMs }: Chance): boolean {
   return outageMs >= BLAMED_SHARE * (toMs - fromMs);
 }
 
-/** Returns how much of the chance the spans cover. Spans that began after the client had left do not count. */
-function overlapMs(spans: readonly Span[], chance: Chance): number {
+/** Returns how much of the period the spans cover. Spans that began after the client had left do not count. */
+function overlapMs(spans: readonly Span[], period: Chance): number {
   let sumMs = 0;
   for (const { fromMs, toMs } of spans) {
-    if (fromMs >= chance.leftMs) continue;
-    sumMs += Math.max(0, Math.min(toMs, chance.toMs) - Math.max(fromMs, chance.fromMs));
+    if (fromMs >= period.leftMs) continue;
+    sumMs += Math.max(0, Math.min(toMs, period.toMs) - Math.max(fromMs, period.fromMs));
   }
   return sumMs;
 }

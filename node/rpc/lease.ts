@@ -1,4 +1,9 @@
-/** The Lease service. Grants and revokes go through the Raft log; the leader answers renewals and remaining times. */
+/**
+ * The Lease service. Grants and revokes go through the Raft log; the leader answers renewals and remaining times.
+ *
+ * The calls of `context.holders` only record which client uses each lease, so that the member can explain later why a lease
+ * ended.
+ */
 import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
 import { encodeLeaseKeepAliveResponseRaw } from "../../src/api/fast-encoders.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
@@ -60,7 +65,7 @@ export const grant: Unary = (context, call, message, principal) => {
     fail(call, error);
     return;
   }
-  const id = request.id === NO_LEASE ? freshLease(context) : request.id;
+  const id = request.id === NO_LEASE ? unusedLeaseId(context) : request.id;
   const ttl = grantedTtl(request.ttl, context.config.electionMs);
   const connection = context.holders.connectionOf(call);
   const answer: Answer<CallContext> = (_context, _call, reply) => {
@@ -77,7 +82,7 @@ export const grant: Unary = (context, call, message, principal) => {
   );
 };
 
-function freshLease(context: LeaseContext): bigint {
+function unusedLeaseId(context: LeaseContext): bigint {
   for (;;) {
     const id = context.requestIds.nextLease();
     if (!context.machine.lessor.has(id)) return id;
@@ -92,9 +97,11 @@ function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void
 }
 
 /**
- * Unlike in etcd, a revoke needs an existing user even if the lease has no keys. `grant` accepts a certificate that names no
- * user, and `vouchedFor` then makes the entry the member's own, which is applied without a permission check. A revoke cannot do
- * that, because it would also delete keys that are attached after this member's check.
+ * Revokes a lease. While authentication is on, the caller must be an existing user even if the lease has no keys, unlike in etcd.
+ *
+ * `grant` is more lenient: if the caller's certificate names no user, the member proposes the entry as its own, and such an entry
+ * is applied without a permission check. That would be unsafe for a revoke. A key can be attached to the lease between this
+ * member's check and the entry, and would then be deleted without permission.
  */
 export const revoke: Unary = (context, call, message, principal) => {
   const { id } = decodeLeaseRevokeRequest(message);
@@ -150,7 +157,8 @@ class KeepAliveCall implements MovableStream, Renewer {
       const { id } = decodeLeaseKeepAliveRequest(message);
       const { auth, following, store } = this.#context.machine;
       const { revision } = store;
-      // A cluster that follows another one renews no leases.
+      // A renewal is forbidden in a cluster that follows another one, and for a user without the permission. This member's state
+      // may be stale, so it catches up and checks again before it rejects the renewal.
       const seemsForbidden =
         following.isActive || (auth.enabled && this.#permissionError(id) !== null);
       if (seemsForbidden) {
@@ -202,7 +210,10 @@ class KeepAliveCall implements MovableStream, Renewer {
     };
   }
 
-  /** Always succeeds, because the client repeats a renewal until it gets an answer. */
+  /**
+   * Whether the stream can be ended without harm to the client. That is always so, because the client repeats a renewal until it
+   * gets an answer.
+   */
   prepareToResume(): boolean {
     return true;
   }
@@ -221,9 +232,9 @@ class KeepAliveCall implements MovableStream, Renewer {
     }
     const lost = lostIdentity(context, this.#principal);
     if (lost !== null) return lost;
-    // `renewed` has nothing to do with leases: it gives the principal the current revision of users and roles.
-    const current = renewed(context, this.#principal);
-    return context.machine.authorizer.checkLease(current, "leaseWrite", id);
+    // The stream may be older than the last change of users or roles, so the principal gets their current revision.
+    const currentPrincipal = renewed(context, this.#principal);
+    return context.machine.authorizer.checkLease(currentPrincipal, "leaseWrite", id);
   }
 
   /**
@@ -277,8 +288,8 @@ class KeepAliveCall implements MovableStream, Renewer {
 }
 
 /**
- * Resolves with the renewed lease's TTL, or 0 if there is no such lease. `first` is the result of this member's own attempt,
- * which may still be in progress. Asks the leader if this member could not renew the lease.
+ * Resolves with the renewed lease's TTL, or 0 if there is no such lease. `first` is the result of the first attempt, which the
+ * caller has made on this member, and which may still be in progress. If this member could not renew the lease, asks the leader.
  */
 async function renewedTtl(
   context: LeaseContext,
@@ -286,8 +297,9 @@ async function renewedTtl(
   first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
   if (!(first instanceof Promise) && first.kind === "renewed") return first.ttl;
-  // `runOnLeader` calls the first function while this member leads, and otherwise the second, possibly several times. Only the
-  // first local attempt may use the renewal that has already begun.
+  // `runOnLeader` calls one of two callbacks, possibly several times: the local one while this member leads, and otherwise the
+  // one that asks the leader. If the caller's attempt is still in progress, `begun` holds it, and the local callback waits for it
+  // once instead of renewing again.
   let begun = first instanceof Promise ? first : null;
   return await runOnLeader(
     context,
@@ -307,7 +319,7 @@ export const timeToLive: LeaderCall<typeof Peer.leaseTimeToLive> = {
   via: Peer.leaseTimeToLive,
   kind: "read",
   run: timeToLiveAsLeader,
-  finish: finishUnless(keysError),
+  finish: finishWithPermissionCheck(keysPermissionError),
 };
 
 export const leases: LeaderCall<typeof Peer.leaseLeases> = {
@@ -315,28 +327,30 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
   kind: "read",
   async run(context) {
     await linearize(context);
-    return listHere(context);
+    return listLocalLeases(context);
   },
-  finish: finishUnless(leasesError),
+  finish: finishWithPermissionCheck(leasesPermissionError),
   // Without a leader, the member lists its own leases. etcd answers without a quorum, and `etcdctl lease list` has no time limit.
   withoutLeader(context, principal) {
-    const response = listHere(context);
-    const error = outdated(context, principal) ?? leasesError(context, principal, response);
+    const response = listLocalLeases(context);
+    const error =
+      outdated(context, principal) ?? leasesPermissionError(context, principal, response);
     if (error !== null) throw toError(error);
     return response;
   },
 };
 
-function listHere(context: LeaseContext): LeaseLeasesResponse {
+function listLocalLeases(context: LeaseContext): LeaseLeasesResponse {
   const { lessor, store } = context.machine;
   return { header: headerOf(context, store.revision), leases: lessor.list().map((id) => ({ id })) };
 }
 
 /**
- * Returns a `finish` function that rejects with the error of `check`, if there is one. Otherwise the response's header gets the
- * higher of this member's revision and the leader's.
+ * Returns the `finish` step of a `LeaderCall`, which the client's member runs on the leader's response. The step rejects if users
+ * or roles have changed since the call was authorized, or if `check` returns an error. Otherwise it gives the response a header
+ * with the higher of this member's revision and the leader's.
  */
-function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
+function finishWithPermissionCheck<Response extends Pick<LeaseLeasesResponse, "header">>(
   check: (
     context: LeaseContext,
     principal: Principal | null,
@@ -358,7 +372,7 @@ function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
 }
 
 /** Returns an error if the user may not read one of the lease's keys, and null otherwise. */
-function keysError(
+function keysPermissionError(
   context: LeaseContext,
   principal: Principal | null,
   { keys }: LeaseTimeToLiveResponse,
@@ -391,7 +405,7 @@ async function timeToLiveAsLeader(
 }
 
 /** Returns an error unless the user may read all keys of all listed leases, as in etcd. */
-function leasesError(
+function leasesPermissionError(
   { machine }: LeaseContext,
   principal: Principal | null,
   { leases: listed }: LeaseLeasesResponse,

@@ -1,7 +1,6 @@
 /**
- * Counts and logs requests that exceed --warning-unary-request-duration, with the phase that took most of the time.
- * Under overload every request is slow, so the number of lines per second is limited, and the rest is summarized in
- * one.
+ * Counts and logs requests that exceed --warning-unary-request-duration, with the phase that took most of the time. Under
+ * overload, every request is slow. So only a few are logged in each second, and one more line says how many were left out.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { ServerCall, Status } from "../../src/grpc/service.ts";
@@ -9,17 +8,17 @@ import { STATUS_NAMES } from "../../src/api/api-errors.ts";
 import type { Timeline } from "./log-timeline.ts";
 import { isTrace, longestPhase, type Phase, type Phases } from "./request-trace.ts";
 
-const LINES_A_SECOND = 10;
+const LINES_PER_SECOND_MAX = 10;
 const SECOND_MS = 1_000;
-const SURVEYS =
+const DIAGNOSTIC_METHODS =
   /^\/(?:etcdserverpb\.Maintenance\/Hash(?:KV)?$|quorate\.(?:Events|Follow\/Status|History|Holders|Usage))/;
 
 /**
- * Whether the method examines the member. Such calls are never reported as slow: their time grows with the store, and a diagnosis
- * must not cause warnings.
+ * Whether the method is a diagnostic one, which examines the member. Such calls are never reported as slow: their time grows with
+ * the store, and a diagnosis must not cause warnings.
  */
 export function isSurvey(path: string): boolean {
-  return SURVEYS.test(path);
+  return DIAGNOSTIC_METHODS.test(path);
 }
 
 export interface SlowRequestCount {
@@ -43,9 +42,9 @@ export class SlowRequests {
   onCounted: (call: ServerCall, phase: Phase, elapsedMs: number) => void = () => {};
   readonly #options: SlowRequestsOptions;
   readonly #counts = new Map<string, SlowRequestCount>();
-  #windowMs = Number.NEGATIVE_INFINITY;
-  #lines = 0;
-  #leftOut = 0;
+  #secondBeganMs = Number.NEGATIVE_INFINITY;
+  #requestsThisSecond = 0;
+  #unloggedRequests = 0;
 
   constructor(options: SlowRequestsOptions) {
     this.#options = options;
@@ -60,6 +59,7 @@ export class SlowRequests {
     if (isSurvey(path)) return;
     const now = this.#options.now();
     const trace = isTrace(call?.trace) ? call.trace : null;
+    // Without a trace, the whole time counts as the phase `handle`.
     const phases = trace?.phases(this.#options.timeline, now - elapsedMs, now) ?? {
       handle: elapsedMs,
     };
@@ -83,18 +83,18 @@ export class SlowRequests {
 
   /** Called regularly. Logs how many slow requests were left out. */
   tick(): void {
-    if (this.#leftOut === 0) return;
-    this.#options.logger.warn({ requests: this.#leftOut }, "more requests took long");
-    this.#leftOut = 0;
+    if (this.#unloggedRequests === 0) return;
+    this.#options.logger.warn({ requests: this.#unloggedRequests }, "more requests took long");
+    this.#unloggedRequests = 0;
   }
 
   #mayLog(now: number): boolean {
-    if (now - this.#windowMs >= SECOND_MS) {
-      this.#windowMs = now;
-      this.#lines = 0;
+    if (now - this.#secondBeganMs >= SECOND_MS) {
+      this.#secondBeganMs = now;
+      this.#requestsThisSecond = 0;
     }
-    if (this.#lines++ < LINES_A_SECOND) return true;
-    this.#leftOut++;
+    if (this.#requestsThisSecond++ < LINES_PER_SECOND_MAX) return true;
+    this.#unloggedRequests++;
     return false;
   }
 

@@ -44,7 +44,7 @@ interface OpenFile {
   readonly handle?: FileHandle;
 }
 
-const TEMPORARY = ".tmp";
+const TEMPORARY_SUFFIX = ".tmp";
 const ZEROS_SIZE = 1024 * 1024;
 const ZEROS = alignedBytes(ZEROS_SIZE);
 /**
@@ -76,12 +76,12 @@ export class FileLogDevice implements LogDevice {
   /** The buffer in which the caller builds batches. */
   #batch: SharedArrayBuffer = new SharedArrayBuffer(0);
   readonly #loads = new TaskQueue();
-  #busy = false;
+  #isWriting = false;
   #hasPeers = false;
 
   /** Opens the directory and deletes files of interrupted creations. Throws "storage". */
   static open(options: LogDeviceOptions): FileLogDevice {
-    return attempt(`open log directory ${options.directory}`, () => {
+    return withStorageErrors(`open log directory ${options.directory}`, () => {
       makeDirectoryNow(options.directory);
       return new FileLogDevice(options);
     });
@@ -95,7 +95,7 @@ export class FileLogDevice implements LogDevice {
     this.#spins = options.spins ?? 0;
     for (const entry of fs.readdirSync(this.#directory, { withFileTypes: true })) {
       if (entry.isDirectory()) continue;
-      if (entry.name.endsWith(TEMPORARY)) fs.unlinkSync(join(this.#directory, entry.name));
+      if (entry.name.endsWith(TEMPORARY_SUFFIX)) fs.unlinkSync(join(this.#directory, entry.name));
       else this.#open(entry.name);
     }
     syncDirectoryNow(this.#directory);
@@ -132,8 +132,8 @@ export class FileLogDevice implements LogDevice {
         `log file ${name} ends at ${size}, before ${offset + length}`,
       );
     }
-    const bytes = roomFor(length, memory);
-    return attempt(`read log file ${name} offset ${offset}`, () => {
+    const bytes = reuseOrAllocate(length, memory);
+    return withStorageErrors(`read log file ${name} offset ${offset}`, () => {
       for (let done = 0; done < length;) {
         const count = fs.readSync(fd, bytes, done, length - done, offset + done);
         if (count === 0) throw new QuorateError("storage", `log file ${name} was cut short`);
@@ -144,8 +144,9 @@ export class FileLogDevice implements LogDevice {
   }
 
   readNow(name: string, offset: number, length: number, memory?: Uint8Array): Uint8Array | null {
-    const bytes = roomFor(length, memory);
+    const bytes = reuseOrAllocate(length, memory);
     const outcome = readCached(this.#file(name).fd, bytes, offset);
+    // If the system cannot tell whether the bytes are in the page cache, read them anyway, although that may block.
     if (outcome === "unknown") return this.read(name, offset, length, bytes);
     return outcome === "read" ? bytes : null;
   }
@@ -176,8 +177,8 @@ export class FileLogDevice implements LogDevice {
     const path = join(this.#directory, name);
     try {
       if (recycled === null) {
-        await this.#fill(path + TEMPORARY, size, needed);
-        await rename(path + TEMPORARY, path);
+        await this.#fill(path + TEMPORARY_SUFFIX, size, needed);
+        await rename(path + TEMPORARY_SUFFIX, path);
         await this.#syncDirectory();
         const handle = await open(path, this.#openFlags);
         prepareCachedReads(handle.fd);
@@ -193,12 +194,13 @@ export class FileLogDevice implements LogDevice {
       await rename(join(this.#directory, recycled), path);
       this.#files.delete(recycled);
       this.#files.set(name, file);
-      // The file already has its new name, so the log has changed. Even a full disk is therefore reported as "storage" here.
+      // A full disk is usually reported as "resourceExhausted", which promises that the log still works as before. But the old
+      // file is already renamed, so any failure here is reported as "storage", which is final.
       await this.#syncDirectory().catch((error: unknown) => {
         throw new QuorateError("storage", `reuse log file ${recycled}: ${String(error)}`, error);
       });
     } catch (error) {
-      await rm(path + TEMPORARY, { force: true });
+      await rm(path + TEMPORARY_SUFFIX, { force: true });
       throw toStorageError(`create log file ${name}`, error);
     }
   }
@@ -273,17 +275,17 @@ export class FileLogDevice implements LogDevice {
   }
 
   write(name: string, offset: number, bytes: Uint8Array): Promise<void> {
-    assert(!this.#busy, "one write is in flight");
+    assert(!this.#isWriting, "one write is in flight");
     const { fd, size } = this.#file(name);
     assert(offset + bytes.length <= size, "a write stays within its file");
-    this.#busy = true;
+    this.#isWriting = true;
     const thread = this.#threadFor(bytes.length);
     const written =
       thread === null
         ? this.#writeOnLoop(fd, offset, bytes)
         : this.#writeOnThread(thread, fd, offset, bytes);
     return written.then((errno) => {
-      this.#busy = false;
+      this.#isWriting = false;
       if (errno === 0) return;
       throw new QuorateError(
         "storage",
@@ -307,7 +309,10 @@ export class FileLogDevice implements LogDevice {
     this.#thread ??= new LogThread(this.#batch, this.#spins);
   }
 
-  /** Writes on the event loop, but after the current turn, so that the messages of that turn are sent first. */
+  /**
+   * Writes on the event loop, and resolves with the errno, or 0. The write waits for a microtask, so that the caller can first
+   * send the messages of its current turn.
+   */
   #writeOnLoop(fd: number, offset: number, bytes: Uint8Array): Promise<number> {
     return Promise.resolve().then(() => {
       const startedMs = performance.now();
@@ -335,7 +340,7 @@ export class FileLogDevice implements LogDevice {
   }
 
   async close(): Promise<void> {
-    assert(!this.#busy, "no write is in flight at close");
+    assert(!this.#isWriting, "no write is in flight at close");
     if (this.#threadStart !== null) clearTimeout(this.#threadStart);
     await this.#thread?.close();
     for (const file of this.#files.values()) await closeFile(file);
@@ -359,12 +364,12 @@ export function alignedBytes(size: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(size, { maxByteLength: size }), 0, size);
 }
 
-function roomFor(length: number, memory: Uint8Array | undefined): Uint8Array {
-  const isRoom = memory !== undefined && memory.length >= length;
-  return isRoom ? memory.subarray(0, length) : new Uint8Array(length);
+function reuseOrAllocate(length: number, memory: Uint8Array | undefined): Uint8Array {
+  const isLargeEnough = memory !== undefined && memory.length >= length;
+  return isLargeEnough ? memory.subarray(0, length) : new Uint8Array(length);
 }
 
-function attempt<T>(what: string, act: () => T): T {
+function withStorageErrors<T>(what: string, act: () => T): T {
   try {
     return act();
   } catch (error) {

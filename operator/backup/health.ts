@@ -13,8 +13,8 @@ const NAMED_MAX = 5;
  * Returns the condition for one cluster, given all its backups and schedules. The condition is True if no schedule is overdue,
  * the newest backup succeeded, and no backup is known to be missing. It is Unknown if no backup has ended yet.
  *
- * `awakeSince` is when the cluster last hibernated (had zero replicas), or 0 if it never has. Times are in milliseconds since
- * 1970.
+ * A cluster cannot be backed up while it hibernates (has zero replicas). `awakeSince` is when it last woke, the current time
+ * while it hibernates, or 0 if no wake-up is known. Times are in milliseconds since 1970.
  */
 export function backupHealth(
   backups: readonly QuorateBackup[],
@@ -22,14 +22,14 @@ export function backupHealth(
   now: number,
   awakeSince: number,
 ): ClusterCondition<"BackupHealthy"> {
-  const recency = recencyOf(backups, schedules, now, awakeSince);
+  const recency = recencyCondition(backups, schedules, now, awakeSince);
   // A schedule periodically checks that the snapshots of its backups still exist, and writes the result to `lastCheck`.
-  const kept = backups.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-  const missing = kept.filter(({ status }) => status?.lastCheck?.missing === true);
-  const unchecked = kept.filter(({ status }) => status?.lastCheck?.error !== undefined);
-  const error = unchecked[0]?.status?.lastCheck?.error;
+  const undeleted = backups.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  const missing = undeleted.filter(({ status }) => status?.lastCheck?.missing === true);
+  const withFailedCheck = undeleted.filter(({ status }) => status?.lastCheck?.error !== undefined);
+  const error = withFailedCheck[0]?.status?.lastCheck?.error;
   const checkNote =
-    error === undefined ? "" : `; the last check of ${namesOf(unchecked)} failed: ${error}`;
+    error === undefined ? "" : `; the last check of ${namesOf(withFailedCheck)} failed: ${error}`;
   if (missing.length === 0) return { ...recency, message: `${recency.message}${checkNote}` };
   const loss = `the snapshots of these backups no longer exist: ${namesOf(missing)}. Put the files back, or delete the QuorateBackups${checkNote}`;
   // An overdue schedule or a failed backup remains the reason, and the loss is only added to the message.
@@ -45,14 +45,14 @@ function namesOf(backups: readonly QuorateBackup[]): string {
 }
 
 /** Returns the condition as far as it depends on overdue schedules and on the newest backup. Ignores missing snapshots. */
-function recencyOf(
+function recencyCondition(
   backups: readonly QuorateBackup[],
   schedules: readonly QuorateBackupSchedule[],
   now: number,
   awakeSince: number,
 ): ClusterCondition<"BackupHealthy"> {
   const overdue = schedules
-    .map((schedule) => overdueOf(schedule, backups, now, awakeSince))
+    .map((schedule) => overdueMessage(schedule, backups, now, awakeSince))
     .find((note) => note !== null);
   if (overdue !== undefined && overdue !== null)
     return condition("BackupHealthy", false, "Overdue", overdue);
@@ -90,7 +90,7 @@ function endedAt({ status, metadata }: QuorateBackup): number {
  * Returns a message if the schedule is overdue, and otherwise null. The backup that counts is the first one due after the last
  * success. The schedule is overdue once the deadlines for starting and for finishing that backup have passed.
  */
-function overdueOf(
+function overdueMessage(
   schedule: QuorateBackupSchedule,
   backups: readonly QuorateBackup[],
   now: number,
@@ -103,23 +103,24 @@ function overdueOf(
     ({ metadata, status }) =>
       metadata.labels?.[SCHEDULE_LABEL] === name && status?.phase === "Complete",
   );
-  const lastAt = Math.max(
+  // Until a backup has succeeded, the creation of the schedule takes its place.
+  const lastSuccessAt = Math.max(
     Date.parse(creationTimestamp),
     ...successes.map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "")),
   );
-  const due = nextOf(spec.schedule, spec.timeZone, lastAt);
+  const due = nextScheduledTime(spec.schedule, spec.timeZone, lastSuccessAt);
   // The default deadline grows with the size of the data, which the largest backup so far approximates.
   const bytes = Math.max(0, ...backups.map(({ status }) => status?.sizeBytes ?? 0));
   const graceMs =
     (spec.startingDeadlineSeconds + deadlineSecondsOf(spec.backupTemplate.spec, bytes)) * 1000;
   // A backup that falls due during hibernation is made when the cluster wakes, so its deadlines count from then.
   if (due === null || now <= Math.max(due, awakeSince) + graceMs) return null;
-  const since = successes.length === 0 ? "its creation" : new Date(lastAt).toISOString();
+  const since = successes.length === 0 ? "its creation" : new Date(lastSuccessAt).toISOString();
   return `the schedule ${name} has had no complete backup since ${since}`;
 }
 
 /** Returns the next scheduled time. Returns null for an invalid expression, which the schedule's own status reports. */
-function nextOf(expression: string, timeZone: string, after: number): number | null {
+function nextScheduledTime(expression: string, timeZone: string, after: number): number | null {
   try {
     return new Schedule(expression, timeZone).next(after);
   } catch {

@@ -26,12 +26,15 @@ export interface EventsOptions {
 /** The API server rejects longer notes. */
 const NOTE_BYTES_MAX = 1024;
 /** A repetition after this time is a new event. */
-const SERIES_MS = 6 * 60_000;
+const SERIES_GAP_MS_MAX = 6 * 60_000;
 /** The count of a series is written at its first repetition, and from then on at most once in this time. */
-const HEARTBEAT_MS = 30_000;
-/** How many events with the same reason an object may record at once. One more is allowed after each `TOKEN_MS`. */
+const COUNT_WRITE_INTERVAL_MS = 30_000;
+/**
+ * The size of a token bucket: how many events with the same reason an object may record at once. The bucket gains one token in
+ * each `TOKEN_REFILL_MS`.
+ */
 const BURST = 25;
-const TOKEN_MS = 60_000;
+const TOKEN_REFILL_MS = 60_000;
 /** How many series, and how many token buckets, are remembered. */
 const SERIES_MAX = 2_000;
 const QUEUED_MAX = 200;
@@ -49,7 +52,7 @@ interface Series {
 
 interface TokenBucket {
   tokens: number;
-  at: number;
+  refilledAt: number;
 }
 
 export class Events {
@@ -70,23 +73,23 @@ export class Events {
     const text = shortened(note);
     const uid = about.metadata.uid ?? `${about.kind}/${about.metadata.name}`;
     const key = JSON.stringify([uid, type, reason, text]);
-    const known = this.#series.get(key);
-    if (known !== undefined && now - known.lastAt < SERIES_MS) {
-      this.#repeat(known, now);
+    const knownSeries = this.#series.get(key);
+    if (knownSeries !== undefined && now - knownSeries.lastAt < SERIES_GAP_MS_MAX) {
+      this.#repeat(knownSeries, now);
       return;
     }
     if (!this.#takeToken(`${uid} ${reason}`, now)) {
       this.#drop();
       return;
     }
-    const made = this.#build(about, type, reason, text);
-    const { name, namespace = "" } = made.metadata;
+    const eventObject = this.#build(about, type, reason, text);
+    const { name, namespace = "" } = eventObject.metadata;
     const series = { name, namespace, count: 1, lastAt: now, writtenAt: now, writtenCount: 1 };
     this.#series.delete(key);
     this.#series.set(key, series);
     removeOldest(this.#series);
     this.#enqueue(async () => {
-      await this.#options.api.create(EVENT, made);
+      await this.#options.api.create(EVENT, eventObject);
     });
   }
 
@@ -102,7 +105,8 @@ export class Events {
     series.count++;
     series.lastAt = now;
     const isFirstRepetition = series.count === 2;
-    if (now - series.writtenAt >= HEARTBEAT_MS || isFirstRepetition) this.#writeCount(series, now);
+    if (now - series.writtenAt >= COUNT_WRITE_INTERVAL_MS || isFirstRepetition)
+      this.#writeCount(series, now);
   }
 
   #writeCount(series: Series, now: number): void {
@@ -121,9 +125,9 @@ export class Events {
    * frequent events cannot crowd out rare ones.
    */
   #takeToken(key: string, now: number): boolean {
-    const bucket = this.#buckets.get(key) ?? { tokens: BURST, at: now };
-    bucket.tokens = Math.min(BURST, bucket.tokens + (now - bucket.at) / TOKEN_MS);
-    bucket.at = now;
+    const bucket = this.#buckets.get(key) ?? { tokens: BURST, refilledAt: now };
+    bucket.tokens = Math.min(BURST, bucket.tokens + (now - bucket.refilledAt) / TOKEN_REFILL_MS);
+    bucket.refilledAt = now;
     this.#buckets.delete(key);
     this.#buckets.set(key, bucket);
     removeOldest(this.#buckets);
@@ -138,7 +142,7 @@ export class Events {
     const at = time.wall();
     // As in client-go, the time in hexadecimal makes the name unique. A counter takes the place of the microseconds.
     const suffix = `${Math.floor(at * 1000 + (this.#eventsBuilt++ % 1000)).toString(16)}`;
-    const made: KubeObject & Record<string, unknown> = {
+    const eventObject: KubeObject & Record<string, unknown> = {
       apiVersion: apiVersion(EVENT),
       kind: EVENT.kind,
       metadata: {
@@ -161,7 +165,7 @@ export class Events {
         resourceVersion,
       },
     };
-    return made;
+    return eventObject;
   }
 
   #enqueue(call: () => Promise<void>): void {

@@ -1,4 +1,4 @@
-/** Issues the client certificate with which an application logs in as its user. */
+/** Issues the client certificate of a QuorateUser. reconcile-user.ts stores it in the Secret with which applications log in. */
 import type { X509Certificate } from "node:crypto";
 import { CertificateAuthority } from "../../src/x509/authority.ts";
 import {
@@ -22,7 +22,7 @@ export interface CertificateSources {
    * of the CA, the signer of its certificate shows which CA is to sign for clients now.
    */
   readonly clientTls: Secret;
-  /** The Secret of the user; null if it does not exist. */
+  /** The user's Secret, with the certificate that was issued earlier; null if it does not exist. */
   readonly held: Secret | null;
 }
 
@@ -37,16 +37,20 @@ export function certificateFor(
   now: number,
 ): Pair | null {
   const heldPair = pairIn(held);
-  const parsed = parse(heldPair?.certificate ?? "");
-  const trusted = splitBundle(textOf(clientTls, "ca.crt") ?? "");
+  const heldCertificate = parse(heldPair?.certificate ?? "");
+  const trustedCas = splitBundle(textOf(clientTls, "ca.crt") ?? "");
   const isUsable =
-    parsed !== null &&
-    hasCommonName(parsed, commonName) &&
-    now < Date.parse(parsed.validTo) &&
-    trusted.some((pem) => isSignedBy(parsed, pem));
+    heldCertificate !== null &&
+    hasCommonName(heldCertificate, commonName) &&
+    now < Date.parse(heldCertificate.validTo) &&
+    trustedCas.some((pem) => isSignedBy(heldCertificate, pem));
   const signer = signerOf(authority, clientTls);
   if (signer === null) return isUsable ? heldPair : null;
-  if (isUsable && isSignedBy(parsed, signer.certificate) && now < renewalTime(parsed))
+  if (
+    isUsable &&
+    isSignedBy(heldCertificate, signer.certificate) &&
+    now < renewalTime(heldCertificate)
+  )
     return heldPair;
   return signer.issue({
     commonName,
@@ -79,12 +83,12 @@ function hasCommonName({ subject }: X509Certificate, commonName: string | null):
  * Secret has the current CA in `tls.*` and, during a rotation, the new CA in `next.*`.
  */
 function signerOf(authority: Secret | null, clientTls: Secret): CertificateAuthority | null {
-  const current = parse(textOf(clientTls, "tls.crt") ?? "");
-  if (authority === null || current === null) return null;
-  for (const stage of ["tls", "next"]) {
-    const certificate = textOf(authority, `${stage}.crt`);
-    const key = textOf(authority, `${stage}.key`);
-    if (certificate !== null && key !== null && isSignedBy(current, certificate))
+  const sharedCertificate = parse(textOf(clientTls, "tls.crt") ?? "");
+  if (authority === null || sharedCertificate === null) return null;
+  for (const prefix of ["tls", "next"]) {
+    const certificate = textOf(authority, `${prefix}.crt`);
+    const key = textOf(authority, `${prefix}.key`);
+    if (certificate !== null && key !== null && isSignedBy(sharedCertificate, certificate))
       return new CertificateAuthority(certificate, key);
   }
   return null;

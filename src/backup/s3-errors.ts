@@ -1,7 +1,8 @@
-/** The errors of S3, and what the user can do about them. */
+/** Converts the errors of the S3 SDK to the errors of a backup store, with advice on what the user can do about them. */
 import { StoreError, type StoreErrorKind } from "./store.ts";
 import { type ErrorKinds, toStoreError } from "./store-errors.ts";
 
+/** The kind of each error, by its name or code. Other errors are classified by their network code or HTTP status. */
 const KINDS: ErrorKinds = {
   AccessDenied: "denied",
   AccountProblem: "denied",
@@ -17,7 +18,7 @@ const KINDS: ErrorKinds = {
   "KMS.DisabledException": "invalid",
   "KMS.NotFoundException": "invalid",
   PermanentRedirect: "invalid",
-  // Its HTTP status would suggest a missing permission.
+  // A wrong clock has the HTTP status 403, which would otherwise be taken for a missing permission.
   RequestTimeTooSkewed: "failed",
   SignatureDoesNotMatch: "credentials",
   TokenProviderError: "credentials",
@@ -37,6 +38,7 @@ export interface S3Place {
   readonly region: string | null;
 }
 
+/** Converts what an S3 request has thrown. `key` names the object of the request, and is null for a request about the bucket. */
 export function fromS3Error(
   thrown: unknown,
   place: S3Place,
@@ -48,8 +50,8 @@ export function fromS3Error(
   const error = toStoreError(thrown, where, KINDS, signal, (kind) =>
     adviceFor(thrown, kind, place),
   );
-  // The SDK notices a wrong clock, and corrects for it in the next attempt. That correction is the only sign of the cause after a
-  // HEAD request, whose response does not name it.
+  // The response to a HEAD request has no body, so a wrong clock looks like a missing permission. The only sign of the real cause
+  // is that the SDK has noticed the wrong clock, and corrects for it in the next attempt.
   const { $metadata } = (thrown ?? {}) as {
     readonly $metadata?: { readonly clockSkewCorrected?: true };
   };
@@ -58,12 +60,12 @@ export function fromS3Error(
     : error;
 }
 
-/** Returns advice for the user, or null if the store's own message is enough. */
+/** Returns advice for the user, or null if S3's own message is enough. */
 function adviceFor(thrown: unknown, kind: StoreErrorKind, { region }: S3Place): string | null {
   if (!(thrown instanceof Error)) return null;
-  const actual = bucketRegionOf(thrown);
-  if (kind === "invalid" && actual !== null && actual !== region)
-    return `the bucket is in the region ${actual}: set the region of the store to it`;
+  const bucketRegion = bucketRegionOf(thrown);
+  if (kind === "invalid" && bucketRegion !== null && bucketRegion !== region)
+    return `the bucket is in the region ${bucketRegion}: set the region of the store to it`;
   if (thrown.name === "PermanentRedirect")
     return "the bucket is in another region: correct the region of the store";
   if (thrown.name === "RequestTimeTooSkewed") return WRONG_CLOCK;

@@ -16,6 +16,7 @@ let freeBytes = 0;
 // now, while there is no such code yet.
 release(new ArrayBuffer(1));
 
+/** Returns the exponent of the smallest power of two that is at least `size`, but not less than `POWER_MIN`. */
 function powerOf(size: number): number {
   return size <= 1 << POWER_MIN ? POWER_MIN : 32 - Math.clz32(size - 1);
 }
@@ -35,12 +36,13 @@ export function giveBuffer(view: ArrayBufferView): void {
   const memory = view.buffer as ArrayBuffer;
   const size = memory.byteLength;
   const power = powerOf(size);
-  const sameSize = size === 2 ** power ? free[power - POWER_MIN] : undefined;
-  if (sameSize === undefined) {
+  // The pool has no list for a size that is not a power of two, or that is outside its range.
+  const freeList = size === 2 ** power ? free[power - POWER_MIN] : undefined;
+  if (freeList === undefined) {
     release(memory);
     return;
   }
-  sameSize.push(Buffer.from(memory));
+  freeList.push(Buffer.from(memory));
   freeBytes += size;
   while (freeBytes > FREE_BYTES_MAX) dropOne();
 }
@@ -54,8 +56,8 @@ export function dropFreeBuffers(): void {
 function dropOne(): void {
   const bytesOf = (buffers: readonly Buffer[]): number =>
     buffers.length * (buffers[0]?.length ?? 0);
-  const most = free.reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a));
-  const buffer = most.shift() as Buffer;
+  const largestList = free.reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a));
+  const buffer = largestList.shift() as Buffer;
   freeBytes -= buffer.length;
   release(buffer.buffer as ArrayBuffer);
 }

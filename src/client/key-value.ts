@@ -1,6 +1,7 @@
 import type { KeyValue as WireKeyValue } from "../api/gen/mvcc.ts";
 import { toText } from "./bytes.ts";
 
+/** A key with its value and metadata, as reads and watches return it. */
 export class KeyValue {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -8,7 +9,7 @@ export class KeyValue {
   readonly createRevision: number;
   /** The revision of the last write. */
   readonly modRevision: number;
-  /** Number of writes since the key was created, including the first; 0 in the event of a deletion. */
+  /** Number of writes since the key was created, including the first; 0 in a watch event that reports a deletion. */
   readonly version: number;
   /** 0n if the key has no lease. */
   readonly lease: bigint;

@@ -71,10 +71,10 @@ export async function enqueue(
       const [row] = result.responses;
       if (row !== null) return { prefix, key, revision: row.createRevision };
     } catch (thrown) {
-      // It is safe to repeat the transaction: it finds the key if the lost one has created it. But one that is too large
-      // would fail again.
-      const isLost = thrown instanceof ClientError && thrown.outcomeUnknown;
-      if (!isLost || thrown.code === "resourceExhausted" || signal.aborted) throw thrown;
+      // If the outcome is unknown, it is safe to repeat the transaction: it finds the key if the earlier attempt has created it.
+      // The exception is "resourceExhausted", because a transaction that is too large would fail again.
+      const isOutcomeUnknown = thrown instanceof ClientError && thrown.outcomeUnknown;
+      if (!isOutcomeUnknown || thrown.code === "resourceExhausted" || signal.aborted) throw thrown;
     }
   }
 }
@@ -86,7 +86,7 @@ export async function awaitPredecessors(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    const before = await client.kv.range(
+    const predecessors = await client.kv.range(
       { prefix: entry.prefix },
       {
         limit: 1,
@@ -96,9 +96,9 @@ export async function awaitPredecessors(
         signal,
       },
     );
-    const [last] = before.rows;
-    if (last === undefined) return;
-    await awaitDeletion(client, toText(last.key), before.revision + 1, signal);
+    const [nearest] = predecessors.rows;
+    if (nearest === undefined) return;
+    await awaitDeletion(client, toText(nearest.key), predecessors.revision + 1, signal);
   }
 }
 

@@ -1,18 +1,24 @@
-/** Signatures and their AlgorithmIdentifier (RFC 5758, RFC 4055, RFC 8410). */
+/**
+ * Signs X.509 certificates and revocation lists, and encodes the AlgorithmIdentifier of a signature
+ * (RFC 5758, RFC 4055, RFC 8410).
+ */
 import { sign, type KeyObject } from "node:crypto";
 import { QuorateError } from "../base/errors.ts";
 import { bitString, element, oid, sequence, Tag } from "./der.ts";
 
 interface Algorithm {
+  /** Null for Ed25519, which does its own hashing. */
   readonly hash: string | null;
   readonly identifier: Uint8Array;
 }
 
+/** ecdsa-with-SHA256, -SHA384, and -SHA512, by OpenSSL's name of the key's curve. */
 const ECDSA: Readonly<Record<string, Algorithm>> = {
   prime256v1: { hash: "sha256", identifier: sequence(oid("1.2.840.10045.4.3.2")) },
   secp384r1: { hash: "sha384", identifier: sequence(oid("1.2.840.10045.4.3.3")) },
   secp521r1: { hash: "sha512", identifier: sequence(oid("1.2.840.10045.4.3.4")) },
 };
+/** sha256WithRSAEncryption. */
 const RSA: Algorithm = {
   hash: "sha256",
   identifier: sequence(oid("1.2.840.113549.1.1.11"), element(Tag.null)),

@@ -1,6 +1,8 @@
 /**
- * A gateway request for a streaming method. Each reply is a line `{"result":…}`; an error after them is a line `{"error":…}`.
- * The body contains one message, or any number if the method takes a stream.
+ * Serves one request of the JSON gateway (the HTTP API) for a streaming gRPC method, such as Watch.
+ *
+ * The request body has one JSON message, or any number of them if the method takes a stream. In the response, each reply is a
+ * line `{"result":…}`, and an error after the replies is a line `{"error":…}`.
  */
 import { API_ERRORS, GRPC_STATUS } from "../../../src/api/api-errors.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
@@ -24,15 +26,15 @@ export class StreamRequest implements HttpReceiver {
   readonly #body: JsonSplitter;
   readonly #timer: Timer | null;
   #call: LocalStream | null = null;
-  /** A queue of replies. Those from the index `#next` on are not written yet. */
-  #waiting: Uint8Array[] = [];
-  #next = 0;
+  /** A queue of replies. Those from the index `#nextReply` on are not written yet. */
+  #replies: Uint8Array[] = [];
+  #nextReply = 0;
   /** Whether `#pump` is running, or is waiting for the client to read. */
   #writing = false;
   /** The status to send after the last reply, which may also be OK; null while the call is running. */
-  #ending: Failure | null = null;
+  #finalStatus: Failure | null = null;
   #headSent = false;
-  /** The rest of the body is ignored. */
+  /** Whether the rest of the request body is ignored. */
   #ignoresBody = false;
   #closed = false;
 
@@ -66,26 +68,26 @@ export class StreamRequest implements HttpReceiver {
     this.#exchange.body.hold(0);
     this.#closed = true;
     this.#ignoresBody = true;
-    this.#waiting = [];
+    this.#replies = [];
     this.#timer?.cancel();
     this.#call?.cancel(Status.cancelled);
   }
 
   /** The call of a method that takes a stream is open from the start. Any other call waits for its only message. */
   #readBody(hasBodyEnded: boolean): void {
-    if (this.#call !== null) this.#passOn(this.#call, hasBodyEnded);
-    else this.#openOnce(hasBodyEnded);
+    if (this.#call !== null) this.#passMessages(this.#call, hasBodyEnded);
+    else this.#callWithOnlyMessage(hasBodyEnded);
   }
 
   #openCall(): LocalStream {
     const { options, caller } = this.#exchange;
     this.#call = options.local.openStream(caller, this.#method.path, {
       onMessage: (message) => {
-        this.#waiting.push(message);
+        this.#replies.push(message);
         this.#pump();
       },
       onEnd: (status, text) => {
-        this.#ending ??= { code: status, text };
+        this.#finalStatus ??= { code: status, text };
         this.#pump();
       },
     });
@@ -96,7 +98,7 @@ export class StreamRequest implements HttpReceiver {
    * Passes the complete messages of the body to a method that takes a stream. As in grpc-gateway, a malformed message ends the
    * input of the call, and causes no error.
    */
-  #passOn(call: LocalStream, hasBodyEnded: boolean): void {
+  #passMessages(call: LocalStream, hasBodyEnded: boolean): void {
     const { messageBytesMax } = this.#exchange.options;
     try {
       for (;;) {
@@ -104,6 +106,7 @@ export class StreamRequest implements HttpReceiver {
         if (text === null) break;
         call.write(encodeRequest(this.#method, text, messageBytesMax));
       }
+      // An incomplete message counts against the memory budget that all request bodies share.
       this.#exchange.body.hold(this.#body.size);
       if (hasBodyEnded) call.halfClose();
     } catch (error) {
@@ -115,7 +118,7 @@ export class StreamRequest implements HttpReceiver {
   }
 
   /** Calls a method that takes a single message, as soon as that message is complete. */
-  #openOnce(hasBodyEnded: boolean): void {
+  #callWithOnlyMessage(hasBodyEnded: boolean): void {
     try {
       const text = this.#body.next(hasBodyEnded);
       this.#exchange.body.hold(text === null ? this.#body.size : 0);
@@ -135,7 +138,7 @@ export class StreamRequest implements HttpReceiver {
   #fail(failure: Failure): void {
     this.#ignoresBody = true;
     this.#call?.cancel(Status.cancelled);
-    this.#ending ??= failure;
+    this.#finalStatus ??= failure;
     this.#pump();
   }
 
@@ -144,14 +147,14 @@ export class StreamRequest implements HttpReceiver {
     if (this.#writing) return;
     this.#writing = true;
     while (!this.#closed) {
-      const message = this.#waiting[this.#next];
+      const message = this.#replies[this.#nextReply];
       if (message === undefined) {
-        this.#waiting = [];
-        this.#next = 0;
-        if (this.#ending !== null) this.#finish(this.#ending);
+        this.#replies = [];
+        this.#nextReply = 0;
+        if (this.#finalStatus !== null) this.#finish(this.#finalStatus);
         break;
       }
-      this.#next++;
+      this.#nextReply++;
       // `#writing` stays true until the client has read.
       if (!this.#write(message)) return;
     }
@@ -162,6 +165,7 @@ export class StreamRequest implements HttpReceiver {
   #write(message: Uint8Array): boolean {
     const { stream } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
+    // `consumed` is the call's flow control: it lets the method send further replies.
     const onDrained = (): void => {
       this.#call?.consumed(message.length);
       this.#writing = false;
@@ -169,6 +173,7 @@ export class StreamRequest implements HttpReceiver {
     };
     const rendering = new Rendering(stream, { type, bytes: message, line: true });
     this.#sendHead(OK_HEADERS);
+    // `whole` is null for a large reply, whose JSON is written in parts.
     if (rendering.whole === null) {
       rendering.writeParts(() => stream.onDrained(QUEUED_BYTES_MAX, onDrained));
       return false;
@@ -189,17 +194,17 @@ export class StreamRequest implements HttpReceiver {
   }
 
   /** Ends the response. An error becomes the HTTP status if nothing was sent yet, and otherwise the last line. */
-  #finish(failure: Failure): void {
+  #finish(status: Failure): void {
     const { stream, headers } = this.#exchange;
     this.#closed = true;
-    if (failure.code !== Status.ok && !this.#headSent) {
-      respondWith(stream, failure, headers);
+    if (status.code !== Status.ok && !this.#headSent) {
+      respondWith(stream, status, headers);
       return;
     }
     this.#sendHead({});
-    if (failure.code !== Status.ok) {
+    if (status.code !== Status.ok) {
       const escapeHtml = true;
-      stream.write(Buffer.from(`{"error":${failureJson(failure, escapeHtml)}}\n`));
+      stream.write(Buffer.from(`{"error":${failureJson(status, escapeHtml)}}\n`));
     }
     stream.end();
   }

@@ -3,7 +3,10 @@ import { choice, int64, list, object, string, time } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
 import { ARCHIVE_PLACE, archivePlaceRule, duration, isDuration } from "./shared.ts";
 
-/** Returns the rule that keeps a duration within bounds. The rule accepts other text, which the field's pattern rejects. */
+/**
+ * Returns the rule that keeps a duration within bounds. Text that is not a duration passes this rule, because the field's pattern
+ * already rejects it.
+ */
 function between(least: string, most: string): readonly Rule[] {
   return [
     {

@@ -1,4 +1,7 @@
-/** Fields of a cluster's spec for scheduling, updates, repairs, access and monitoring. */
+/**
+ * Declares the fields of a cluster's spec for scheduling, updates, repairs, access, and monitoring. In the options of a field,
+ * `value` is the default. The default `{}` makes the API server fill in the defaults of an omitted object's fields.
+ */
 import { boolean, choice, int32, list, object, opaque, string } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
 import { SERVICE_FIELDS } from "./cluster-templates.ts";
@@ -26,11 +29,12 @@ export const scheduling: ObjectNode = object(
   { value: {} },
 );
 
+/** Returns the rule that rejects map keys that begin with one of the operator's prefixes. */
 function reservedKeys(what: string, prefixes: readonly string[]): readonly Rule[] {
-  const owned = prefixes.map((prefix) => `key.startsWith('${prefix}')`).join(" || ");
+  const hasReservedPrefix = prefixes.map((prefix) => `key.startsWith('${prefix}')`).join(" || ");
   return [
     {
-      rule: `!self.exists(key, ${owned})`,
+      rule: `!self.exists(key, ${hasReservedPrefix})`,
       message: `${what} that begin with ${prefixes.join(" or ")} belong to the operator: use another prefix`,
     },
   ];
@@ -60,7 +64,7 @@ export const podTemplate: ObjectNode = object(
 );
 
 const DAY = "(Mon|Tue|Wed|Thu|Fri|Sat|Sun)";
-const CLOCK = "([01][0-9]|2[0-3]):[0-5][0-9]";
+const TIME_OF_DAY = "([01][0-9]|2[0-3]):[0-5][0-9]";
 
 export const update: ObjectNode = object(
   "UpdateSpec",
@@ -78,7 +82,7 @@ export const update: ObjectNode = object(
         {
           maxLength: 32,
           pattern: {
-            regex: `^(\\*|${DAY}(-${DAY})?) ${CLOCK}-(${CLOCK}|24:00)$`,
+            regex: `^(\\*|${DAY}(-${DAY})?) ${TIME_OF_DAY}-(${TIME_OF_DAY}|24:00)$`,
             says: 'must be days and a time of day, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00" or "* 03:00-04:00"',
           },
           rules: [
@@ -91,6 +95,7 @@ export const update: ObjectNode = object(
           ],
         },
       ),
+      // `keys: []` makes the list a set.
       { maxItems: 21, keys: [] },
     ),
     timeZone: timeZone('IANA name of the time zone of update.windows, such as "Europe/Berlin".'),

@@ -1,4 +1,9 @@
-/** Finds the problems of a certificate that a user or cert-manager supplies. */
+/**
+ * Finds the problems of a certificate that a user or cert-manager supplies in a Secret. The operator copies a supplied
+ * certificate into a Secret of its own, but only if it has no problem. In this file, a `leaf` describes one of the operator's
+ * Secrets: `leaf.secret` is its name, and `leaf.from` names the supplied Secret, or is null if the operator issues the
+ * certificate.
+ */
 import { type X509Certificate, createPrivateKey } from "node:crypto";
 import { CERTIFICATE } from "../../kube/resources.ts";
 import {
@@ -25,8 +30,8 @@ const CHAIN_MAX = 8;
 export function refusedCertificate(view: ClusterView): string | null {
   if (!isWithTls(view)) return null;
   for (const leaf of managedCertificatesOf(view)) {
-    const wrong = problemWith(view, leaf);
-    if (wrong !== null) return wrong;
+    const problem = problemWith(view, leaf);
+    if (problem !== null) return problem;
   }
   return null;
 }
@@ -44,57 +49,76 @@ export function missingCertificate(view: ClusterView): string | null {
 /** Caches the problem of each Secret for one observed state, because both the plan and the status ask for it. */
 const problems = new WeakMap<ObservedState, Map<string, string | null>>();
 
+/** Like `findProblem`, with a cache. */
 export function problemWith(view: ClusterView, leaf: ManagedCertificate): string | null {
-  const known = problems.get(view.observed) ?? new Map<string, string | null>();
-  problems.set(view.observed, known);
-  const before = known.get(leaf.secret);
-  if (before !== undefined) return before;
+  const problemsBySecret = problems.get(view.observed) ?? new Map<string, string | null>();
+  problems.set(view.observed, problemsBySecret);
+  const cached = problemsBySecret.get(leaf.secret);
+  if (cached !== undefined) return cached;
   const found = findProblem(view, leaf);
-  known.set(leaf.secret, found);
+  problemsBySecret.set(leaf.secret, found);
   return found;
 }
 
 /**
- * Returns why members, clients, or the operator would reject a supplied certificate, or null. Such a certificate must not be
- * copied.
+ * Returns why members, clients, or the operator would reject a supplied certificate. Returns null if it is usable, or if none is
+ * supplied.
  */
 function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null {
   const { from, side } = leaf;
   if (from === null) return null;
   const given = view.observed.secrets.get(from);
   const [chain, key] = ["tls.crt", "tls.key"].map((name) => textOf(given, name));
-  if (chain == null || key == null) return missing(view, leaf, from);
-  // With `isServer`, public CAs are left out. Clients may trust a public CA, but members must not trust one for their peers.
-  const bundle = suppliedCa(view.observed, { ...leaf, isServer: side === "peer" });
-  if (bundle === null) return unknownCa(view, leaf, from);
+  if (chain == null || key == null) return incompleteSecretMessage(view, leaf, from);
+  // Clients may trust a public CA, but members must not trust one for their peers.
+  const bundle = side === "peer" ? privateCas(view, leaf) : privateAndPublicCas(view, leaf);
+  if (bundle === null) return noTrustedCaMessage(view, leaf, from);
   const certificate = parse(chain);
   if (certificate === null) return `tls.crt of the Secret ${from} is not a certificate`;
-  const what = wrongWith(certificate, key, view);
-  if (what !== null) return `the certificate in the Secret ${from} ${what}`;
-  const unnamed = hostsOf(view, side).find((host) => certificate.checkHost(host) === undefined);
-  if (unnamed !== undefined)
-    return `the certificate in the Secret ${from} is not valid for ${unnamed}, the members' DNS name`;
-  return leadsTo(certificate, splitBundle(chain), splitBundle(bundle))
+  const defect = validityOrKeyProblem(certificate, key, view);
+  if (defect !== null) return `the certificate in the Secret ${from} ${defect}`;
+  const uncoveredHost = requiredHosts(view, side).find(
+    (host) => certificate.checkHost(host) === undefined,
+  );
+  if (uncoveredHost !== undefined)
+    return `the certificate in the Secret ${from} is not valid for ${uncoveredHost}, the members' DNS name`;
+  return hasTrustedChain(certificate, splitBundle(chain), splitBundle(bundle))
     ? null
     : `the certificate in the Secret ${from} was not signed by a CA in its ca.crt`;
 }
 
-function missing(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
+/** Returns the supplied certificate's CAs that a member may trust, which excludes public CAs. Returns null if there are none. */
+function privateCas({ observed }: ClusterView, leaf: ManagedCertificate): string | null {
+  return suppliedCa(observed, { ...leaf, isServer: true });
+}
+
+/** Returns the supplied certificate's CAs that a client may trust, which includes a public CA. Returns null if there are none. */
+function privateAndPublicCas({ observed }: ClusterView, leaf: ManagedCertificate): string | null {
+  return suppliedCa(observed, { ...leaf, isServer: false });
+}
+
+function incompleteSecretMessage(
+  view: ClusterView,
+  leaf: ManagedCertificate,
+  secret: string,
+): string {
   const { observed } = view;
   const what = `the Secret ${secret} does not have tls.crt, tls.key and ca.crt yet`;
   if (!isByCertManager(view, leaf)) return what;
   if (!observed.served.has(CERTIFICATE.kind))
     return `${what}, and cert-manager, which should create it, is not installed`;
-  const said = observed.issuance.get(secret);
-  return said === undefined ? what : `${what}. cert-manager reports: ${said}`;
+  const certManagerReport = observed.issuance.get(secret);
+  return certManagerReport === undefined
+    ? what
+    : `${what}. cert-manager reports: ${certManagerReport}`;
 }
 
-function unknownCa(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
-  // No CA was found without the public ones. So if one is found with them, it is public.
-  const isPublic = suppliedCa(view.observed, { ...leaf, isServer: false }) !== null;
+function noTrustedCaMessage(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
+  // The caller has found no private CA, so any CA that is found here is public.
+  const isPublic = privateAndPublicCas(view, leaf) !== null;
   if (isPublic)
     return `a public CA has signed the certificate in the Secret ${secret}. The members would accept any client with a publicly issued certificate as a peer. ${REMEDIES.useOwnCa()}`;
-  if (!isByCertManager(view, leaf)) return missing(view, leaf, secret);
+  if (!isByCertManager(view, leaf)) return incompleteSecretMessage(view, leaf, secret);
   return `the issuer of the Secret ${secret} does not return its CA: ${REMEDIES.nameCaSecret(leaf.side)}`;
 }
 
@@ -102,7 +126,7 @@ function isByCertManager({ spec }: ClusterView, { side }: ManagedCertificate): b
   return spec.tls?.[side].issuer.certManager !== undefined;
 }
 
-function wrongWith(
+function validityOrKeyProblem(
   certificate: X509Certificate,
   key: string,
   { observed }: ClusterView,
@@ -117,28 +141,34 @@ function wrongWith(
   }
 }
 
-/** Names that clients and the operator, or other members, check in a member's certificate. */
-function hostsOf({ observed, journal, spec }: ClusterView, side: Side): string[] {
+/**
+ * Returns the host names for which a member's certificate must be valid, because clients and the operator, or other members,
+ * check them. The first pod's name stands for those of all pods. With `spec.tls.client.names: ExtraNames`, the client side needs
+ * only the DNS names in `extraNames`.
+ */
+function requiredHosts({ observed, journal, spec }: ClusterView, side: Side): string[] {
   const { names, extraNames = [] } = spec.tls?.client ?? {};
   if (side === "client" && names === "ExtraNames")
     return extraNames.filter((host) => !isAddress(host)).map(hostIn);
   const { name, namespace = "" } = observed.cluster.metadata;
   const { clusterDomain } = journal.pinned;
-  const own = podHost({ name, namespace }, podName(name, 0), clusterDomain);
-  return side === "peer" ? [own] : [own, `${clusterNames(name).clientService}.${namespace}.svc`];
+  const firstPodHost = podHost({ name, namespace }, podName(name, 0), clusterDomain);
+  return side === "peer"
+    ? [firstPodHost]
+    : [firstPodHost, `${clusterNames(name).clientService}.${namespace}.svc`];
 }
 
 /** Whether a chain of signatures leads from the certificate to a trusted one. */
-function leadsTo(
+function hasTrustedChain(
   certificate: X509Certificate,
-  between: readonly string[],
+  intermediates: readonly string[],
   trusted: readonly string[],
 ): boolean {
   let current = certificate;
   for (let step = 0; step < CHAIN_MAX; step++) {
     const link = current;
     if (trusted.some((pem) => isSignedBy(link, pem))) return true;
-    const next = parse(between.find((pem) => isSignedBy(link, pem)) ?? "");
+    const next = parse(intermediates.find((pem) => isSignedBy(link, pem)) ?? "");
     if (next === null || next.fingerprint256 === link.fingerprint256) return false;
     current = next;
   }

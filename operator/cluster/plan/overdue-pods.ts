@@ -11,8 +11,8 @@ import { REMEDIES } from "../model/remedies.ts";
 import { isOnSilentNode } from "./pod-diagnosis.ts";
 
 /**
- * Forces the deletion of a pod whose ordinal has no member in the list (operator-12). The pod's process may still be running on
- * an unreachable node, but it no longer has a vote.
+ * Forces the deletion of an overdue pod, but only if the cluster's member list has no member for the pod's ordinal. The pod's
+ * process may still be running on an unreachable node, so it must no longer have a vote (rule operator-12 in operator/DESIGN.md).
  */
 export function planForcedDeletion(view: ClusterView): Action | null {
   const { memberList, observed, journal } = view;
@@ -20,9 +20,10 @@ export function planForcedDeletion(view: ClusterView): Action | null {
   if (memberList === null || hasTrait(journal.operation, "discardsDisks")) return null;
   for (const { member, pod, peerUrl } of view.slots) {
     if (member !== null || pod === null) continue;
-    // `isKept` means that a finalizer keeps the pod, so a forced deletion would not help.
+    // A forced deletion would not remove a pod that a finalizer keeps.
     if (!isOverdue(pod, observed.now) || isKept(pod, observed.now)) continue;
     const { name, uid = "" } = pod.metadata;
+    // `vacated` forces the deletion, after a last check that no member has this peer URL.
     return { kind: "deletePod", name, uid, vacated: peerUrl };
   }
   return null;
@@ -30,29 +31,33 @@ export function planForcedDeletion(view: ClusterView): Action | null {
 
 /** Returns what a person has to do about deleted pods that do not go away. Returns null if nothing is needed yet. */
 export function overduePodsMessage(view: ClusterView): string | null {
-  const told = view.slots.flatMap((slot) => {
+  const messages = view.slots.flatMap((slot) => {
     const { pod, member } = slot;
     if (pod === null || !isLongOverdue(view, pod)) return [];
     if (isKept(pod, view.observed.now)) return [describeFinalizers(pod)];
     // If the pod has no member, the operator forces its deletion, so no person has to act.
     return member === null && view.memberList !== null ? [] : [describeNode(view, slot, pod)];
   });
-  return told.length === 0 ? null : told.join("; ");
+  return messages.length === 0 ? null : messages.join("; ");
 }
 
 /** Returns a message about nodes that do not answer but may still come back by themselves, or null if there are none. */
 export function silentNodesMessage(view: ClusterView): string | null {
-  const told = view.slots.flatMap((slot) => {
+  const messages = view.slots.flatMap((slot) => {
     const { pod, isHealthy } = slot;
     if (pod === null || isHealthy || isLongOverdue(view, pod)) return [];
     return isOnSilentNode(view, slot) ? [describeNode(view, slot, pod)] : [];
   });
-  return told.length === 0 ? null : told.join("; ");
+  return messages.length === 0 ? null : messages.join("; ");
 }
 
+/**
+ * Whether the pod is overdue, and has been unready for at least `spec.repair.notReadyAfter`. If the pod still counts as ready,
+ * that time runs from its `deletionTimestamp`.
+ */
 function isLongOverdue({ observed: { now }, spec }: ClusterView, pod: Pod): boolean {
-  const since = unreadySince(pod) ?? Date.parse(pod.metadata.deletionTimestamp ?? "");
-  return isOverdue(pod, now) && now - since >= durationMs(spec.repair.notReadyAfter);
+  const unreadySinceMs = unreadySince(pod) ?? Date.parse(pod.metadata.deletionTimestamp ?? "");
+  return isOverdue(pod, now) && now - unreadySinceMs >= durationMs(spec.repair.notReadyAfter);
 }
 
 function describeFinalizers({ metadata }: Pod): string {
@@ -64,15 +69,15 @@ function describeNode(view: ClusterView, slot: MemberSlot, pod: Pod): string {
   const { name } = slot;
   const node = pod.spec?.nodeName ?? "";
   const cluster = view.observed.cluster.metadata.name;
-  const others =
+  const replaceHint =
     slot.member !== null && canRemove(view, slot)
       ? `. To replace ${name} with an empty member, run ${REMEDIES.replaceMember(cluster, name)}`
       : "";
   if (view.observed.readyNodes.has(node))
-    return `the node ${node} has not stopped the deleted pod ${name}: see kubectl describe pod ${name}${others}`;
+    return `the node ${node} has not stopped the deleted pod ${name}: see kubectl describe pod ${name}${replaceHint}`;
   return (
     `the node ${node} does not answer, so Kubernetes will not start ${name} anywhere else. If the machine is off, run one of these commands: ` +
     `${REMEDIES.taintNode(node)}, ${REMEDIES.deleteNode(node)}, ` +
-    `${REMEDIES.forcePodDeletion(name)}${others}`
+    `${REMEDIES.forcePodDeletion(name)}${replaceHint}`
   );
 }

@@ -53,12 +53,12 @@ type Outcome = TransferResult | ArchiveStatus | null;
 /** The flags of all commands that end by themselves. */
 const COMMON = { ...PLACE, ...ONE_TIME, ...STORE };
 
-const ABORTS = {
+const ABORT_MESSAGES = {
   Interrupted: "it was interrupted by a signal",
   DeadlineExceeded: "it took longer than --deadline-seconds",
 };
 
-const runAgent = command(
+const runArchiver = command(
   {
     words: "run",
     help: "archives the log of a cluster until you stop the command",
@@ -79,8 +79,9 @@ const status = command(
     const histories = await archive.inventory(signal);
     // A history is the archived log of one cluster, and a span is a period of it that can be restored without a gap.
     const spans = await findSpans(archive, histories, options["cluster-id"], signal);
-    // The status is computed as for a running archiver, whose lag is at least its uptime until it has caught up. No archiver runs
-    // here, so the clock for the uptime stands still. The lag is then the age of the archive's end.
+    // This command reuses the status of a running archiver. There, the lag is the greater of the archiver's uptime and the age of
+    // the archive's end, until the archiver has caught up. Only the age matters here, so `now`, the clock for the uptime, stays
+    // at 0.
     const state = new ArchiveState({ now: () => 0, wall: now });
     const last = spans.at(-1);
     // Treats the last span as current, so that the status takes its revision and the lag from that span.
@@ -175,7 +176,7 @@ const prove = command(
 );
 
 export const SUBCOMMANDS: readonly Runnable<Outcome>[] = [
-  runAgent,
+  runArchiver,
   status,
   verify,
   fetch,
@@ -186,11 +187,11 @@ export const SUBCOMMANDS: readonly Runnable<Outcome>[] = [
 /** Runs `quorate archive`, and resolves with the exit code. `args` are the arguments after "archive". */
 export async function run(args: readonly string[], io: ProcessIo): Promise<number> {
   if (maybeHelp("quorate archive", SUBCOMMANDS, args.length > 0 ? args : ["help"], io)) return 0;
-  if (args[0] !== runAgent.words)
+  if (args[0] !== runArchiver.words)
     return await runArchive(args, transferIo(io), columnsOf(io.stdout) !== null);
   // `archive run` is a service, so it has no deadline, and reports errors to its log.
   try {
-    await runAgent.run(scanOptions(args.slice(1)), transferIo(io));
+    await runArchiver.run(scanOptions(args.slice(1)), transferIo(io));
     return 0;
   } catch (thrown) {
     const { reason, message } = toFailure(thrown);
@@ -214,13 +215,14 @@ export async function runArchive(
   try {
     const given = scanOptions(rest);
     resultFile = resultFileOf(given);
-    outcome = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORTS);
+    outcome = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORT_MESSAGES);
   } catch (thrown) {
     outcome = toFailure(thrown);
   }
   if (outcome === null) return 0;
   const text = "kind" in outcome ? encodeResult(outcome) : JSON.stringify(outcome);
-  // An error of `extract` goes to standard error, because its standard output is the input of another command.
+  // Only a failure has a `message`. It goes to standard error on a terminal, and also for `extract`, whose standard output is the
+  // input of another command.
   if ("message" in outcome && (isTerminal || name === "extract")) io.log(outcome.message);
   else io.print(isTerminal ? outcomeText(outcome) : text);
   if (resultFile !== null) writeFileSync(resultFile, text);
@@ -243,14 +245,17 @@ function resultFileOf(given: Given): string | null {
   }
 }
 
-/** Runs `quorate` with `args`, and passes its output on. */
+/**
+ * Runs `quorate` with `args`, and passes its output on. The first parameter has the words of --quorate, the command that starts
+ * `quorate`. `folder` is for its temporary files.
+ */
 async function printKeys(
-  [program = "", ...first]: readonly string[],
+  [program = "", ...programArgs]: readonly string[],
   args: readonly string[],
   folder: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const child = spawn(program, [...first, ...args], {
+  const child = spawn(program, [...programArgs, ...args], {
     stdio: ["ignore", "inherit", "inherit"],
     env: { ...process.env, TMPDIR: folder },
     signal,

@@ -6,8 +6,8 @@
 import type { Key } from "../../base/bytes.ts";
 
 /**
- * Clients may choose any 64-bit ID. An ID is a bigint only if it is not a safe integer, because every response with events
- * carries it.
+ * The ID of a watcher within its stream. Clients may choose any 64-bit ID, so some IDs need a bigint. Every response with events
+ * has the ID, and numbers are cheaper, so an ID that is a safe integer is always a number.
  */
 export type WatchId = number | bigint;
 
@@ -51,8 +51,8 @@ export interface WatchSink {
   deliver(response: WatchResponseParts): void;
   /** Size of the responses that the transport has not sent yet. */
   readonly queuedBytes: number;
-  /** Calls back once, in a later turn of the event loop, when `queuedBytes` is less than `below`. */
-  onDrained(below: number, callback: () => void): void;
+  /** Calls back once, in a later turn of the event loop, when `queuedBytes` is less than `belowBytes`. */
+  onDrained(belowBytes: number, callback: () => void): void;
   /** Size of the unsent data in all streams of the connection, including this one. */
   readonly connectionQueuedBytes: number;
   /** Whether the connection has so much unsent data that only a stream with nothing queued should get more. */
@@ -100,14 +100,22 @@ export class Watcher {
   pending: Uint8Array[] | null = null;
   /** Revision of the first pending event. */
   pendingFrom = 0;
-  /** Whether the watcher becomes unsynced at the end of this write, and gets no further events until then. */
+  /**
+   * Set if the watcher could not take an event of the current write, for example because its stream is blocked. It gets no
+   * further events from that write, and becomes unsynced at the end of it.
+   */
   fallsBehind = false;
   /**
-   * If the stream ends, the client creates the watcher again, at a revision that it derives from what it has received. That
-   * revision is at least this one, and the client gets no event twice. 0 if that is not certain.
+   * A lower bound of the revision at which the client would resume. If the stream ends, the client creates the watcher again by
+   * itself: after the last event that it has received, or else at its start revision. 0 if it is not certain that the client
+   * would resume without missing or repeating an event. `WatchStore.prepareToResume` uses it to decide whether the stream may be
+   * ended.
    */
   resumeRevision: number;
-  /** The watcher gets no progress notification until the store has reached this revision. */
+  /**
+   * The watcher gets no progress notification until the store has reached this revision. It is the start revision, which may be
+   * in the future, or one less for a watcher that has moved here from another member.
+   */
   progressRevision: number;
   /** Whether the watcher has had no events since the last progress notification was due. */
   idle = false;
@@ -133,6 +141,7 @@ export class Watcher {
   /** Returns a request that creates the same watcher with another start revision. */
   requestFrom(startRevision: number): WatchRequest {
     const { id: watchId, key, progressNotify, prevKv, noPut, noDelete, fragment } = this;
+    // For a single key, `end` is empty, as `rangeEnd` was.
     const rangeEnd = (this.end ?? "\0") as Key;
     return {
       key,

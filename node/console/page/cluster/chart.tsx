@@ -35,31 +35,35 @@ export function Chart({ title, unit, times, lines }: ChartProps): VNode {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>(null);
   const [width, height] = useSize(box);
-  const [pointed, setPointed] = useState<number | null>(null);
+  const [hoveredIndex, setHoveredIndex] = useState<number | null>(null);
   // The plot is created again only if this text changes, which means that the set of lines has changed.
-  const names = JSON.stringify(lines.map(({ name, color }) => [name, color]));
+  const linesKey = JSON.stringify(lines.map(({ name, color }) => [name, color]));
   useEffect(() => {
     if (box.current === null) return undefined;
-    const made = new Plot(optionsOf(box.current, unit, lines, setPointed), undefined, box.current);
-    plot.current = made;
-    return () => made.destroy();
-  }, [names]);
-  useEffect(() => plot.current?.setSize({ width, height }), [names, width, height]);
+    const newPlot = new Plot(
+      optionsOf(box.current, unit, lines, setHoveredIndex),
+      undefined,
+      box.current,
+    );
+    plot.current = newPlot;
+    return () => newPlot.destroy();
+  }, [linesKey]);
+  useEffect(() => plot.current?.setSize({ width, height }), [linesKey, width, height]);
   useEffect(
     () => plot.current?.setData([times, ...lines.map(({ values }) => values)]),
     [times, lines],
   );
-  const pointedMs = pointed === null ? undefined : times[pointed];
+  const hoveredMs = hoveredIndex === null ? undefined : times[hoveredIndex];
   return (
     <figure class="chart" aria-label={title}>
       <figcaption>
         <h2>{title}</h2>
-        <span class="muted">{pointedMs !== undefined && clock(pointedMs)}</span>
+        <span class="muted">{hoveredMs !== undefined && clock(hoveredMs)}</span>
       </figcaption>
       <div class="plot" ref={box} aria-hidden="true" />
       <ul class="legend">
         {lines.map(({ name, color, values }) => {
-          const value = values.at(pointed ?? -1) ?? null;
+          const value = values.at(hoveredIndex ?? -1) ?? null;
           return (
             <li key={name}>
               <span class="dot" style={{ color }} />
@@ -76,7 +80,7 @@ function optionsOf(
   box: HTMLElement,
   { format, topMin, steps }: Unit,
   lines: readonly Line[],
-  onPoint: (index: number | null) => void,
+  onHover: (index: number | null) => void,
 ): Plot.Options {
   const axis: Plot.Axis = {
     stroke: () => getComputedStyle(box).color,
@@ -87,11 +91,12 @@ function optionsOf(
   return {
     width: box.clientWidth,
     height: box.clientHeight,
+    // Times are in milliseconds; the default is seconds.
     ms: 1,
     padding: [8, 4, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
-    hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
+    hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },
     scales: {
       x: { range: (_, first, last) => [Math.min(first, last - SPAN_MS_MIN), last] },
       y: { range: (_, _least, most) => [0, Math.max(topMin, most * 1.15)] },
@@ -124,6 +129,7 @@ function optionsOf(
       ...lines.map(({ color }, at) => ({
         stroke: color,
         width: 1.75,
+        // Only the first line has its area filled. The appended hexadecimal digits make the color almost transparent.
         ...(at === 0 && { fill: `${color}18` }),
         points: { show: false, size: 4, fill: color, filter: lonePoints },
       })),
@@ -134,5 +140,7 @@ function optionsOf(
 /** Returns the indexes of the values that have no neighbors. These are drawn as points, because no line would show them. */
 function lonePoints({ data }: Plot, series: number): number[] {
   const isKnown = Array.from(data[series] ?? [], (value) => typeof value === "number");
-  return isKnown.flatMap((is, at) => (is && !isKnown[at - 1] && !isKnown[at + 1] ? at : []));
+  return isKnown.flatMap((hasValue, at) =>
+    hasValue && !isKnown[at - 1] && !isKnown[at + 1] ? at : [],
+  );
 }
