@@ -1,4 +1,7 @@
-/** Raises the revision of restored data, so that clients of the old cluster never see it decrease. */
+/**
+ * Implements `snapshot restore --bump-revision`, which raises the revision of the restored data, so that clients of the old
+ * cluster never see it decrease.
+ */
 import type { BucketWriter } from "../../src/backend/backend.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
 import { toRecordKey } from "../../src/backend/record.ts";
@@ -7,24 +10,25 @@ import { type Revision, toRevisionKey } from "../../src/mvcc/revision.ts";
 import type { EtcdReading, ImportedRecord } from "./import.ts";
 import { MetaKey } from "./layout.ts";
 
-const SCHEDULED = toRecordKey(Bucket.meta, Buffer.from(MetaKey.scheduled));
+const SCHEDULED_COMPACTION_KEY = toRecordKey(Bucket.meta, Buffer.from(MetaKey.scheduled));
 
 /**
- * Yields the records of `reading`, and two more. The first is an empty record that raises the last revision by `revisions`.
- * etcd's restore writes that record too, and HashKV includes it. The second schedules a compaction at the new revision, in place
- * of the one that the database had scheduled. Watches that continue from the old cluster then fail as compacted.
+ * Yields the records that `reading` reads from an etcd database, and two more:
+ * - An empty record that raises the last revision by `increment`. etcd's restore writes that record too, and HashKV includes it.
+ * - A record that schedules a compaction at the new revision, in place of the one that the database had scheduled. Watches that
+ *   continue from the old cluster then fail as compacted.
  */
 export async function* bumped(
   reading: EtcdReading,
-  revisions: number,
+  increment: number,
 ): AsyncGenerator<readonly ImportedRecord[]> {
   for await (const records of reading.records()) {
-    yield records.filter(({ recordKey }) => !SCHEDULED.equals(recordKey));
+    yield records.filter(({ recordKey }) => !SCHEDULED_COMPACTION_KEY.equals(recordKey));
   }
-  const raised = raisedKey(reading.facts().revision + revisions);
+  const revisionKey = firstKeyOfRevision(reading.facts().revision + increment);
   yield [
-    { recordKey: toRecordKey(Bucket.keys, raised), payload: EMPTY },
-    { recordKey: SCHEDULED, payload: raised.subarray(0, 8) },
+    { recordKey: toRecordKey(Bucket.keys, revisionKey), payload: EMPTY },
+    { recordKey: SCHEDULED_COMPACTION_KEY, payload: revisionKey.subarray(0, 8) },
   ];
 }
 
@@ -32,13 +36,13 @@ export async function* bumped(
  * Writes the two records of `bumped` into a store whose last revision is `revision`. The caller must then seal the store's write
  * buffer, which marks the records as ready to be written to disk.
  */
-export function bump(writer: BucketWriter, revision: number, revisions: number): void {
-  const raised = raisedKey(revision + revisions);
-  writer.put(Bucket.keys, raised, EMPTY);
-  writer.put(Bucket.meta, Buffer.from(MetaKey.scheduled), raised.subarray(0, 8));
+export function bump(writer: BucketWriter, revision: number, increment: number): void {
+  const revisionKey = firstKeyOfRevision(revision + increment);
+  writer.put(Bucket.keys, revisionKey, EMPTY);
+  writer.put(Bucket.meta, Buffer.from(MetaKey.scheduled), revisionKey.subarray(0, 8));
 }
 
 /** Returns the key of the first change in the revision `main`. The key's first 8 bytes are that revision. */
-function raisedKey(main: number): Uint8Array {
+function firstKeyOfRevision(main: number): Uint8Array {
   return toRevisionKey(main as Revision, 0, false);
 }

@@ -11,7 +11,10 @@ import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
  */
 export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 5;
-/** The first version whose members propose only commands that can be decoded. */
+/**
+ * The first version whose members check that a command can be decoded before they propose it. The proposals of an older peer are
+ * checked by the member that receives them.
+ */
 export const CHECKING_PROTOCOL = 4;
 /** The first version whose members know that the vote of a member is suspended if its disk has lost data. */
 export const SUSPENSION_PROTOCOL = 5;
@@ -19,7 +22,13 @@ export const SUSPENSION_PROTOCOL = 5;
 /** A member that a peer rejects with this text stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";
 
-/** The fields of a handshake that show whether a member's disk has lost entries or votes (node/admission/admission.ts). */
+/**
+ * The fields of a handshake that show whether a member's disk has lost entries or votes (node/admission/admission.ts):
+ * - `standing`: what the sender's disk holds.
+ * - `sighting`: what the sender has seen of the receiver.
+ * - `running`: whether the run in that sighting is connected to the sender now.
+ * - `reinstatement`: sent by a leader to a suspended member.
+ */
 export type Evidence = Pick<Handshake, "standing" | "sighting" | "running" | "reinstatement">;
 
 /** Returns this member's handshake for the peer `to`. `peerUrls` are this member's own; omit them if unknown or irrelevant. */
@@ -56,7 +65,8 @@ export function refusalOf(
   if (theirs.clusterId !== self.clusterId) {
     return `it belongs to cluster ${theirs.clusterId.toString(16)}, this member to ${self.clusterId.toString(16)}`;
   }
-  // This `incarnation` tells apart clusters that were created with the same flags. It is not the operator's count of recoveries.
+  // Clusters that were created with the same flags, such as a cluster and a restore of its backup, can have the same ID. This
+  // `incarnation` tells them apart. It is not the operator's count of recoveries, which has the same name.
   if (theirs.incarnation !== self.incarnation)
     return "it belongs to a cluster with the same ID, but one of the two was restored from another snapshot";
   if (theirs.to !== self.memberId) {

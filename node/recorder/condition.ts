@@ -1,14 +1,15 @@
 import type { Episode, EventRecord, NewEvent } from "./event-record.ts";
 
 /** A change in one of these fields begins a new episode. */
-const SUBJECT = ["cause", "address", "user"] as const;
+const SUBJECT_FIELDS = ["cause", "address", "user"] as const;
 
 /**
- * Records a state whose end is known, such as a full disk, as an episode: one event with a duration. The episode ends when the
- * state ends, or when the cause or the client changes.
+ * Records a lasting state, such as a full disk, in the member's events, which `quorate ctl doctor` reads. The state becomes an
+ * episode: one event with a duration. The episode ends when the caller calls `end`, or when the cause or the client changes.
  */
 export class Condition {
   readonly #record: EventRecord;
+  /** The fields of the current episode; null while the state does not hold. */
   #fields: NewEvent | null = null;
 
   constructor(record: EventRecord) {
@@ -16,15 +17,15 @@ export class Condition {
   }
 
   /**
-   * Notes that the state holds now, and returns its episode. `sinceMs` is how long the state had lasted when it was first
+   * Notes that the state holds now, and returns its episode. `lastedMs` is how long the state had lasted when it was first
    * noticed.
    */
-  holds(fields: NewEvent, sinceMs: number = 0): Episode {
-    const before = this.#fields;
-    if (before !== null && SUBJECT.some((name) => before[name] !== fields[name]))
-      this.#record.end(before);
+  holds(fields: NewEvent, lastedMs: number = 0): Episode {
+    const previous = this.#fields;
+    if (previous !== null && SUBJECT_FIELDS.some((name) => previous[name] !== fields[name]))
+      this.#record.end(previous);
     this.#fields = fields;
-    return this.#record.episode(fields, before === null ? sinceMs : 0);
+    return this.#record.episode(fields, previous === null ? lastedMs : 0);
   }
 
   end(): void {

@@ -35,7 +35,7 @@ const LABEL_REPEATED = 3;
 interface Package {
   readonly name: string;
   readonly messages: Map<string, AnyMessage>;
-  /** Simple names of enums by the full name of the message or package that contains them. */
+  /** The keys of enums in `ENUMS`, by the full name of the message or package that contains them. */
   readonly enums: Map<string, Set<string>>;
   readonly services: Map<string, AnyMethod[]>;
   readonly dependencies: Set<string>;
@@ -78,18 +78,18 @@ export class Descriptors {
     return this.#messages.has(name);
   }
 
-  #addFile(each: Package): void {
-    const file = fileName(each.name);
-    const dependency = [...each.dependencies].map(fileName);
-    const outermost = each.enums.get(each.name) ?? new Set();
-    const messages = [...each.messages.values()];
+  #addFile(protoPackage: Package): void {
+    const file = fileName(protoPackage.name);
+    const dependency = [...protoPackage.dependencies].map(fileName);
+    const topLevelEnums = protoPackage.enums.get(protoPackage.name) ?? new Set();
+    const messages = [...protoPackage.messages.values()];
     const descriptor = fileDescriptorProto({
       name: file,
-      package: each.name,
+      package: protoPackage.name,
       dependency,
-      messageType: messages.map((message) => describeMessage(each, message)),
-      enumType: [...outermost].map(describeEnum),
-      service: [...each.services].map(([name, methods]) => describeService(name, methods)),
+      messageType: messages.map((message) => describeMessage(protoPackage, message)),
+      enumType: [...topLevelEnums].map(describeEnum),
+      service: [...protoPackage.services].map(([name, methods]) => describeService(name, methods)),
       syntax: "proto3",
     });
     this.#files.set(file, copyBytes(encodeFileDescriptorProto(descriptor)));
@@ -98,10 +98,10 @@ export class Descriptors {
       this.#messages.add(fullName);
       this.#symbols.set(fullName, file);
     }
-    for (const names of each.enums.values()) {
+    for (const names of protoPackage.enums.values()) {
       for (const name of names) this.#symbols.set(ENUM_NAMES[name] ?? "", file);
     }
-    for (const [name, methods] of each.services) {
+    for (const [name, methods] of protoPackage.services) {
       this.#symbols.set(name, file);
       for (const method of methods) this.#symbols.set(`${name}.${method.name}`, file);
     }
@@ -113,16 +113,16 @@ function fileName(name: string): string {
 }
 
 /** `a.b.C` -> `a.b`. */
-function outer(fullName: string): string {
+function parentName(fullName: string): string {
   return fullName.slice(0, fullName.lastIndexOf("."));
 }
 
 /** `a.b.C` -> `C`. */
-function simple(fullName: string): string {
+function simpleName(fullName: string): string {
   return fullName.slice(fullName.lastIndexOf(".") + 1);
 }
 
-function packageOf(packages: Map<string, Package>, name: string): Package {
+function getOrAddPackage(packages: Map<string, Package>, name: string): Package {
   const found = packages.get(name) ?? {
     name,
     messages: new Map(),
@@ -135,31 +135,32 @@ function packageOf(packages: Map<string, Package>, name: string): Package {
 }
 
 function collectMethod(packages: Map<string, Package>, method: AnyMethod): void {
-  const { services, dependencies, name } = packageOf(packages, outer(method.service));
+  const { services, dependencies, name } = getOrAddPackage(packages, parentName(method.service));
   services.set(method.service, [...(services.get(method.service) ?? []), method]);
   for (const type of [method.requestType, method.responseType]) {
     const message = assertDefined(MESSAGES[type], "a message");
-    if (outer(message.fullName) !== name) dependencies.add(outer(message.fullName));
+    if (parentName(message.fullName) !== name) dependencies.add(parentName(message.fullName));
     collectMessage(packages, message);
   }
 }
 
 function collectMessage(packages: Map<string, Package>, message: AnyMessage): void {
-  const { name, messages, dependencies } = packageOf(packages, outer(message.fullName));
+  const { name, messages, dependencies } = getOrAddPackage(packages, parentName(message.fullName));
   if (messages.has(message.fullName)) return;
   messages.set(message.fullName, message);
   for (const field of message.fields) {
     const type = field.typeName ?? "";
     if (field.type === "message") {
       const inner = assertDefined(MESSAGES[type], "a message");
-      if (outer(inner.fullName) !== name) dependencies.add(outer(inner.fullName));
+      if (parentName(inner.fullName) !== name) dependencies.add(parentName(inner.fullName));
       collectMessage(packages, inner);
     } else if (field.type === "enum") {
-      const parent = outer(assertDefined(ENUM_NAMES[type], "an enum"));
+      const parent = parentName(assertDefined(ENUM_NAMES[type], "an enum"));
       // An enum is declared either in a message or directly in a package. `home` is its package in both cases.
-      const home = MESSAGES[simple(parent)]?.fullName === parent ? outer(parent) : parent;
+      const isInMessage = MESSAGES[simpleName(parent)]?.fullName === parent;
+      const home = isInMessage ? parentName(parent) : parent;
       if (home !== name) dependencies.add(home);
-      const { enums } = packageOf(packages, home);
+      const { enums } = getOrAddPackage(packages, home);
       enums.set(parent, (enums.get(parent) ?? new Set()).add(type));
     }
   }
@@ -170,7 +171,7 @@ function describeMessage(home: Package, message: AnyMessage): DescriptorProto {
     ...new Set(message.fields.flatMap(({ oneof }) => (oneof === null ? [] : [oneof]))),
   ];
   return descriptorProto({
-    name: simple(message.fullName),
+    name: simpleName(message.fullName),
     field: message.fields.map((field) => describeField(field, oneofs)),
     enumType: [...(home.enums.get(message.fullName) ?? [])].map(describeEnum),
     oneofDecl: oneofs.map((name) => ({ name })),
@@ -192,7 +193,7 @@ function describeField(field: FieldSpec, oneofs: readonly string[]): FieldDescri
 
 function describeEnum(type: string): EnumDescriptorProto {
   return {
-    name: simple(assertDefined(ENUM_NAMES[type], "an enum")),
+    name: simpleName(assertDefined(ENUM_NAMES[type], "an enum")),
     value: Object.entries(assertDefined(ENUMS[type], "an enum")).map(([name, number]) => ({
       name,
       value: { kind: "number" as const, value: number },
@@ -202,7 +203,7 @@ function describeEnum(type: string): EnumDescriptorProto {
 
 function describeService(name: string, methods: readonly AnyMethod[]): ServiceDescriptorProto {
   return {
-    name: simple(name),
+    name: simpleName(name),
     method: methods.map(({ name: method, kind, requestType, responseType }) =>
       methodDescriptorProto({
         name: method,

@@ -36,7 +36,7 @@ const INTERVAL_MS_MAX = 1_000;
 /** The most pings of one stream that may wait for their answer. */
 const PINGS_MAX = 64;
 /** How many buffers of sent messages are kept for reuse, and the largest size that is kept. */
-const SPARE_MAX = 3;
+const SPARE_BUFFERS_MAX = 3;
 const SPARE_BYTES_MAX = 2 * MESSAGE_BYTES;
 const READER_NAME = /^[\w.-]{0,64}$/;
 
@@ -46,7 +46,7 @@ export function openLog(context: LogContext, call: StreamCall): StreamReceiver {
 
 /**
  * - `new`: the request `open` has not come yet, or waits until this member has caught up.
- * - `idle`: the reader has everything. The next turn with new entries wakes the stream.
+ * - `idle`: the reader has everything. The stream wakes when the member applies an entry or records a mark.
  * - `due`: the next message will be sent soon.
  * - `blocked`: the client has to read first.
  * - `loading`: the next entries are being read from the disk.
@@ -56,21 +56,22 @@ type Phase = "new" | "idle" | "due" | "blocked" | "loading";
 class LogCall implements StreamReceiver, LogStream {
   readonly #context: LogContext;
   readonly #call: StreamCall;
-  #open: LogOpen | null = null;
+  #openRequest: LogOpen | null = null;
   #phase: Phase = "new";
   /** The index of the next entry to send. */
-  #next = 0;
-  /** Entries from `#next` on that were read from the log. */
+  #nextIndex = 0;
+  /** Entries from `#nextIndex` on that were read from the log. */
   #entries: readonly Entry[] = [];
   readonly #memory = new EntryMemory();
-  readonly #spare: Uint8Array[] = [];
+  readonly #spareBuffers: Uint8Array[] = [];
   /** The index of the last mark that was sent. */
-  #marked = 0;
+  #lastMarkIndex = 0;
   #sentAtMs = 0;
   #intervalMs = INTERVAL_MS;
   /** Delays the next message; null if none is delayed. */
   #timer: NodeJS.Timeout | null = null;
-  #pings = 0;
+  #pendingPings = 0;
+  /** When the reader last showed that it is alive. If there are too many streams, one that has long been silent is evicted. */
   heardAtMs = 0;
 
   constructor(context: LogContext, call: StreamCall) {
@@ -115,7 +116,7 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Called after each turn of the Raft loop, which may have applied new entries. */
   onTurn(): void {
-    if (this.#phase === "idle" && this.#hasNew()) this.#pumpLater();
+    if (this.#phase === "idle" && this.#hasUnsentEntries()) this.#pumpLater();
   }
 
   onMark(): void {
@@ -124,9 +125,11 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Sends delayed entries at once. Called when any reader's ping is answered, because that reader then waits for the entries. */
   onPing(): void {
-    if (this.#timer !== null || (this.#phase === "idle" && this.#hasNew())) this.#pumpSoon();
+    const isDelayed = this.#timer !== null;
+    if (isDelayed || (this.#phase === "idle" && this.#hasUnsentEntries())) this.#pumpSoon();
   }
 
+  /** Schedules the next message for `#intervalMs` after the last one. */
   #pumpLater(): void {
     const waitMs = this.#sentAtMs + this.#intervalMs - performance.now();
     if (waitMs <= 0) {
@@ -139,26 +142,27 @@ class LogCall implements StreamReceiver, LogStream {
 
   async #begin(open: LogOpen): Promise<void> {
     const { machine, identity, loop, wal } = this.#context;
-    if (this.#open !== null) throw invalid("the stream was opened before");
+    if (this.#openRequest !== null) throw invalid("the stream was opened before");
     if (!READER_NAME.test(open.reader))
       throw invalid("a reader's name has up to 64 letters, digits, '-', '_' and '.'");
-    this.#open = open;
+    this.#openRequest = open;
     if (open.maxDelayMs > 0) this.#intervalMs = Math.min(open.maxDelayMs, INTERVAL_MS_MAX);
     this.#assertNotFollowing();
     if (open.clusterId !== 0n && open.clusterId !== identity.clusterId) {
       fail(this.#call, API_ERRORS.clusterIdMismatch);
       return;
     }
-    // Catch up first. The reader may come from a member that is ahead of this one, and a new member has no log before its first
-    // snapshot.
+    // This member catches up first in two cases:
+    // - The reader asks for the oldest entry (`fromIndex` is 0). A new member has no log before its first snapshot.
+    // - The reader has entries that are not applied here. It may come from a member that is ahead of this one.
     if (open.fromIndex === 0 || open.fromIndex > loop.applied + 1) await linearize(this.#context);
     // A received snapshot counts as applied before the WAL is reset to continue after it. Wait for that reset.
     while (wal.isResetting) await new Promise<void>((resolve) => wal.afterAppends(resolve));
     if (this.#call.ended) return;
     const first = this.#firstIndex();
-    this.#next = open.fromIndex === 0 ? first : open.fromIndex;
-    this.#marked = this.#next - 1;
-    if (this.#next < first) {
+    this.#nextIndex = open.fromIndex === 0 ? first : open.fromIndex;
+    this.#lastMarkIndex = this.#nextIndex - 1;
+    if (this.#nextIndex < first) {
       this.#sendGone();
       return;
     }
@@ -169,19 +173,25 @@ class LogCall implements StreamReceiver, LogStream {
     const version = QUORATE_VERSION;
     this.#send({
       kind: "begin",
-      value: { clusterId, firstIndex: this.#next, version, appliedIndex: machine.appliedIndex },
+      value: {
+        clusterId,
+        firstIndex: this.#nextIndex,
+        version,
+        appliedIndex: machine.appliedIndex,
+      },
     });
     if (open.keepOnly) this.#call.end(Status.ok, "");
     else this.#pumpSoon();
   }
 
   /**
-   * Registers the reader's name, if it has one, so that the log keeps the entries from `#next` on. Then registers the stream.
-   * Returns false if there are too many names or streams.
+   * Registers the reader's name, if it has one, so that the log keeps the entries from `#nextIndex` on. Then registers the
+   * stream. Returns false if there are too many names or streams.
    */
   #tryRegister({ reader, keepOnly }: LogOpen): boolean {
     const { logReaders } = this.#context;
-    if (reader !== "" && !logReaders.begin(reader, this.#next - 1, performance.now())) return false;
+    if (reader !== "" && !logReaders.begin(reader, this.#nextIndex - 1, performance.now()))
+      return false;
     // With `keepOnly`, the reader reads from another member, and only asks this one to keep the entries. It needs no stream.
     if (keepOnly) return true;
     return logReaders.add(this, performance.now());
@@ -190,7 +200,7 @@ class LogCall implements StreamReceiver, LogStream {
   /** Throws if this log does not continue what the reader has. The caller has caught up, so lag cannot explain a difference. */
   #checkHistory({ previousTerm }: LogOpen): void {
     const { wal, loop } = this.#context;
-    const previous = this.#next - 1;
+    const previous = this.#nextIndex - 1;
     if (previous > loop.applied)
       throw otherHistory(`it ends at entry ${loop.applied}, and the reader has entry ${previous}`);
     const term = wal.term(previous as Index);
@@ -218,20 +228,20 @@ class LogCall implements StreamReceiver, LogStream {
   /** Notes that the reader is alive and has everything up to `index`. With 0, it acknowledges nothing. */
   #acknowledge(index: number): void {
     const { logReaders } = this.#context;
-    const name = this.#open?.reader ?? "";
+    const name = this.#openRequest?.reader ?? "";
     if (name !== "") logReaders.acknowledge(name, index, performance.now());
   }
 
   #answerPing(number: number): void {
     const { loop, logReaders } = this.#context;
-    if (this.#pings >= PINGS_MAX)
+    if (this.#pendingPings >= PINGS_MAX)
       throw new QuorateError("resourceExhausted", "too many pings wait for their answer");
-    this.#pings++;
+    this.#pendingPings++;
     this.#acknowledge(0);
     const unixMs = Date.now();
     loop.linearize({
       onReadable: () => {
-        this.#pings--;
+        this.#pendingPings--;
         // Send delayed entries at once, because the reader will now wait for them.
         logReaders.onPing();
         const { revision } = this.#context.machine.store;
@@ -263,26 +273,27 @@ class LogCall implements StreamReceiver, LogStream {
         return;
       }
       if (this.#needsEntries()) {
-        const isStillInLog = this.#read();
+        const isStillInLog = this.#readWithoutWaiting();
         if (!isStillInLog) {
           this.#sendGone();
           return;
         }
       }
-      // `#read` could not get the entries without waiting for the disk.
+      // If there are still no entries, they have to come from the disk.
       if (this.#needsEntries()) {
-        this.#load().then(this.#pump, (error: unknown) => failWith(this.#call, error));
+        this.#loadFromDisk().then(this.#pump, (error: unknown) => failWith(this.#call, error));
         return;
       }
-      const mark = logTimes.from(this.#marked + 1);
-      const hasMarkOfSentEntries = mark !== null && mark.index < this.#next;
+      // The oldest mark that has not been sent. If its entries were sent earlier, it goes in a message without entries.
+      const mark = logTimes.from(this.#lastMarkIndex + 1);
+      const hasMarkOfSentEntries = mark !== null && mark.index < this.#nextIndex;
       if (this.#entries.length === 0 && !hasMarkOfSentEntries) {
         this.#phase = "idle";
         return;
       }
       logReaders.sentBytes += this.#sendEntries(mark);
       this.#sentAtMs = performance.now();
-      if (this.#entries.length > 0 || this.#hasNew()) this.#pumpSoon();
+      if (this.#entries.length > 0 || this.#hasUnsentEntries()) this.#pumpSoon();
       else this.#phase = "idle";
     } catch (error) {
       failWith(this.#call, error);
@@ -293,42 +304,49 @@ class LogCall implements StreamReceiver, LogStream {
    * Whether there are applied entries to send. Applied entries are durable here, except right after a snapshot. Then the WAL must
    * not be read until it has been reset to continue after the snapshot.
    */
-  #hasNew(): boolean {
+  #hasUnsentEntries(): boolean {
     const { wal, loop } = this.#context;
-    return this.#next <= loop.applied && !wal.isResetting;
+    return this.#nextIndex <= loop.applied && !wal.isResetting;
   }
 
   /** Whether there are entries to send, but none of them has been read yet. */
   #needsEntries(): boolean {
-    return this.#entries.length === 0 && this.#hasNew();
+    return this.#entries.length === 0 && this.#hasUnsentEntries();
   }
 
   /** Reads the entries that are available without waiting for the disk. Returns false if the log no longer has the next entry. */
-  #read(): boolean {
-    if (this.#next < this.#firstIndex()) return false;
+  #readWithoutWaiting(): boolean {
+    if (this.#nextIndex < this.#firstIndex()) return false;
     const { wal, loop } = this.#context;
     const end = (loop.applied + 1) as Index;
-    const entries = wal.entriesNow(this.#next as Index, end, MESSAGE_BYTES, this.#memory);
+    const entries = wal.entriesNow(this.#nextIndex as Index, end, MESSAGE_BYTES, this.#memory);
     this.#entries = entries ?? [];
     return entries !== null;
   }
 
-  async #load(): Promise<void> {
+  async #loadFromDisk(): Promise<void> {
     const { wal, loop } = this.#context;
     this.#phase = "loading";
-    this.#entries = await wal.load(this.#next as Index, (loop.applied + 1) as Index, MESSAGE_BYTES);
+    this.#entries = await wal.load(
+      this.#nextIndex as Index,
+      (loop.applied + 1) as Index,
+      MESSAGE_BYTES,
+    );
   }
 
-  /** Sends the entries that were read, up to the one that `mark` names. Returns their size. */
+  /**
+   * Sends the entries that were read, and returns their size. A message has at most one mark, which follows its entries. So if
+   * entries 10 to 20 were read and `mark` is at 15, this sends 10 to 15 with the mark, and keeps the rest.
+   */
   #sendEntries(mark: LogMark | null): number {
-    const firstIndex = this.#next;
+    const firstIndex = this.#nextIndex;
     const end = mark === null ? Number.POSITIVE_INFINITY : Math.max(mark.index + 1, firstIndex);
     const entries = this.#entries.slice(0, end - firstIndex);
     this.#entries = this.#entries.slice(entries.length);
-    this.#next += entries.length;
+    this.#nextIndex += entries.length;
     // The mark goes with the message once all of its entries have been sent.
-    const isMarked = mark !== null && mark.index < this.#next;
-    if (isMarked) this.#marked = mark.index;
+    const isMarked = mark !== null && mark.index < this.#nextIndex;
+    if (isMarked) this.#lastMarkIndex = mark.index;
     const value = { firstIndex, entries: [...entries], mark: isMarked ? mark : null };
     this.#sendFromSpare(encodeLogResponse({ kind: { kind: "entries", value } }));
     return entries.reduce((sum, { data }) => sum + data.length, 0);
@@ -337,14 +355,15 @@ class LogCall implements StreamReceiver, LogStream {
   /** Sends a copy of the message, in memory that is used again once it was sent. */
   #sendFromSpare(message: Uint8Array): void {
     const { length } = message;
-    let buffer = this.#spare.pop();
+    let buffer = this.#spareBuffers.pop();
     if (buffer === undefined || buffer.length < length)
       buffer = new Uint8Array(2 ** Math.ceil(Math.log2(length)));
     buffer.set(message);
     this.#call.sendParts([buffer.subarray(0, length)]);
     const sent = buffer;
     this.#call.onSent(() => {
-      if (this.#spare.length < SPARE_MAX && sent.length <= SPARE_BYTES_MAX) this.#spare.push(sent);
+      if (this.#spareBuffers.length < SPARE_BUFFERS_MAX && sent.length <= SPARE_BYTES_MAX)
+        this.#spareBuffers.push(sent);
     });
   }
 

@@ -4,7 +4,7 @@ import { UsualWrite } from "./usual-write.ts";
 /** The figures of the disk writes between two calls of `take`. */
 export interface TakenWrites {
   readonly worstMs: number;
-  /** The longest slow write that the event loop did itself; 0 if there was none. */
+  /** The longest slow write that ran on the event loop, and so blocked it; 0 if there was none. */
   readonly loopWorstMs: number;
   readonly count: number;
   readonly totalMs: number;

@@ -1,4 +1,4 @@
-/** What every command of the plugin needs: the API client, the namespace and the output. */
+/** What every command of the kubectl plugin needs: the API client, the namespace, and the output. */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -18,7 +18,7 @@ export interface Session {
   /** Writes progress to standard error. */
   readonly note: (line: string) => void;
   /** Ends the process with this exit code, or by this signal. */
-  readonly endAs: (how: number | NodeJS.Signals) => void;
+  readonly endAs: (exitCodeOrSignal: number | NodeJS.Signals) => void;
   readonly writeFile: (path: string, bytes: Uint8Array) => Promise<void>;
 }
 

@@ -6,6 +6,7 @@ import type { KubeApi, ObjectRef, KubeObject } from "../kube/api.ts";
 import type { Reconcile, Source } from "../kube/runner.ts";
 import type { Time } from "../../src/process/time.ts";
 
+/** The state of a cluster's backups, for the operator's metrics. */
 export interface ClusterBackups {
   /** Seconds since 1970; null: no backup has succeeded yet. */
   readonly lastSuccessSeconds: number | null;
@@ -15,6 +16,7 @@ export interface ClusterBackups {
   readonly archived: boolean | null;
 }
 
+/** The state of a schedule's backups, for the operator's metrics. */
 export interface ScheduleBackups {
   /** Name of the cluster that the schedule backs up. */
   readonly cluster: string;
@@ -54,7 +56,10 @@ export interface BuiltController {
   readonly close?: () => Promise<void>;
 }
 
-/** The statuses to set while reconciles fail, by type. Stalled is always set, the others only if the object already has them. */
+/**
+ * The status that each type of condition gets while an object's reconciles fail, such as `{ Ready: "Unknown", Stalled: "True" }`.
+ * Stalled is always set. Any other condition is set only if the object already has it.
+ */
 export type FailureConditions = Partial<Record<ConditionType, ConditionStatus>>;
 
 export interface ControllerDefinition {

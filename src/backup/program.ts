@@ -1,4 +1,7 @@
-/** Declares, finds, and explains the commands of `archive` and `transfer`, and reads their flags. */
+/**
+ * What the programs `quorate archive` and `quorate-operator transfer` share: how they declare and find their commands, read
+ * flags, print help, and run.
+ */
 import type { Writable } from "node:stream";
 import { columnsOf, fitText } from "../base/terminal-text.ts";
 import { timeoutSignal } from "../base/timer.ts";
@@ -33,7 +36,7 @@ export interface TransferIo {
   readonly now: () => number;
 }
 
-/** The text of each flag on the command line. */
+/** The flags on the command line: the unparsed value of each, by its name. */
 export type Given = ReadonlyMap<string, string>;
 
 export interface Runnable<Result> extends Command {
@@ -47,12 +50,15 @@ const DIALECT: Dialect = {
   error: (problem) => new TransferError("Misconfigured", describeProblem(problem)),
 };
 
-/** The flags that `EVERY_FLAG` lacks. The parser would reject them, so a command that declares one must not compile. */
-type Unlisted<Own> = Exclude<keyof Own, keyof typeof EVERY_FLAG>;
+/**
+ * The flags of `Own` that are missing from `EVERY_FLAG`, the table of all commands' flags. The parser would reject such a flag,
+ * so a command that declares one must not compile.
+ */
+type UnlistedFlags<Own> = Exclude<keyof Own, keyof typeof EVERY_FLAG>;
 
 /** Declares a command. `run` sees only the flags that the command declares. */
 export function command<Own extends FlagTable, Result>(
-  declared: Command & { readonly flags: Own & Record<Unlisted<Own>, never> },
+  declared: Command & { readonly flags: Own & Record<UnlistedFlags<Own>, never> },
   run: (options: FlagValues<Own>, io: TransferIo) => Promise<Result>,
 ): Runnable<Result> {
   return { ...declared, run: (given, io) => run(optionsOf<Own>(declared.flags, given), io) };
@@ -79,12 +85,12 @@ export function resultPathOf(given: Given): string | null {
   return optionsOf({ result: ONE_TIME.result }, given).result;
 }
 
-/** Runs a command until its deadline. `aborts` has the messages for an early end. */
+/** Runs a command, and aborts it after --deadline-seconds. `abortMessages` has the error message for each reason of an abort. */
 export async function runOnce<Result>(
   { run }: Runnable<Result>,
   given: Given,
   io: TransferIo,
-  aborts: Readonly<Record<"Interrupted" | "DeadlineExceeded", string>>,
+  abortMessages: Readonly<Record<"Interrupted" | "DeadlineExceeded", string>>,
 ): Promise<Result> {
   const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
   try {
@@ -93,7 +99,7 @@ export async function runOnce<Result>(
     if (!io.signal.aborted && !deadline.aborted) throw thrown;
     // After an abort the operation may fail with any error; the reason of the abort is what matters.
     const reason = io.signal.aborted ? "Interrupted" : "DeadlineExceeded";
-    throw new TransferError(reason, aborts[reason]);
+    throw new TransferError(reason, abortMessages[reason]);
   }
 }
 

@@ -1,7 +1,10 @@
 /**
- * Reads the changes of a key that the store still has. It uses Quorate's History service, which also reports who made each change
- * and when. If the server lacks that service, as etcd does, it uses Range and Watch. A row is a KeyValue: one version of the key,
- * or a deletion.
+ * Reads the changes of a key that the store still has, for `quorate ctl history` and the console. It uses Quorate's History
+ * service, which also reports who made each change and when. If the server lacks that service, as etcd does, it uses Range and
+ * Watch.
+ *
+ * A row is a KeyValue: one version of the key, or a deletion. The time of a change is a range, from `earliestUnixMs` to `unixMs`.
+ * A report's `gaps` are sentences that tell the user what could not be read.
  */
 import type { ResponseHeader } from "../api/gen/header.ts";
 import type { KeyChange } from "../api/gen/history.ts";
@@ -65,8 +68,8 @@ export async function readStored(client: Client, query: ChangeQuery): Promise<St
 }
 
 /**
- * Whether reading stops because the values of these versions exceed `bytesMax`. It never stops before two versions, because each
- * page of a report must list at least one, and the oldest version is read only to compute a diff.
+ * Whether reading stops because the values of these versions exceed `bytesMax`. The limit applies only from the second version
+ * on: a page of a report must list one change, and needs the version before it to show a diff.
  */
 export function isFull(rows: readonly KeyValue[], { bytesMax = Infinity }: ChangeQuery): boolean {
   return rows.length > 1 && rows.reduce((sum, { value }) => sum + value.length, 0) > bytesMax;
@@ -77,13 +80,16 @@ export function isTimed({ unixMs, earliestUnixMs }: KeyChange): boolean {
   return unixMs > 0 && unixMs - earliestUnixMs <= MARK_DELAY_MS_MAX;
 }
 
+/** Whether both the author and the time of the change are known, so that no other source needs to be asked. */
 export function isComplete(change: KeyChange): boolean {
   return change.author !== null && isTimed(change);
 }
 
 /**
- * Adds what a second source knows about the same change. The times of `other` are used only if those of `change` are vague, and
- * if `other` has exact times or a lower upper bound. A `unixMs` of 0 means that the time is unknown.
+ * Adds what a second source knows about the same change. The author of `other` is used if `change` has none. The times of `other`
+ * are used if those of `change` are vague (see `isTimed`), and one of these holds:
+ * - `other` has exact times.
+ * - `other` has an upper bound, and `change` has a later one or none. A `unixMs` of 0 means none.
  */
 export function combined(change: Change, other: KeyChange): Change {
   const isOtherCloser =
@@ -99,7 +105,10 @@ export function bareChange(kv: KeyValue, source: Change["source"]): Change {
 
 /**
  * Returns the changes with `completeFrom`, the revision from which no change is missing. `changes` are the newest changes, up to
- * `count`, in a store that was compacted at `compactRevision`. If there are fewer than `count`, the store has no older ones.
+ * `count`, in a store that was compacted at `compactRevision`.
+ * - With `count` changes, the store may have older ones, so the list is complete only from its oldest change.
+ * - With fewer, the store has no older ones, so the list is complete from the compaction, or from its oldest change if that is
+ *   earlier.
  */
 export function withExtent(
   changes: readonly Change[],
@@ -123,8 +132,12 @@ export async function readByHistory(
     const beforeRevision = changes.at(-1)?.kv.modRevision ?? (Number.isFinite(before) ? before : 0);
     const request = { key, beforeRevision, limit: count - changes.length };
     const page = await client.call(History.list, request, "local", { signal, endpoint });
-    for (const { kv, ...known } of page.changes)
-      changes.push({ ...known, kv: assertDefined(kv, "a change has a row"), source: "store" });
+    for (const { kv, ...timeAndAuthor } of page.changes)
+      changes.push({
+        ...timeAndAuthor,
+        kv: assertDefined(kv, "a change has a row"),
+        source: "store",
+      });
     const rows = changes.map(({ kv }) => kv);
     if (page.more && rows.length < count && !isFull(rows, query)) continue;
     const gaps = page.isStale
@@ -161,8 +174,10 @@ async function readByRange(client: Client, query: ChangeQuery): Promise<Changes 
     newestUnread = row.modRevision - 1;
   }
   const isDone = rows.length === count || newestUnread < FIRST_WRITE || isFull(rows, query);
-  const rest = { ...query, before: newestUnread + 1, count: count - rows.length };
-  const older = isDone ? { rows: [], compactRevision: 0 } : await readByWatch(client, rest, 0);
+  const remainingQuery = { ...query, before: newestUnread + 1, count: count - rows.length };
+  const older = isDone
+    ? { rows: [], compactRevision: 0 }
+    : await readByWatch(client, remainingQuery, 0);
   const changes = [...rows, ...older.rows].map((kv) => bareChange(kv, "store"));
   return { ...withExtent(changes, count, older.compactRevision), ...origin };
 }
@@ -199,8 +214,9 @@ async function readByWatch(
     if (kept !== null && kept.modRevision < Math.min(before, compactRevision)) rows.push(kept);
     return { rows: rows.slice(0, count), compactRevision };
   } catch (thrown) {
-    const isNew = thrown instanceof CompactedError && thrown.compactRevision > compactRevision;
-    if (!isNew) throw thrown;
+    const isLaterCompaction =
+      thrown instanceof CompactedError && thrown.compactRevision > compactRevision;
+    if (!isLaterCompaction) throw thrown;
     return await readByWatch(client, query, thrown.compactRevision);
   }
 }
@@ -211,11 +227,11 @@ async function watchRows(
   { key, before, count, signal }: ChangeQuery,
   fromRevision: number,
 ): Promise<KeyValue[]> {
-  const ends = AbortSignal.any([
+  const timeoutOrAbort = AbortSignal.any([
     AbortSignal.timeout(WATCH_TIMEOUT_MS),
     ...(signal ? [signal] : []),
   ]);
-  const watch = client.watch(key, { fromRevision, signal: ends });
+  const watch = client.watch(key, { fromRevision, signal: timeoutOrAbort });
   const asking = setInterval(() => watch.requestProgress(), PROGRESS_EVERY_MS);
   let rows: KeyValue[] = [];
   try {

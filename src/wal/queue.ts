@@ -1,4 +1,7 @@
-/** Appends that wait for the disk. They are taken in groups, and each group becomes one batch, which is one write to the WAL. */
+/**
+ * The appends that wait for the disk. The WAL (wal.ts) takes them from this queue in groups, and each group becomes one batch,
+ * which is one write.
+ */
 import type { Entry, EntryId, HardState, Index } from "../raft/types.ts";
 import { ENTRY_OVERHEAD_MAX } from "./format.ts";
 
@@ -30,14 +33,14 @@ export class AppendQueue {
     let size = 0;
     let from = 0;
     for (let i = 0; i < entries.length; i++) {
-      const own = ENTRY_OVERHEAD_MAX + (entries[i]?.data.length ?? 0);
-      if (i > from && size + own > GROUP_BYTES_MAX) {
+      const entrySize = ENTRY_OVERHEAD_MAX + (entries[i]?.data.length ?? 0);
+      if (i > from && size + entrySize > GROUP_BYTES_MAX) {
         const part = entries.slice(from, i);
         this.#waiting.push({ entries: part, hardState, reset: null, size, onDurable: null });
         from = i;
         size = 0;
       }
-      size += own;
+      size += entrySize;
     }
     const rest = from === 0 ? entries : entries.slice(from);
     this.#waiting.push({ entries: rest, hardState, reset: null, size, onDurable });
@@ -50,18 +53,19 @@ export class AppendQueue {
   /** How many appends from the front form the next batch: contiguous ones within the limit, or a single reset. */
   group(): { readonly count: number; readonly size: number } {
     let size = 0;
-    let next: Index | null = null;
+    let nextIndex: Index | null = null;
     let count = 0;
-    for (const one of this.#waiting) {
-      const first = one.entries[0]?.index ?? null;
+    for (const append of this.#waiting) {
+      const firstIndex = append.entries[0]?.index ?? null;
+      // The first append always belongs to the group, whatever its size.
       if (count > 0) {
-        if (one.reset !== null || size + one.size > GROUP_BYTES_MAX) break;
-        if (next !== null && first !== null && first !== next) break;
+        if (append.reset !== null || size + append.size > GROUP_BYTES_MAX) break;
+        if (nextIndex !== null && firstIndex !== null && firstIndex !== nextIndex) break;
       }
       count += 1;
-      size += one.size;
-      if (one.reset !== null) break;
-      if (first !== null) next = (first + one.entries.length) as Index;
+      size += append.size;
+      if (append.reset !== null) break;
+      if (firstIndex !== null) nextIndex = (firstIndex + append.entries.length) as Index;
     }
     return { count, size };
   }
@@ -77,26 +81,26 @@ export class AppendQueue {
 }
 
 /**
- * Returns the hard state for a group's batch. The commit index is limited to `last`, the group's last entry. Otherwise, if a
+ * Returns the hard state for a group's batch. The commit index is limited to `lastIndex`, the group's last entry. Otherwise, if a
  * large append was split, a crash could leave a commit index beyond the end of the log.
  */
 export function hardStateAfter(
   group: readonly QueuedAppend[],
-  before: HardState,
-  last: Index,
+  previousState: HardState,
+  lastIndex: Index,
 ): HardState {
-  let state = before;
+  let state = previousState;
   for (const { hardState } of group) if (hardState !== null) state = hardState;
-  if (state.commit <= last) return state;
-  return { term: state.term, vote: state.vote, commit: last };
+  if (state.commit <= lastIndex) return state;
+  return { term: state.term, vote: state.vote, commit: lastIndex };
 }
 
-/** Returns the index of the entry before a group. For a group without entries or a reset, that is `last`, the end of the log. */
-export function baseOf(group: readonly QueuedAppend[], last: Index): Index {
+/** Returns the index of the entry before a group. A group with neither entries nor a reset follows `lastLogIndex`. */
+export function baseOf(group: readonly QueuedAppend[], lastLogIndex: Index): Index {
   for (const { entries, reset } of group) {
     if (reset !== null) return reset.index;
     const first = entries[0];
     if (first !== undefined) return (first.index - 1) as Index;
   }
-  return last;
+  return lastLogIndex;
 }

@@ -1,6 +1,7 @@
 /** Formats and parses text like Go's fmt and strconv, which etcdctl uses. */
 import { CtlError, Exit } from "./exit.ts";
 
+/** The character codes of Go's short escapes, by the character after the backslash. */
 const ESCAPES: Readonly<Record<string, number>> = {
   a: 7,
   b: 8,
@@ -14,7 +15,7 @@ const ESCAPES: Readonly<Record<string, number>> = {
   '"': 34,
 };
 /** The escapes that `quote` writes, by character code. Within double quotes, a single quote needs none. */
-const NAMED: ReadonlyMap<number, string> = new Map(
+const ESCAPES_BY_CODE: ReadonlyMap<number, string> = new Map(
   Object.entries(ESCAPES)
     .filter(([letter]) => letter !== "'")
     .map(([letter, code]) => [code, `\\${letter}`]),
@@ -41,7 +42,7 @@ export function quote(bytes: Uint8Array | string): string {
 
 function quoteChar(char: string): string {
   const code = char.codePointAt(0) ?? 0;
-  const named = NAMED.get(code);
+  const named = ESCAPES_BY_CODE.get(code);
   if (named !== undefined) return named;
   if (PRINTABLE.test(char)) return char;
   if (code < 0x80) return `\\x${hexOf(code, 2)}`;
@@ -52,7 +53,9 @@ function quoteChar(char: string): string {
 function sequenceSize(buffer: Buffer, at: number): number {
   const first = buffer[at] ?? 0;
   if (first < 0x80) return 1;
-  const size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+  let size = 2;
+  if (first >= 0xf0) size = 4;
+  else if (first >= 0xe0) size = 3;
   const part = buffer.subarray(at, at + size);
   // Decoding replaces invalid bytes, so only a valid sequence is the same after decoding and encoding.
   const isValid = part.length === size && Buffer.from(part.toString()).equals(part);
@@ -68,17 +71,18 @@ export function unquote(text: string): Buffer | null {
   if (/^`[^`]*`$/s.test(text)) return Buffer.from(text.slice(1, -1).replaceAll("\r", ""));
   if (!/^"(?:[^"\\\n]|\\.)*"$/.test(text)) return null;
   const pieces: Buffer[] = [];
+  // The groups match, in order: \xFF, \377, \uFFFF, \U0010FFFF, a short escape such as \n, any other backslash, and plain text.
   const pattern =
     /\\x([0-9a-fA-F]{2})|\\([0-3][0-7]{2})|\\u([0-9a-fA-F]{4})|\\U([0-9a-fA-F]{8})|\\([abtnvfr\\"])|(\\)|([^\\]+)/g;
   for (const match of text.slice(1, -1).matchAll(pattern)) {
-    const [, hex, octal, short, long, letter, invalid, plain] = match;
+    const [, hex, octal, unicode4, unicode8, letter, invalid, plain] = match;
     if (invalid !== undefined) return null;
     if (plain !== undefined) pieces.push(Buffer.from(plain));
     else if (hex !== undefined) pieces.push(Buffer.of(Number.parseInt(hex, 16)));
     else if (octal !== undefined) pieces.push(Buffer.of(Number.parseInt(octal, 8)));
     else if (letter !== undefined) pieces.push(Buffer.of(ESCAPES[letter] ?? 0));
     else {
-      const code = Number.parseInt(short ?? long ?? "0", 16);
+      const code = Number.parseInt(unicode4 ?? unicode8 ?? "0", 16);
       if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return null;
       pieces.push(Buffer.from(String.fromCodePoint(code)));
     }
@@ -148,8 +152,8 @@ function parseInteger(name: string, text: string, base: 10 | 16, min: bigint, ma
   const fail = (why: string): Error => new Error(`strconv.${name}: parsing ${quote(text)}: ${why}`);
   if (!new RegExp(`^${sign}${digits}+$`).test(text)) throw fail("invalid syntax");
   const bare = text.replace(/^[+-]/, "");
-  const size = BigInt(base === 16 ? `0x${bare}` : bare);
-  const value = text.startsWith("-") ? -size : size;
+  const magnitude = BigInt(base === 16 ? `0x${bare}` : bare);
+  const value = text.startsWith("-") ? -magnitude : magnitude;
   if (value < min || value > max) throw fail("value out of range");
   return value;
 }

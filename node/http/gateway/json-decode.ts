@@ -1,6 +1,7 @@
 /**
- * Converts JSON to messages like Go's protojson, with the same error texts. Fields have their proto or lowerCamelCase name, and
- * unknown ones are ignored. 64-bit integers are strings or numbers, bytes are base64, enums are names or numbers.
+ * Converts the JSON bodies of the HTTP API's requests to protobuf messages, like Go's protojson and with the same error texts.
+ * Fields have their proto or lowerCamelCase name, and unknown ones are ignored. 64-bit integers are strings or numbers, bytes are
+ * base64, enums are names or numbers.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { ENUMS, MESSAGES } from "../../../src/api/gen/registry.ts";
@@ -21,10 +22,11 @@ interface NamedField {
   readonly jsonName: string;
 }
 
-const FIELDS = new Map<AnyMessage, ReadonlyMap<string, NamedField>>();
+const FIELDS_BY_TYPE = new Map<AnyMessage, ReadonlyMap<string, NamedField>>();
 
+/** Returns the fields of a message type, each under both its proto name and its JSON name. */
 function fieldsOf(type: AnyMessage): ReadonlyMap<string, NamedField> {
-  let fields = FIELDS.get(type);
+  let fields = FIELDS_BY_TYPE.get(type);
   if (fields === undefined) {
     fields = new Map(
       type.fields.flatMap((spec) => {
@@ -36,7 +38,7 @@ function fieldsOf(type: AnyMessage): ReadonlyMap<string, NamedField> {
         ] as const;
       }),
     );
-    FIELDS.set(type, fields);
+    FIELDS_BY_TYPE.set(type, fields);
   }
   return fields;
 }
@@ -51,7 +53,8 @@ export function oneofProperty(oneof: string): string {
   return lowerCamel(oneof);
 }
 
-const KINDS: Readonly<Record<FieldSpec["type"], string>> = {
+/** The names of the field types in error texts. */
+const ERROR_TYPE_NAMES: Readonly<Record<FieldSpec["type"], string>> = {
   bool: "bool",
   bytes: "bytes",
   string: "string",
@@ -64,10 +67,10 @@ const KINDS: Readonly<Record<FieldSpec["type"], string>> = {
 };
 
 /** Characters within a string, up to a quote or a backslash. */
-const PLAIN = /[^"\\]*/y;
+const PLAIN_CHARACTERS = /[^"\\]*/y;
 
 /** Stands for an enum name that is not known. The field then stays unset. */
-const UNKNOWN = Symbol("unknown");
+const UNKNOWN_ENUM = Symbol("unknown");
 
 /** Reads JSON whose syntax is known to be valid, so it checks only that the values fit the fields. */
 class MessageReader {
@@ -122,15 +125,15 @@ class MessageReader {
     }
     if (spec.oneof === null) {
       const value = this.#value(field);
-      if (value !== UNKNOWN) fields[spec.property] = value;
+      if (value !== UNKNOWN_ENUM) fields[spec.property] = value;
       return;
     }
-    const slot = `oneof ${spec.oneof}`;
-    if (seen.has(slot)) {
+    const oneofKey = `oneof ${spec.oneof}`;
+    if (seen.has(oneofKey)) {
       const oneof = `${type.fullName}.${spec.oneof}`;
       throw this.#error(name.from, `error parsing ${name.quoted}, oneof ${oneof} is already set`);
     }
-    seen.add(slot);
+    seen.add(oneofKey);
     fields[oneofProperty(spec.oneof)] = { kind: spec.property, value: this.#value(field) };
   }
 
@@ -139,7 +142,7 @@ class MessageReader {
     const list: unknown[] = [];
     while (this.#skipSpace() !== "]") {
       const value = this.#value(field);
-      if (value !== UNKNOWN) list.push(value);
+      if (value !== UNKNOWN_ENUM) list.push(value);
       if (this.#skipSpace() === ",") this.#at++;
     }
     this.#at++;
@@ -155,7 +158,10 @@ class MessageReader {
     const raw = this.#skipScalar();
     const value = this.#scalar(spec, raw, from);
     if (value !== null) return value;
-    throw this.#error(from, `invalid value for ${KINDS[spec.type]} field ${jsonName}: ${raw}`);
+    throw this.#error(
+      from,
+      `invalid value for ${ERROR_TYPE_NAMES[spec.type]} field ${jsonName}: ${raw}`,
+    );
   }
 
   /** Converts the JSON text of a scalar to the field's type. Returns null if the value does not have that type. */
@@ -174,18 +180,22 @@ class MessageReader {
         const names = assertDefined(ENUMS[spec.typeName ?? ""], "an enum");
         const asBigint = false;
         if (text === null) return parseInteger("int32", asBigint, raw);
-        return Object.hasOwn(names, text) ? names[text] : UNKNOWN;
+        return Object.hasOwn(names, text) ? names[text] : UNKNOWN_ENUM;
       }
       case "message":
         return null;
       default: {
+        // IDs are bigints, and all other integers are numbers.
         const asBigint = spec.id;
         return parseInteger(spec.type, asBigint, text ?? raw);
       }
     }
   }
 
-  /** Returns the text of a scalar, or the opening bracket of an array or object, for error texts. */
+  /**
+   * Consumes a scalar and returns its JSON text. At an array or an object, it consumes nothing and returns the opening bracket,
+   * which the caller then shows in an error.
+   */
   #skipScalar(): string {
     const from = this.#at;
     const first = this.#text.charAt(from);
@@ -218,9 +228,9 @@ class MessageReader {
   #skipString(): void {
     this.#at++;
     for (;;) {
-      PLAIN.lastIndex = this.#at;
-      PLAIN.test(this.#text);
-      this.#at = PLAIN.lastIndex;
+      PLAIN_CHARACTERS.lastIndex = this.#at;
+      PLAIN_CHARACTERS.test(this.#text);
+      this.#at = PLAIN_CHARACTERS.lastIndex;
       const code = this.#text.charCodeAt(this.#at++);
       if (code === 0x22) return; // the closing quote
       if (code === 0x5c) this.#at++; // a backslash, which escapes the next character

@@ -51,7 +51,7 @@ export class MovingStream implements StreamReceiver {
   readonly #onClosed: (stream: MovingStream) => void;
   #place: Place = { kind: "closed" };
   /** What the client sends while no member serves the stream. */
-  #waiting: WaitingMessages | null = null;
+  #heldMessages: WaitingMessages | null = null;
   #isHalfClosed = false;
 
   constructor(
@@ -82,7 +82,10 @@ export class MovingStream implements StreamReceiver {
       this.#continueSafely(this.#leave(place));
   }
 
-  /** See `MovableStream`. A stream that a peer serves has no reason to end. */
+  /**
+   * Called before this member ends the stream to send its client to another member (node/rpc/departures.ts). See `MovableStream`.
+   * Returns false unless the stream is served here. In particular, a stream that a peer serves has no reason to end.
+   */
   prepareToResume(): boolean {
     const place = this.#place;
     return place.kind === "here" && place.stream.prepareToResume();
@@ -91,7 +94,7 @@ export class MovingStream implements StreamReceiver {
   onMessage(message: Uint8Array): void {
     const place = this.#place;
     if (place.kind === "here" || place.kind === "peer") place.stream.onMessage(message);
-    else (this.#waiting ??= new WaitingMessages(this.call, API_ERRORS.timeout)).add(message);
+    else (this.#heldMessages ??= new WaitingMessages(this.call, API_ERRORS.timeout)).add(message);
   }
 
   onHalfClose(): void {
@@ -108,8 +111,10 @@ export class MovingStream implements StreamReceiver {
   }
 
   /**
-   * Returns the peer that should serve the stream, or null for this member. A forwarded stream is never forwarded again, so that
-   * no stream can go in a circle.
+   * Returns the peer that should serve the stream, or null for this member. That peer is `standIn`, to which this member forwards
+   * calls while it cannot serve them. Two kinds of streams always stay here:
+   * - A stream that was forwarded to this member, so that no stream can go in a circle.
+   * - A stream whose client wants the answers from this member and no other.
    */
   #wantedPeer(): MemberId | null {
     const { standIn } = this.#context.states;
@@ -132,7 +137,7 @@ export class MovingStream implements StreamReceiver {
     if (place.kind !== "here" && place.kind !== "waiting") return null;
     const position = this.#leave(place);
     const requests = [...position.requests];
-    this.#waiting?.handOver((message) => requests.push(message));
+    this.#heldMessages?.handOver((message) => requests.push(message));
     return { ...position, requests };
   }
 
@@ -148,15 +153,15 @@ export class MovingStream implements StreamReceiver {
     if (peer !== null) {
       const stream = forwarder.stream(call, peer, position, (next) => this.#continueSafely(next));
       this.#place = { kind: "peer", stream };
-    } else if (admission.problem !== null) return call.end(Status.unavailable, admission.problem);
-    else if (position !== null && position.appliedIndex > machine.appliedIndex)
-      return this.#catchUpWith(position);
-    else {
+    } else {
+      if (admission.problem !== null) return call.end(Status.unavailable, admission.problem);
+      if (position !== null && position.appliedIndex > machine.appliedIndex)
+        return this.#catchUpWith(position);
       const stream = this.#open(position);
       this.#place = { kind: "here", stream };
       for (const request of position?.requests ?? []) if (!call.ended) stream.onMessage(request);
     }
-    this.#waiting?.handOver((message) => this.onMessage(message));
+    this.#heldMessages?.handOver((message) => this.onMessage(message));
     if (this.#isHalfClosed && !call.ended) this.onHalfClose();
   }
 

@@ -18,7 +18,7 @@ export function hostNames(doc: string): ListNode {
 }
 
 /** Names that a listener cannot have, because the cluster's own Services end in them. */
-const TAKEN = ["client", "peers"];
+const RESERVED_NAMES = ["client", "peers"];
 
 export const listeners: ListNode = list(
   "Additional Services through which clients reach the members, for example from outside Kubernetes.",
@@ -33,8 +33,8 @@ export const listeners: ListNode = list(
           maxLength: 15,
           rules: [
             {
-              rule: `!(self in ['${TAKEN.join("', '")}'])`,
-              message: `must not be ${TAKEN.join(" or ")}: the cluster has Services of these names`,
+              rule: `!(self in ['${RESERVED_NAMES.join("', '")}'])`,
+              message: `must not be ${RESERVED_NAMES.join(" or ")}: the cluster has Services of these names`,
             },
           ],
         },

@@ -7,42 +7,44 @@ export function isOver({ status }: QuorateTask): boolean {
   return status?.phase === "Complete" || status?.phase === "Failed";
 }
 
+/** Returns the task's whole new status, with the times and the conditions that follow from `changes`. */
 export function taskStatus(
   { metadata, status }: QuorateTask,
   changes: TaskProgress,
   now: number,
 ): QuorateTaskStatus {
-  const at = new Date(now).toISOString();
+  const nowText = new Date(now).toISOString();
   const { phase, reason = phase, message, operationID, revision } = changes;
-  const over = phase === "Complete" || phase === "Failed";
+  const hasEnded = phase === "Complete" || phase === "Failed";
   const generation = metadata.generation ?? 1;
   const condition = (type: ConditionType, holds: boolean): Condition => {
-    const before = status?.conditions?.find((each) => each.type === type);
-    const is = holds ? "True" : "False";
-    const lastTransitionTime = before?.status === is ? before.lastTransitionTime : at;
+    const previous = status?.conditions?.find((each) => each.type === type);
+    const conditionStatus = holds ? "True" : "False";
+    const lastTransitionTime =
+      previous?.status === conditionStatus ? previous.lastTransitionTime : nowText;
     return {
       type,
-      status: is,
+      status: conditionStatus,
       observedGeneration: generation,
       lastTransitionTime,
       reason,
       message,
     };
   };
+  const hasNeverStarted = status?.startedAt === undefined && phase === "Pending";
   return {
     observedGeneration: generation,
     phase,
     message,
     ...(operationID === undefined ? {} : { operationID }),
-    ...(status?.startedAt === undefined && phase === "Pending"
-      ? {}
-      : { startedAt: status?.startedAt ?? at }),
-    ...(over ? { completedAt: status?.completedAt ?? at } : {}),
+    ...(hasNeverStarted ? {} : { startedAt: status?.startedAt ?? nowText }),
+    ...(hasEnded ? { completedAt: status?.completedAt ?? nowText } : {}),
     ...(revision === undefined ? {} : { revision }),
     conditions: [
       condition("Complete", phase === "Complete"),
       condition("Failed", phase === "Failed"),
-      condition("Reconciling", !over),
+      // Tools that follow kstatus, such as Flux, read these two.
+      condition("Reconciling", !hasEnded),
       condition("Stalled", phase === "Failed"),
     ],
   };

@@ -48,12 +48,16 @@ function planOtherHistory({ slots }: ClusterView): Action | null {
   );
 }
 
-/** Replaces the first member that has lost its data, if the cluster can do without it. Members that still serve come last. */
+/**
+ * Replaces the first member that needs it, if the cluster can do without it. Unhealthy members go first. A healthy member may
+ * need a replacement too, for example if its claim is being deleted.
+ */
 export function planReplacementStart(view: ClusterView): Action | null {
   if (view.memberList === null) return null;
   const unhealthyFirst = view.slots.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
   for (const slot of unhealthyFirst) {
     const reason = needsReplacement(view, slot);
+    // `awaitReplacement` returns a wait if the member may not be removed yet.
     if (reason === null || awaitReplacement(view, slot) !== null) continue;
     if (view.spec.repair.onDataLoss === "Manual")
       return stalled(
@@ -117,8 +121,9 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   if (claim !== null && isTerminating(claim)) return "ClaimDeleted";
   // A member that has a boot ticket is about to join, so its empty disk is expected.
   const hasTicket = view.journal.boot[slot.name]?.ticket != null;
-  if (boot !== null && boot.phase === "AwaitingTicket" && boot.memberId === null && !hasTicket)
-    return "DiskEmpty";
+  const isDiskEmpty = boot !== null && boot.phase === "AwaitingTicket" && boot.memberId === null;
+  if (isDiskEmpty && !hasTicket) return "DiskEmpty";
+  // The disk has the data of another member, or an abandoned restore may have replaced its data.
   if (
     boot !== null &&
     boot.phase === "Fenced" &&
@@ -126,12 +131,13 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
     (boot.memberId !== member.id || isDiskInDoubt(view.journal, slot.name))
   )
     return "DiskOfAnother";
+  // The pod is pending, and the node of its local volume no longer exists.
   if (isStranded(view, slot)) return "NodeGone";
   // The remaining reasons apply to a member that does not answer because its container has exited.
   if (pod === null || boot !== null || hasOtherHistory(slot)) return null;
-  const ended = endOf(pod);
-  if (ended === null || isOomKilled(pod) || ended.exitCode === 0) return null;
-  if (saysDamage(ended)) return "DiskCorrupt";
+  const lastExit = endOf(pod);
+  if (lastExit === null || isOomKilled(pod) || lastExit.exitCode === 0) return null;
+  if (saysDamage(lastExit)) return "DiskCorrupt";
   const recreates = view.journal.recreates[slot.name]?.count ?? 0;
   const keepsExiting = (containerOf(pod)?.restartCount ?? 0) >= FAILURES_MIN;
   const hasNoRecreatesLeft = recreates >= view.spec.repair.maxRecreates;
@@ -149,9 +155,9 @@ function planPodRecreationStart(view: ClusterView): Action | null {
     const { pod, member } = slot;
     if (pod === null || member === null || isTerminating(pod) || pod.spec?.nodeName === undefined)
       continue;
-    const since = isBeingRestored(pod) ? null : unreadySince(pod);
-    if (since === null || isOomKilled(pod)) continue;
-    if (observed.now - since < afterMs + catchUpMs(view, slot)) continue;
+    const unreadySinceMs = isBeingRestored(pod) ? null : unreadySince(pod);
+    if (unreadySinceMs === null || isOomKilled(pod)) continue;
+    if (observed.now - unreadySinceMs < afterMs + catchUpMs(view, slot)) continue;
     // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
     if (keepsFailedTemplate(view, slot) || isFencedByUser(journal, slot.name)) continue;
     if (isOnDeletedClaim(view, slot) || hasOtherHistory(slot)) continue;

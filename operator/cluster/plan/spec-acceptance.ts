@@ -1,9 +1,9 @@
 /**
  * Decides whether the operator accepts a changed spec now, and which part of it the operator rejects.
  *
- * The operator works toward the accepted spec, which is a copy in the journal. Its `refusal` says what was rejected. The journal
- * also has the pinned settings, such as the image's version and the quota, which are stored so that an upgrade of the operator
- * does not change them.
+ * The operator does not act on the QuorateCluster's spec directly. It works toward the accepted spec, which is a copy in the
+ * journal, and `accepted.refusal` says what it has rejected. The journal also has the pinned settings, such as the image's
+ * version and the quota, which are stored so that an upgrade of the operator does not change them.
  */
 import { versionInTag } from "../../../src/base/version.ts";
 import { withAccessMode } from "../model/access-mode.ts";
@@ -41,9 +41,11 @@ import {
 import { isSameJson } from "../../base/json.ts";
 
 /**
- * Whether a new spec may be accepted now. A spec is accepted between operations. It is also accepted during operations that a
- * wrong spec may have blocked before they changed anything. If a container cannot start, a spec is accepted at any time, because
- * the newer spec may be the solution.
+ * Whether a new spec may be accepted now. Normally, it has to wait until no operation runs. There are two exceptions, in which
+ * the new spec may correct a mistake that blocks the operation:
+ * - A container cannot start.
+ * - The operation is one that can get stuck before it has changed anything: a bootstrap, the addition of a member, or a restore
+ *   that is not in place.
  */
 export function mayAccept({ journal: { operation }, slots }: ClusterView): boolean {
   if (operation === null || slots.some(cannotStart)) return true;
@@ -62,13 +64,13 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   // `awaitsProof` means that a new StorageClass or a smaller size is held back until a member has such a volume.
   const isFullyAccepted = journal.accepted.refusal === null && !awaitsProof(view);
   if ((isSameGeneration && isFullyAccepted) || !mayAccept(view)) return null;
-  const choice = chooseVersion(view, askedSpec(view));
-  const { spec } = choice;
-  const acceptance = acceptSpec(spec, generation, choice.pinned, choice.refusal);
+  const versionChoice = chooseVersion(view, askedSpec(view));
+  const { spec } = versionChoice;
+  const acceptance = acceptSpec(spec, generation, versionChoice.pinned, versionChoice.refusal);
   const { accepted } = acceptance;
   const pinned = withPossibleQuota(view, { spec, pinned: acceptance.pinned });
   const isSameStorage = isSameJson(spec.storage, view.spec.storage);
-  // The spec was checked again, and nothing more of it can be accepted.
+  // The same spec was checked again with the same result: the same parts are rejected, and the same storage settings held back.
   if (isSameGeneration && accepted.refusal === journal.accepted.refusal && isSameStorage)
     return null;
   // A task's permission covers one downgrade, and only from the minor version that the cluster had when the task ran.
@@ -152,7 +154,8 @@ function refuseChange(view: ClusterView, from: string, target: TemplateSource): 
   const to = target.pinned.version;
   const skew = refuseVersionSkew(view, to);
   if (to === from) return skew;
-  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it.
+  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it. `refuseVersion` compares the
+  // permission with the whole tag, so it gets `to` itself in these cases.
   const mayDowngrade = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
   const permittedDowngrade = mayDowngrade ? to : journal.downgradeTo;
   return (
@@ -179,15 +182,7 @@ export function acceptSpec(
     LAYOUTS.has(layout)
       ? null
       : `spec.layoutRevision ${layout} is unknown to this operator: ${REMEDIES.useLayout([...LAYOUTS].join(" or "))}`,
-    (spec.server.prefixLimits ?? []).length === 0 || knowsPrefixLimits(pinned.version)
-      ? null
-      : `spec.server.prefixLimits has no effect in version ${pinned.version}: ${REMEDIES.goToVersion("0.2")}`,
-    ...(spec.server.prefixLimits ?? [])
-      .filter(isTooSmall)
-      .map(
-        ({ prefix, size }) =>
-          `spec.server.prefixLimits gives ${prefix} the size ${size}, which is less than 1Ki: ${REMEDIES.raisePrefixLimit()}`,
-      ),
+    ...prefixLimitRefusals(spec, pinned.version),
     isTimeZone(spec.update.timeZone)
       ? null
       : `spec.update.timeZone ${spec.update.timeZone} is not a known time zone: ${REMEDIES.correctTimeZone()}`,
@@ -199,6 +194,21 @@ export function acceptSpec(
     },
     accepted: { generation, spec, refusal: refusals.length === 0 ? null : refusals.join("; ") },
   };
+}
+
+/** Returns what is wrong with the spec's prefix limits for members of this version. */
+function prefixLimitRefusals(spec: DefaultedClusterSpec, version: string): string[] {
+  const limits = spec.server.prefixLimits ?? [];
+  const refusals: string[] = [];
+  if (limits.length > 0 && !knowsPrefixLimits(version))
+    refusals.push(
+      `spec.server.prefixLimits has no effect in version ${version}: ${REMEDIES.goToVersion("0.2")}`,
+    );
+  for (const { prefix, size } of limits.filter(isTooSmall))
+    refusals.push(
+      `spec.server.prefixLimits gives ${prefix} the size ${size}, which is less than 1Ki: ${REMEDIES.raisePrefixLimit()}`,
+    );
+  return refusals;
 }
 
 /**

@@ -1,4 +1,13 @@
-/** Runs QuorateTasks one at a time, the oldest first. */
+/**
+ * Runs QuorateTasks one at a time, the oldest first. Most tasks begin an operation in the journal, and their status then reports
+ * that operation.
+ *
+ * A GitOps tool or Velero may create a task again, with the same name and another UID. Such a replay must not run a destructive
+ * action twice, so the journal keeps a record of these tasks (task-records.ts).
+ *
+ * In this file, `view.memberList === null` stands for a cluster without a quorum, since the list cannot be read without one. A
+ * slot's `boot` is the member's report about its disk, and is null if the member does not answer.
+ */
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
@@ -36,10 +45,12 @@ const TRANSFER_MS = 60_000;
 
 /** Records tasks, updates their status, and deletes expired ones. */
 export function planTaskStatus(view: ClusterView): Action | readonly Action[] {
-  const rest = [planTaskTraces(view), planProgress(view)];
-  return planTaskRecords(view) ?? rest.filter((action) => action !== null);
+  const followUps = [planTaskTraces(view), planProgress(view)];
+  // The records in the journal go first, so that no task is deleted before it is recorded.
+  return planTaskRecords(view) ?? followUps.filter((action) => action !== null);
 }
 
+/** Returns the action for the first task that needs one: a status update, or the deletion of a task that has expired. */
 function planProgress(view: ClusterView): Action | null {
   const { observed } = view;
   for (const task of observed.tasks) {
@@ -47,8 +58,8 @@ function planProgress(view: ClusterView): Action | null {
     if (isTerminating(task)) continue;
     if (isOver(task)) {
       const ttlMs = withTaskDefaults(task.spec).ttlSecondsAfterFinished * 1_000;
-      const at = Date.parse(task.status?.completedAt ?? "");
-      if (observed.now >= at + ttlMs) return { kind: "deleteTask", task: name, uid };
+      const completedAtMs = Date.parse(task.status?.completedAt ?? "");
+      if (observed.now >= completedAtMs + ttlMs) return { kind: "deleteTask", task: name, uid };
       continue;
     }
     const progress = progressOf(view, task);
@@ -66,21 +77,21 @@ function planProgress(view: ClusterView): Action | null {
 function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
   const { journal, observed } = view;
   const taskUid = request.metadata.uid ?? "";
-  // A tool may delete a task and create it again, with another UID, during the task's operation. The new task then reports that
-  // operation until the operation ends.
+  // If a tool deletes a task during its operation and creates it again, the operation still has the original UID. The new task
+  // reports that operation while it runs. It reports the outcome only if its status already names the operation.
   const originalUid = recordOf(view, request)?.uid ?? taskUid;
-  const entry = journal.history.findLast(
+  const finished = journal.history.findLast(
     ({ id, task }) =>
       task === taskUid || (task === originalUid && id === request.status?.operationID),
   );
-  if (entry !== undefined) {
+  if (finished !== undefined) {
     const revisions = [...observed.members.values()].flatMap(({ state }) =>
       state.known ? [state.value.revision] : [],
     );
     return {
-      phase: entry.outcome === "Done" ? "Complete" : "Failed",
-      message: entry.message,
-      operationID: entry.id,
+      phase: finished.outcome === "Done" ? "Complete" : "Failed",
+      message: finished.message,
+      operationID: finished.id,
       ...(revisions.length === 0 ? {} : { revision: Math.max(...revisions) }),
     };
   }
@@ -107,13 +118,13 @@ function stageOf(view: ClusterView, operation: Operation): string {
 /** Returns the tasks that have not had an operation yet, the oldest first. */
 export function openTasks(view: ClusterView): readonly QuorateTask[] {
   const { observed, journal } = view;
-  const known = new Set(journal.history.map(({ task }) => task));
-  known.add(journal.operation?.task ?? null);
+  const begunUids = new Set(journal.history.map(({ task }) => task));
+  begunUids.add(journal.operation?.task ?? null);
   return observed.tasks.filter(
     (task) =>
       !isOver(task) &&
       !isTerminating(task) &&
-      !known.has(task.metadata.uid ?? "") &&
+      !begunUids.has(task.metadata.uid ?? "") &&
       mayBegin(view, task),
   );
 }
@@ -224,11 +235,10 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
       `the cluster has a quorum. To replace a member, ${REMEDIES.createReplaceTask()}`,
     );
   if (slot?.pod == null) return refuse(view, task, `${survivor} has no pod`);
-  // The survivor normally has to answer (`boot` is its report about its disk). But a member that its peers have rejected as an
-  // older copy exits before it can answer. That member can still be the survivor, because it reads its boot ticket before it
-  // exits.
-  const end = endOf(slot.pod);
-  if (slot.boot === null && (end === null || !saysDamage(end)))
+  // The survivor normally has to answer. But a member that its peers have rejected as an older copy exits before it can answer,
+  // with an error that counts as damage. That member can still be the survivor, because it reads its boot ticket before it exits.
+  const lastExit = endOf(slot.pod);
+  if (slot.boot === null && (lastExit === null || !saysDamage(lastExit)))
     return wait(
       "AwaitSurvivor",
       `${survivor} does not answer, so the contents of its disk are unknown`,
@@ -275,7 +285,7 @@ export function planMoveLeaderStep(view: ClusterView, operation: Operation<"Move
 }
 
 /**
- * Returns an error unless `to` is in the minor version before `from`, in which case it returns null. A downgrade to another patch
+ * Returns why a downgrade task is rejected, or null if `to` is in the minor version before `from`. A downgrade to another patch
  * version needs no task, and still older minor versions cannot read the data.
  */
 function refuseDowngrade(from: string, to: string): string | null {

@@ -37,7 +37,8 @@ import {
 import { REMEDIES } from "../model/remedies.ts";
 
 /**
- * One entry for each type of condition. An entry may be null only if its condition depends on a field of the spec (`onlyWith`).
+ * One entry for each type of condition. Some conditions exist only while the spec asks for their feature, and have `onlyWith` in
+ * `CLUSTER_CONDITIONS`. Only their entries may be null.
  */
 type Conditions = {
   readonly [Type in ClusterConditionType]:
@@ -80,8 +81,8 @@ export function buildConditions(
   const { metadata, status } = observed.cluster;
   const now = timeText(observed.now);
   if (observed.unusableJournal !== undefined) {
-    // Without the journal, the other conditions cannot be determined. `setConditions` appends their earlier values, which `slice`
-    // drops.
+    // Without the journal, only these two conditions can be determined, and the status gets no others. `setConditions` returns
+    // these two first, followed by the earlier values of the others, which `slice` drops.
     const { reason, message } = observed.unusableJournal;
     const determined = [
       condition("Ready", false, reason, message),
@@ -111,7 +112,7 @@ function buildAvailable(view: ClusterView | null): ClusterCondition<"Available">
   const healthy = healthyVoters(view);
   const quorum = quorumOf(view.voters.length);
   const [alarm] = valueOf(view.observed.alarms) ?? [];
-  const refusal =
+  const alarmText =
     alarm === undefined
       ? ""
       : `, but the cluster refuses writes because of the alarm ${alarm.alarm}`;
@@ -120,7 +121,7 @@ function buildAvailable(view: ClusterView | null): ClusterCondition<"Available">
         "Available",
         true,
         "Quorum",
-        `${healthy} of ${view.voters.length} voters are healthy${refusal}`,
+        `${healthy} of ${view.voters.length} voters are healthy${alarmText}`,
       )
     : condition(
         "Available",
@@ -186,6 +187,7 @@ function buildStalled(
   const stalling = problems.filter((problem) => problem.isStalling);
   if (stalling[0] !== undefined)
     return condition("Stalled", true, stalling[0].reason, messageOf(stalling));
+  // Nothing is stalled. The rest only chooses the message.
   const isWell = problems.length === 0 && degraded.status === "False";
   if (isWell && spaceLow.status === "True")
     return condition(
@@ -213,10 +215,10 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
   const unhealthySlots = view.slots.filter(({ member, isHealthy, ordinal }) =>
     view.memberList === null ? ordinal < view.journal.size : member !== null && !isHealthy,
   );
-  const deleted = deletedClaimsWait(view);
+  const deletedClaims = deletedClaimsWait(view);
   const impaired = view.slots.filter((slot) => slot.isImpaired && !unhealthySlots.includes(slot));
-  if (deleted !== null && unhealthySlots.length === 0)
-    return condition("Degraded", true, "ClaimsDeleted", deleted.message);
+  if (deletedClaims !== null && unhealthySlots.length === 0)
+    return condition("Degraded", true, "ClaimsDeleted", deletedClaims.message);
   const reasons = [
     ...[...unhealthySlots, ...impaired].map(
       (slot) => `${slot.name}: ${describePod(view, slot)}${impairmentAdvice(view, slot)}`,
@@ -226,7 +228,7 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
     ),
   ];
   if (reasons.length === 0) return condition("Degraded", false, "None", "all members are healthy");
-  // Each member has at most one reason, so equal counts mean that all reasons are about impaired members.
+  // Each impaired member has exactly one entry in `reasons`. So if the counts are equal, no entry is about another member.
   const isOnlyImpaired = view.slots.filter((slot) => slot.isImpaired).length === reasons.length;
   return condition(
     "Degraded",
@@ -336,6 +338,11 @@ function buildTls(
     return condition("TLSReady", false, "CertificateExpired", expired.message);
   const transport = view === null ? null : buildTransportCondition(view);
   if (transport !== null) return transport;
+  return buildValidTls(view);
+}
+
+/** Returns TLSReady for valid certificates. The condition is True, and says whether the CA is being replaced. */
+function buildValidTls(view: ClusterView | null): ClusterCondition<"TLSReady"> {
   const phase = view === null ? null : nextRotationPhase(view);
   if (phase === null && view?.journal.operation?.type === "RotateAuthority")
     return condition(
@@ -374,19 +381,24 @@ function buildQuorumLost(
         ? "the cluster has a quorum"
         : "the cluster is not expected to take writes now",
     );
-  const before = findCondition(observed.cluster.status?.conditions, "Available");
-  const since = before?.status === "False" ? Date.parse(before.lastTransitionTime) : observed.now;
+  const previousAvailable = findCondition(observed.cluster.status?.conditions, "Available");
+  const unavailableSinceMs =
+    previousAvailable?.status === "False"
+      ? Date.parse(previousAvailable.lastTransitionTime)
+      : observed.now;
   // If too many voters have empty disks, the quorum cannot come back, so there is no reason to wait for `LOST_AFTER_MS`.
   const isEmptied = emptiedMajority(view).length > 0;
-  if (hasLeader(view) || (!isEmptied && observed.now - since < LOST_AFTER_MS))
+  if (hasLeader(view) || (!isEmptied && observed.now - unavailableSinceMs < LOST_AFTER_MS))
     return condition(
       "QuorumLost",
       false,
       "Transient",
       "no quorum answers at the moment, but the quorum is not considered lost yet",
     );
-  // A pod that is missing or pending may still start and bring the quorum back.
-  const pending = view.slots.some(({ pod }) => pod === null || pod.status?.phase === "Pending");
+  // A pod that is missing or pending may still start and bring the quorum back. That changes only the reason, not the status.
+  const hasPendingPod = view.slots.some(
+    ({ pod }) => pod === null || pod.status?.phase === "Pending",
+  );
   const best = bestSurvivor(view);
   const hint =
     best === null
@@ -395,7 +407,7 @@ function buildQuorumLost(
   return condition(
     "QuorumLost",
     true,
-    pending && !isEmptied ? "Transient" : "Suspected",
+    hasPendingPod && !isEmptied ? "Transient" : "Suspected",
     `${isEmptied ? "too many voters have empty disks" : "a majority of the voters are not responding"}; ${hint}`,
   );
 }

@@ -38,7 +38,7 @@ export function buildReady(
   if (spec.replicas === 0) return buildHibernating(view, problems);
   if (isFrozen(observed))
     return condition("Ready", false, "Frozen", waiting?.message ?? "the cluster takes no writes");
-  const healthy = healthyMembers(view);
+  const healthy = healthyMembersText(view);
   const [problem] = problems;
   if (problem !== undefined) {
     // A rejected spec decides the reason. The user may have changed the spec to solve the other problems, and must learn that the
@@ -56,11 +56,16 @@ export function buildReady(
       "MembersImpaired",
       `${healthy}; members that are much slower than the others: ${impaired.join(", ")}`,
     );
-  const isWhole =
+  const isFullyHealthy =
     view.voters.length === spec.replicas &&
     healthyVoters(view) === spec.replicas &&
     (valueOf(observed.alarms) ?? []).length === 0;
-  if (isWhole && journal.operation === null && isSpecAccepted(view) && isAtRest(view, action))
+  if (
+    isFullyHealthy &&
+    journal.operation === null &&
+    isSpecAccepted(view) &&
+    isAtRest(view, action)
+  )
     return buildAtRest(view, action);
   const reason = waiting?.reason ?? journal.operation?.type ?? "InProgress";
   return condition(
@@ -71,7 +76,7 @@ export function buildReady(
   );
 }
 
-function healthyMembers(view: ClusterView): string {
+function healthyMembersText(view: ClusterView): string {
   const { replicas } = view.spec;
   const all = Math.max(replicas, view.voters.length);
   const count = view.slots.filter(({ isHealthy, isImpaired }) => isHealthy && !isImpaired).length;
@@ -80,8 +85,11 @@ function healthyMembers(view: ClusterView): string {
 }
 
 /**
- * Whether the current generation has been carried out. Only a reconcile that finds nothing left to do shows that, because the
- * cluster may look complete between two steps. Once Ready is True, routine work such as renewing a certificate leaves it True.
+ * Whether the current generation has been carried out. The cluster may look complete between two steps, so the plan decides:
+ * - If this reconcile finds nothing to do, or only work that the user has postponed, the cluster is at rest, provided that its
+ *   alarms could be read.
+ * - Otherwise, it is at rest only if Ready was already True for this generation. So routine work, such as renewing a certificate,
+ *   leaves Ready True.
  */
 function isAtRest(view: ClusterView, action: Action): boolean {
   const hasNothingToDo = action.kind === "settled" || isPutOff(action);
@@ -103,16 +111,20 @@ function isPutOff(action: Action): boolean {
 }
 
 /**
- * Returns Ready for a cluster at rest. If the user has postponed a rollout, the condition describes the previous generation. So
- * `kubectl wait` waits for the rollout, while tools that follow kstatus continue.
+ * Returns Ready for a cluster at rest, which is always True. If the user has postponed a rollout, pods still have an earlier
+ * template, and the condition gets the previous generation as its `observedGeneration`. That has the intended effect on both
+ * kinds of tools:
+ * - `kubectl wait` ignores a condition of an earlier generation, so it waits for the rollout.
+ * - Tools that follow kstatus, such as Flux, do not read a condition's generation, so they continue.
  */
 function buildAtRest(view: ClusterView, action: Action): Ready {
   const healthy = `all ${view.spec.replicas} members are healthy${unprovenVolumesText(view)}`;
   const isPaused = action.kind === "wait" && action.reason === "Paused";
   const reason = isPaused ? "Paused" : "AllMembers";
   const message = isPaused ? `${healthy}; ${action.message}` : healthy;
-  const isRolledOut =
-    (wasReady(view) || hasTemplate(view)) && !view.slots.some((slot) => isOutdated(view, slot));
+  // `isOutdated` compares a pod with the StatefulSet's template, which proves nothing until that template has the current spec.
+  const isTemplateCurrent = wasReady(view) || hasTemplate(view);
+  const isRolledOut = isTemplateCurrent && !view.slots.some((slot) => isOutdated(view, slot));
   if (isRolledOut) return condition("Ready", true, reason, message);
   const observedGeneration = (view.observed.cluster.metadata.generation ?? 1) - 1;
   return {

@@ -1,7 +1,8 @@
 /**
- * Flushes LevelDB's memtable, and checks in the files that the flush has happened. The check is needed because `compactRange`
- * reports nothing. If LevelDB cannot create the next log file, it leaves the memtable in memory without any later error (see
- * `MakeRoomForWrite` in db/db_impl.cc of LevelDB).
+ * Flushes LevelDB's memtable to a table, so that the store's earlier writes survive a power failure, and checks in the files that
+ * the flush has happened. The check is needed because `compactRange`, the call that starts a flush, reports nothing. If LevelDB
+ * cannot create the next log file, it leaves the memtable in memory without any later error (see `MakeRoomForWrite` in
+ * db/db_impl.cc of LevelDB).
  *
  * The log files here are LevelDB's own numbered `*.log` files, one for each memtable, and not the WAL. When LevelDB has written a
  * memtable to a table, it records a higher log number in its manifest, and then deletes the memtable's log file.
@@ -43,12 +44,12 @@ export class Flusher {
 
   async #flush(): Promise<void> {
     // All earlier writes belong to this log file or to an older one.
-    const log = await newestLog(this.#directory);
+    const logNumber = await newestLog(this.#directory);
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       await this.#attempt();
-      const isRecorded = (await this.#manifest.logNumber()) > log;
+      const isRecorded = (await this.#manifest.logNumber()) > logNumber;
       // The old log files must be gone too: the manifest is readable before it is synced, but they are deleted only afterward.
-      if (isRecorded && Math.min(...(await logsIn(this.#directory))) > log) return;
+      if (isRecorded && Math.min(...(await logsIn(this.#directory))) > logNumber) return;
     }
     await this.#tryToCreateFile();
     throw new QuorateError(
@@ -70,15 +71,18 @@ export async function newestLog(directory: string): Promise<number> {
   return Math.max(...(await logsIn(directory)));
 }
 
-/** Resolves once LevelDB has replaced the memtable whose log file has the number `log`, or `call` has ended. */
+/**
+ * Resolves once LevelDB has replaced the memtable whose log file has this number. `compaction` is the running call of
+ * `compactRange` that should replace it. If that call ends first, even with an error, this resolves too.
+ */
 export async function waitForNextLog(
   directory: string,
-  log: number,
-  call: Promise<void>,
+  logNumber: number,
+  compaction: Promise<void>,
 ): Promise<void> {
-  const ended = Promise.allSettled([call]).then(() => true);
+  const ended = Promise.allSettled([compaction]).then(() => true);
   for (let polls = 1; ; polls++) {
-    if ((await newestLog(directory).catch(() => log)) > log) return;
+    if ((await newestLog(directory).catch(() => logNumber)) > logNumber) return;
     const pauseMs = backoffMs(POLL_BACKOFF, polls);
     const paused = new Promise<boolean>((resolve) => setTimeout(resolve, pauseMs, false));
     if (await Promise.race([ended, paused])) return;

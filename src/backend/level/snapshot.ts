@@ -1,6 +1,9 @@
 /**
- * A LevelDB snapshot whose iterators outlive it. An iterator copies the snapshot's sequence number, and holds the memtables and
- * tables that it reads (`DBImpl::NewIterator`). So it keeps seeing the snapshot's data, without affecting any merge.
+ * A LevelDB snapshot (a read view of the store) whose iterators keep working after it is closed.
+ *
+ * Because of a bug in how LevelDB merges tables, a snapshot has to be closed soon after newer writes (see write-gate.ts). A long
+ * read cannot end that early, but it does not have to: an iterator copies the snapshot's sequence number, and holds the memtables
+ * and tables that it reads (`DBImpl::NewIterator`). So it keeps seeing the snapshot's data, without affecting any merge.
  */
 import type { ClassicLevel } from "classic-level";
 
@@ -26,10 +29,10 @@ export interface NativeIterator extends RowSource {
 }
 
 /**
- * Stand-ins for the methods of a snapshot that classic-level calls around each read of an iterator. The real `ref` would throw
- * once the snapshot is closed.
+ * classic-level calls the snapshot's `ref` and `unref` around each read of an iterator, and `ref` throws once the snapshot is
+ * closed. Iterators therefore get a copy of the snapshot in which these two methods do nothing.
  */
-const UNCOUNTED = { ref(): void {}, unref(): void {} };
+const NO_REF_COUNTING = { ref(): void {}, unref(): void {} };
 
 export class Snapshot {
   readonly #level: Level;
@@ -52,7 +55,7 @@ export class Snapshot {
         ...(end === null ? {} : { lt: end }),
         reverse: options.reverse === true,
         // The copy has the native handle, which is an own property.
-        snapshot: Object.assign({}, this.#native, UNCOUNTED),
+        snapshot: Object.assign({}, this.#native, NO_REF_COUNTING),
         fillCache: false,
         highWaterMarkBytes: options.readBytes ?? ROW_BYTES_DEFAULT,
       });

@@ -5,8 +5,8 @@
  * Reads run on the event loop at first. A slow read adds its delay to a debt, and every read pays off what the thread pool would
  * have cost. If the debt grows too large, all reads use the pool for a while.
  *
- * A busy machine delays reads too. The evidence that a read has waited for the disk is that the system's count of the blocks that
- * this process has read from disks has changed.
+ * A busy machine delays cached reads too, so a delay alone proves little. The system counts the blocks that this process reads
+ * from disks. If that count has changed, a slow read has probably waited for the disk.
  */
 
 /** A read is slow if it takes this much longer than copying its bytes would. */
@@ -40,50 +40,50 @@ export class CacheGuess {
   /** The total delay of slow reads since the debt was last zero. */
   #waitedMs = 0;
   /** Until this time, reads go to the pool. 0 while reads are fast. */
-  #slowUntilMs = 0;
+  #poolUntilMs = 0;
   /** Blocks that the process had read from disks at the last slow read. */
   #blocksRead = 0;
   /** The reads in the pool, oldest first. */
-  readonly #running: Set<{ readonly beganMs: number }> = new Set();
+  readonly #poolReads: Set<{ readonly beganMs: number }> = new Set();
   #lastPoolReadMs = 0;
 
   /** Runs a read in the pool and measures its duration, which shows whether the disk still stalls. */
   async measure(read: () => Promise<void>): Promise<void> {
-    const running = { beganMs: performance.now() };
-    this.#running.add(running);
+    const poolRead = { beganMs: performance.now() };
+    this.#poolReads.add(poolRead);
     try {
       await read();
     } finally {
-      this.#running.delete(running);
-      this.#lastPoolReadMs = performance.now() - running.beganMs;
+      this.#poolReads.delete(poolRead);
+      this.#lastPoolReadMs = performance.now() - poolRead.beganMs;
     }
   }
 
   /** Calls `read`, which blocks the event loop, unless it would probably wait for the disk. Returns whether `read` was called. */
   tryRead(bytes: number, read: () => void): boolean {
     const beganMs = performance.now();
-    if (beganMs < this.#slowUntilMs) return false;
+    if (beganMs < this.#poolUntilMs) return false;
     // The time in the pool is over, but reads stay there while they stall, because they would stall on the event loop too.
-    if (this.#slowUntilMs > 0 && this.#isPoolStalled(beganMs)) return false;
-    this.#slowUntilMs = 0;
+    if (this.#poolUntilMs > 0 && this.#isPoolStalled(beganMs)) return false;
+    this.#poolUntilMs = 0;
     read();
     const nowMs = performance.now();
     const delayMs = nowMs - beganMs - bytes / COPIED_BYTES_PER_MS;
     const poolMs = this.#poolMsAfter(delayMs);
-    if (poolMs > 0) this.#slowUntilMs = nowMs + poolMs;
+    if (poolMs > 0) this.#poolUntilMs = nowMs + poolMs;
     return true;
   }
 
   /** Whether the last finished read in the pool was a stall, or the oldest running one already is. */
   #isPoolStalled(nowMs: number): boolean {
-    const [oldest] = this.#running;
+    const [oldest] = this.#poolReads;
     return Math.max(this.#lastPoolReadMs, nowMs - (oldest?.beganMs ?? nowMs)) >= STALL_MS;
   }
 
   /** Accounts for a read on the event loop with this delay. Returns for how long reads now go to the pool; 0 if they do not. */
   #poolMsAfter(delayMs: number): number {
     if (delayMs >= STALL_MS) return Math.min(POOL_FACTOR * delayMs, STALL_POOL_MS_MAX);
-    const newDebtMs = this.#debtOf(delayMs);
+    const newDebtMs = this.#assessDelay(delayMs);
     if (this.#debtMs === 0) this.#waitedMs = 0;
     if (newDebtMs > 0) this.#waitedMs += delayMs;
     this.#debtMs = Math.max(0, this.#debtMs + newDebtMs - POOL_COST_MS);
@@ -93,14 +93,14 @@ export class CacheGuess {
   }
 
   /**
-   * Returns the debt for a delay. A busy machine delays cached reads as much as a fast disk would, so a short delay counts only
-   * if the process has read blocks from a disk.
+   * Returns the debt for a delay, and updates `#blocksRead` if the read was slow. A busy machine delays cached reads as much as a
+   * fast disk would, so a short delay counts only if the process has read blocks from a disk.
    */
-  #debtOf(delayMs: number): number {
+  #assessDelay(delayMs: number): number {
     if (delayMs <= SLOW_MS) return 0;
-    const before = this.#blocksRead;
+    const previousBlocksRead = this.#blocksRead;
     this.#blocksRead = process.resourceUsage().fsRead;
-    if (this.#blocksRead !== before) return Math.min(delayMs, READ_DEBT_MS_MAX);
+    if (this.#blocksRead !== previousBlocksRead) return Math.min(delayMs, READ_DEBT_MS_MAX);
     return delayMs > VERY_SLOW_MS ? UNPROVEN_DEBT_MS : 0;
   }
 }

@@ -13,26 +13,27 @@ const STEP_BYTES = 2 * 1024 * 1024;
 export class FileScan implements Disposable {
   readonly #handle: { readonly fd: number };
   /** The parts of the file that were not cached when the scan began, and are not dropped yet, in reverse order. */
-  readonly #fetched: { from: number; end: number }[];
+  readonly #partsToDrop: { from: number; end: number }[];
 
   constructor(handle: { readonly fd: number }, size: number) {
     this.#handle = handle;
-    this.#fetched = uncachedParts(handle.fd, size).toReversed();
+    this.#partsToDrop = uncachedParts(handle.fd, size).toReversed();
     advise(handle.fd, "sequential");
   }
 
-  /** Says that the bytes before `offset` are not needed any more. */
+  /** Notes that the scan has reached `offset`, so the bytes before it are not needed any more. */
   reach(offset: number): void {
     this.#dropBefore(offset - (offset % STEP_BYTES));
   }
 
   [Symbol.dispose](): void {
+    // Turn reading ahead off again, as `prepareCachedReads` does for the reads of single values.
     advise(this.#handle.fd, "random");
     this.#dropBefore(Number.POSITIVE_INFINITY);
   }
 
   #dropBefore(offset: number): void {
-    const parts = this.#fetched;
+    const parts = this.#partsToDrop;
     for (let part = parts.at(-1); part !== undefined && part.from < offset; part = parts.at(-1)) {
       const end = Math.min(part.end, offset);
       advise(this.#handle.fd, "dontNeed", part.from, end - part.from);

@@ -1,4 +1,7 @@
-/** Uses a running cluster as the source of a restore. Its newest state is read like a stored snapshot. */
+/**
+ * Uses a running cluster as the source of a restore, for a new cluster that then follows it. `RunningCluster` poses as an object
+ * store with a single object, a fresh snapshot, so that the restore can read it like a stored backup.
+ */
 import { existsSync } from "node:fs";
 import type { FlagValues } from "../../process/flag.ts";
 import { Client } from "../../client/client.ts";
@@ -9,11 +12,11 @@ import { required } from "./options.ts";
 import { TransferError } from "./result.ts";
 import { snapshotPieces, toTransferError } from "./source.ts";
 
-const CALL_MS = 20_000;
+const SOURCE_CALL_TIMEOUT_MS = 20_000;
 
 type FollowOptions = FlagValues<typeof FOLLOW>;
 
-interface Found {
+interface MemberStatus {
   readonly endpoint: string;
   readonly isLeader: boolean;
   readonly revision: number;
@@ -23,13 +26,13 @@ interface Found {
 
 export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
   readonly #endpoints: readonly string[];
-  /** Hexadecimal; null: any cluster. */
+  /** The ID that the cluster must have, in hexadecimal. Null if any cluster is accepted. */
   readonly #clusterId: string | null;
   readonly #client: Client;
 
   static async open(options: FollowOptions, signal: AbortSignal): Promise<RunningCluster> {
     const endpoints = required(options, "endpoints").split(",");
-    const common = { endpoints, timeoutMs: CALL_MS, ...tlsOf(options) };
+    const common = { endpoints, timeoutMs: SOURCE_CALL_TIMEOUT_MS, ...tlsOf(options) };
     const [name, path] = [options.user, options["password-file"]];
     if (name === null || path === null) return new RunningCluster(options, new Client(common));
     const build = (password: string): Client => new Client({ ...common, user: { name, password } });
@@ -53,11 +56,11 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
 
   /** Size of the snapshot, in bytes. */
   async size(signal: AbortSignal): Promise<number> {
-    return (await this.#choose(signal)).sizeBytes;
+    return (await this.#chooseMember(signal)).sizeBytes;
   }
 
   async *get(_key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
-    const member = await this.#choose(signal);
+    const member = await this.#chooseMember(signal);
     try {
       for await (const { bytes } of snapshotPieces(this.#client, member, signal)) yield bytes;
     } catch (thrown) {
@@ -69,31 +72,34 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
     this.#client.close();
   }
 
-  /** The member with the newest data, if possible not the leader. */
-  async #choose(signal: AbortSignal): Promise<Found> {
-    const asked = await Promise.allSettled(
-      this.#endpoints.map(async (endpoint) => await this.#ask(endpoint, signal)),
+  /**
+   * Returns the member with the highest revision, and prefers a follower if several have it. Throws if no member answers, or if
+   * one belongs to another cluster.
+   */
+  async #chooseMember(signal: AbortSignal): Promise<MemberStatus> {
+    const results = await Promise.allSettled(
+      this.#endpoints.map(async (endpoint) => await this.#readStatus(endpoint, signal)),
     );
     signal.throwIfAborted();
-    const found = asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
-    const [best] = found.toSorted(
+    const statuses = results.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+    const [best] = statuses.toSorted(
       (a, b) => b.revision - a.revision || Number(a.isLeader) - Number(b.isLeader),
     );
     if (best === undefined) {
-      const failed = asked.find((each) => each.status === "rejected");
+      const failed = results.find((each) => each.status === "rejected");
       throw toTransferError(failed?.reason);
     }
     const expectedId = this.#clusterId ?? best.clusterId;
-    const other = found.find(({ clusterId }) => clusterId !== expectedId);
-    if (other !== undefined)
+    const outsider = statuses.find(({ clusterId }) => clusterId !== expectedId);
+    if (outsider !== undefined)
       throw new TransferError(
         "Misconfigured",
-        `${other.endpoint} belongs to the cluster ${other.clusterId}, and not to ${expectedId}`,
+        `${outsider.endpoint} belongs to the cluster ${outsider.clusterId}, and not to ${expectedId}`,
       );
     return best;
   }
 
-  async #ask(endpoint: string, signal: AbortSignal): Promise<Found> {
+  async #readStatus(endpoint: string, signal: AbortSignal): Promise<MemberStatus> {
     const status = await this.#client.maintenance.status({ endpoint, signal });
     const { memberId = 0n, clusterId = 0n, revision = 0 } = status.header ?? {};
     return {
