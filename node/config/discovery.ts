@@ -22,9 +22,10 @@ export function readDiscovery(flags: MemberFlags): Discovery | null {
     "discovery-srv",
     "discovery-endpoints",
   ] as const;
-  const given = sources.filter(
-    (name) => (name === "initial-cluster" ? initialClusterText(flags) : (flags[name] ?? "")) !== "",
-  );
+  const given = sources.filter((name) => {
+    const value = name === "initial-cluster" ? initialClusterText(flags) : (flags[name] ?? "");
+    return value !== "";
+  });
   const discoveryFlag = given.find((name) => name.startsWith("discovery"));
   const [first = "", second = ""] = given;
   if (discoveryFlag !== undefined && given.length > 1) {

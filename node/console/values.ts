@@ -1,4 +1,7 @@
-/** Reads the values of keys and of their versions. Threads decode them, so that the server goes on answering. */
+/**
+ * Reads the current and earlier values of a key for the console. Worker threads decode them, so that the console's server can
+ * answer other requests meanwhile.
+ */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { hex16 } from "../../src/base/hex.ts";
@@ -13,18 +16,18 @@ import type { ValueTask } from "./value-thread.ts";
 const SMALL_BYTES_MAX = 64 * 1024;
 const DECODING_MS_MAX = 45_000;
 const HEAP_MIB_MAX = 1024;
-const KEPT_VALUES_MAX = 8;
+const CACHED_VALUES_MAX = 8;
 
 export class Values implements AsyncDisposable {
   readonly #client: Client;
   readonly #showsSecrets: boolean;
-  readonly #small = new Decoder();
-  readonly #large = new Decoder();
+  readonly #smallDecoder = new Decoder();
+  readonly #largeDecoder = new Decoder();
   /**
    * The most recently decoded values, newest last. A page polls its key, and the value is read and decoded again only if it
    * changed.
    */
-  #kept: readonly { readonly key: Uint8Array; readonly stored: StoredValue }[] = [];
+  #cache: readonly { readonly key: Uint8Array; readonly stored: StoredValue }[] = [];
 
   constructor(client: Client, showsSecrets: boolean) {
     this.#client = client;
@@ -37,19 +40,20 @@ export class Values implements AsyncDisposable {
    */
   async current(key: Uint8Array, signal: AbortSignal): Promise<StoredValue | null> {
     const options = { serializable: true, signal };
-    const [head] = (await this.#client.kv.range(key, { ...options, keysOnly: true })).rows;
-    if (head === undefined) return null;
-    const kept = this.#kept.find(
-      (one) => one.stored.modRevision === head.modRevision && Buffer.compare(one.key, key) === 0,
+    const [withoutValue] = (await this.#client.kv.range(key, { ...options, keysOnly: true })).rows;
+    if (withoutValue === undefined) return null;
+    const cached = this.#cache.find(
+      (one) =>
+        one.stored.modRevision === withoutValue.modRevision && Buffer.compare(one.key, key) === 0,
     );
-    if (kept !== undefined) return kept.stored;
+    if (cached !== undefined) return cached.stored;
     const row = await this.#client.kv.get(key, options);
     if (row === null) return null;
     const { createRevision, modRevision, version } = row;
-    const { value } = await this.#open(row, null, signal);
+    const { value } = await this.#decode(row, null, signal);
     const lease = row.lease === 0n ? null : hex16(row.lease);
     const stored = { value, createRevision, modRevision, version, lease };
-    this.#kept = [...this.#kept, { key, stored }].slice(-KEPT_VALUES_MAX);
+    this.#cache = [...this.#cache, { key, stored }].slice(-CACHED_VALUES_MAX);
     return stored;
   }
 
@@ -61,27 +65,27 @@ export class Values implements AsyncDisposable {
     revision: number,
     signal: AbortSignal,
   ): Promise<OpenedVersion | null> {
-    const lastBefore = async (before: number) =>
+    const lastChangeBefore = async (before: number) =>
       (await readStored(this.#client, { key, before, count: 1, signal })).changes[0]?.kv;
-    const row = await lastBefore(revision + 1);
+    const row = await lastChangeBefore(revision + 1);
     // Version 0 is a deletion, and version 1 has no previous value.
     if (row?.modRevision !== revision || row.version === 0) return null;
-    const previous = row.version === 1 ? undefined : await lastBefore(revision);
-    return await this.#open(row, previous?.value ?? null, signal);
+    const previous = row.version === 1 ? undefined : await lastChangeBefore(revision);
+    return await this.#decode(row, previous?.value ?? null, signal);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#small.stop(), this.#large.stop()]);
+    await Promise.all([this.#smallDecoder.stop(), this.#largeDecoder.stop()]);
   }
 
-  async #open(
+  async #decode(
     { key, value }: Pick<KeyValue, "key" | "value">,
     previous: Uint8Array | null,
     signal: AbortSignal,
   ): Promise<OpenedVersion> {
     const isSmall = Math.max(value.length, previous?.length ?? 0) <= SMALL_BYTES_MAX;
     const task = { key, value, previous, showsSecrets: this.#showsSecrets };
-    return await (isSmall ? this.#small : this.#large).decode(task, signal);
+    return await (isSmall ? this.#smallDecoder : this.#largeDecoder).decode(task, signal);
   }
 }
 

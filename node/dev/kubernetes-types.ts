@@ -32,7 +32,7 @@ interface GoType {
   /** What follows the name: a struct with its fields, or another type. */
   readonly body: string;
   /** The path of its package, such as `k8s.io/api/core/v1`. */
-  readonly home: string;
+  readonly packagePath: string;
   /** The packages that its file imports, by their names there. */
   readonly imports: ReadonlyMap<string, string>;
 }
@@ -56,33 +56,36 @@ class Table {
     return folder + path.slice(module.length);
   }
 
-  typesOf(home: string): ReadonlyMap<string, GoType> {
-    const types = this.#packages.get(home) ?? readPackage(home, this.folderOf(home));
-    this.#packages.set(home, types);
+  typesOf(packagePath: string): ReadonlyMap<string, GoType> {
+    const types =
+      this.#packages.get(packagePath) ?? readPackage(packagePath, this.folderOf(packagePath));
+    this.#packages.set(packagePath, types);
     return types;
   }
 
   /**
    * Returns the table's notation for a Go type, and adds the messages that the type needs to the table. `written` is the type as
-   * it appears in the source, and `user` has the package and the imports of the file where it appears.
+   * it appears in the source, and `scope` has the package and the imports of the file where it appears.
    */
-  add(written: string, user: Omit<GoType, "body">): string {
+  add(written: string, scope: Omit<GoType, "body">): string {
     if (written === "[]byte") return "bytes";
     if (SCALARS.includes(written)) return written;
     const [, wrapper, inner = ""] = WRAPPED_TYPE.exec(written) ?? [];
-    if (wrapper === "*") return this.add(inner, user);
-    if (wrapper === "[]") return `[]${this.add(inner, user)}`;
+    if (wrapper === "*") return this.add(inner, scope);
+    if (wrapper === "[]") return `[]${this.add(inner, scope)}`;
     // Protobuf has no maps of lists, so Kubernetes wraps these in a message.
-    if (wrapper !== undefined) return `{}${this.add(inner, user).replace("[]string", "Strings")}`;
+    if (wrapper !== undefined) return `{}${this.add(inner, scope).replace("[]string", "Strings")}`;
     // `written` is either `Name` or `alias.Name`.
     const [name = "", alias] = written.split(".").toReversed();
-    const home = alias === undefined ? user.home : (user.imports.get(alias) ?? alias);
+    const packagePath =
+      alias === undefined ? scope.packagePath : (scope.imports.get(alias) ?? alias);
     // Leaf types, such as Time, have a special JSON form. The decoder knows them, so they need no row.
-    if (home.startsWith("k8s.io/apimachinery/") && LEAF_TYPES.includes(name)) return name;
-    const type = this.typesOf(home).get(name);
-    if (type === undefined) throw new Error(`${user.home} uses the unknown type ${written}`);
+    if (packagePath.startsWith("k8s.io/apimachinery/") && LEAF_TYPES.includes(name)) return name;
+    const type = this.typesOf(packagePath).get(name);
+    if (type === undefined)
+      throw new Error(`${scope.packagePath} uses the unknown type ${written}`);
     if (!type.body.startsWith("struct")) return this.add(type.body, type);
-    const id = `${prefixOf(this.folderOf(home), home)}.${name}`;
+    const id = `${groupVersionOf(this.folderOf(packagePath), packagePath)}.${name}`;
     if (!this.messages.has(id)) {
       // Reserve the entry first, because a type may contain itself.
       this.messages.set(id, "");
@@ -107,7 +110,7 @@ class Table {
 }
 
 /** Returns the types that a Go package declares, by name. Skips generated files and tests. */
-function readPackage(home: string, folder: string): ReadonlyMap<string, GoType> {
+function readPackage(packagePath: string, folder: string): ReadonlyMap<string, GoType> {
   const types = new Map<string, GoType>();
   for (const file of readdirSync(folder)) {
     if (!file.endsWith(".go") || /generated|_test/.test(file)) continue;
@@ -117,27 +120,28 @@ function readPackage(home: string, folder: string): ReadonlyMap<string, GoType> 
       imported.map(([, alias, path = "", last = ""]) => [alias ?? last, path]),
     );
     const declared = text.matchAll(TYPE_DECLARATION);
-    for (const [, name = "", body = ""] of declared) types.set(name, { body, home, imports });
+    for (const [, name = "", body = ""] of declared)
+      types.set(name, { body, packagePath, imports });
   }
   return types;
 }
 
-/** The `apiVersion` of a package's objects. */
-function prefixOf(folder: string, home: string): string {
-  if (!home.startsWith("k8s.io/api/")) return "meta";
+/** Returns a package's group and version, such as `apps/v1` or `core/v1`. Returns `meta` for a package outside k8s.io/api. */
+function groupVersionOf(folder: string, packagePath: string): string {
+  if (!packagePath.startsWith("k8s.io/api/")) return "meta";
   const register = readFileSync(join(folder, "register.go"), "utf8");
   const group = /GroupName = "(.*)"/.exec(register)?.[1];
-  if (group === undefined) throw new Error(`${home} names no group`);
-  return `${group === "" ? "core" : group}/${home.split("/").at(-1)}`;
+  if (group === undefined) throw new Error(`${packagePath} names no group`);
+  return `${group === "" ? "core" : group}/${packagePath.split("/").at(-1)}`;
 }
 
 export function tableText(): string {
   const table = new Table();
   const root = table.folderOf("k8s.io/api");
   for (const file of globSync("*/v*/register.go", { cwd: root }).toSorted()) {
-    const home = `k8s.io/api/${dirname(file)}`;
+    const packagePath = `k8s.io/api/${dirname(file)}`;
     if (!existsSync(join(root, dirname(file), "generated.proto"))) continue;
-    for (const [name, type] of table.typesOf(home)) {
+    for (const [name, type] of table.typesOf(packagePath)) {
       const isObject = /\.TypeMeta +`/.test(type.body) && /\.ObjectMeta +`/.test(type.body);
       if (isObject) table.add(name, type);
     }

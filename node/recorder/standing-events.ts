@@ -15,13 +15,14 @@ import type { NewEvent } from "./event-record.ts";
  * connection while the cluster that it follows restarts.
  */
 const SECONDS_MIN = 3;
-/** These three are the thresholds of the alerts. */
+/** The next three thresholds, for memory budgets and for queues of entries, are the same as in the monitoring alerts. */
 const BUDGET_SHARE = 0.9;
 const UNAPPLIED_ENTRIES = 4_000;
 const UNSTORED_ENTRIES = 200_000;
 /** A watcher that is more revisions behind than this is recorded, unless it is catching up. */
 const WATCHER_REVISIONS = 1_000;
 
+/** The parts of the member that serve clients and peers. */
 type Serving = Listeners & { readonly clientOfWatcher: ClientOfWatcher };
 
 interface StuckClient {
@@ -32,9 +33,10 @@ interface StuckClient {
 
 export class StandingEvents {
   readonly #context: RecorderContext;
-  /** By the name of the state, while it holds. */
-  readonly #held = new Map<string, { readonly condition: Condition; seconds: number }>();
-  #watcherRevisions = 0;
+  /** The states that hold now, by name, each with how long it has held. Its `condition` records the episode. */
+  readonly #activeStates = new Map<string, { readonly condition: Condition; seconds: number }>();
+  /** How many revisions slow watchers were behind at the last tick. */
+  #watcherLag = 0;
 
   constructor(context: RecorderContext) {
     this.#context = context;
@@ -43,10 +45,10 @@ export class StandingEvents {
   /** Called once a second. */
   tick(serving: Serving | null): void {
     const { integrity, sourceReader, successor } = this.#context;
+    // Why this cluster fails to keep up with the cluster that it follows, or null.
     const { trouble } = sourceReader;
+    // Why another cluster may be taking writes at the same time as this one, or null.
     const { doubt } = successor;
-    // `trouble` is why this cluster fails to keep up with the one that it follows. `doubt` is why another cluster may be taking
-    // writes, too.
     this.#note("following", trouble && { kind: "following", cause: trouble });
     this.#note("secondWriter", doubt && { kind: "secondWriter", cause: doubt.kind });
     this.#note("damage", integrity.scrub.hasDamage ? { kind: "damageFound", cause: "" } : null);
@@ -70,7 +72,8 @@ export class StandingEvents {
     noteStuck("streams", full && { address: full.remoteAddress, user: "", count: full.streams });
     // A watcher that starts at a future revision gets nothing until then. That counts only if this member is up to date, because
     // its clients may otherwise know the revision from other members.
-    const ahead = states.own === "serving" ? watch.furthestAhead() : null;
+    const isUpToDate = states.own === "serving";
+    const ahead = isUpToDate ? watch.furthestAhead() : null;
     const count = Math.min(ahead?.revisions ?? 0, Number.MAX_SAFE_INTEGER);
     noteStuck("futureRevision", ahead && { ...clientOfWatcher(ahead.watcher), count });
   }
@@ -90,25 +93,27 @@ export class StandingEvents {
       this.#note(cause, count > countMax ? { kind: "backlog", cause, count } : null);
     noteQueue("unapplied", loop.applyBacklog, UNAPPLIED_ENTRIES);
     noteQueue("unstored", buffer.appliedIndex - buffer.durableIndex, UNSTORED_ENTRIES);
-    const lagBefore = this.#watcherRevisions;
-    this.#watcherRevisions = watch.slowWatcherCount === 0 ? 0 : watch.backlog().revisions;
-    // A watcher is catching up if its lag has shrunk by at least one revision since the last second.
+    const lagBefore = this.#watcherLag;
+    this.#watcherLag = watch.slowWatcherCount === 0 ? 0 : watch.backlog().revisions;
+    // A lag that has shrunk since the last tick is not recorded, because the watcher is catching up. For example, after a lag of
+    // 5,000 revisions, a lag of 4,999 is not recorded, but one of 5,000 is.
     const catchingUpLagMax = lagBefore - 1;
-    noteQueue("watcher", this.#watcherRevisions, Math.max(WATCHER_REVISIONS, catchingUpLagMax));
+    noteQueue("watcher", this.#watcherLag, Math.max(WATCHER_REVISIONS, catchingUpLagMax));
   }
 
   /** Notes whether the state `name` holds now. `state` is null if it does not. The state's episode keeps the highest figures. */
   #note(name: string, state: NewEvent | null): void {
-    let held = this.#held.get(name);
+    let active = this.#activeStates.get(name);
     if (state === null) {
-      held?.condition.end();
-      this.#held.delete(name);
+      active?.condition.end();
+      this.#activeStates.delete(name);
       return;
     }
-    held ??= { condition: new Condition(this.#context.events), seconds: 0 };
-    this.#held.set(name, held);
-    if (++held.seconds <= SECONDS_MIN) return;
-    const episode = held.condition.holds(state, SECONDS_MIN * 1000);
+    active ??= { condition: new Condition(this.#context.events), seconds: 0 };
+    this.#activeStates.set(name, active);
+    if (++active.seconds <= SECONDS_MIN) return;
+    // A new episode is dated back to when the state began.
+    const episode = active.condition.holds(state, SECONDS_MIN * 1000);
     episode.bytes = Math.max(episode.bytes, state.bytes ?? 0);
     episode.count = Math.max(episode.count, state.count ?? 0);
   }

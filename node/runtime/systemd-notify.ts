@@ -7,11 +7,12 @@ import { loadKoffi } from "../../src/base/koffi.ts";
 import type { Logger } from "../../src/base/ports.ts";
 
 const READY = Buffer.from("READY=1");
-/** The values of Linux. */
+const RETRY_MS = 100;
+
+/** Constants of Linux's socket API. */
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
 const MSG_DONTWAIT = 0x40;
-const RETRY_MS = 100;
 
 /**
  * Sends the notification from this process, because systemd ignores other senders unless the unit says `NotifyAccess=all`. Runs
@@ -23,7 +24,8 @@ export function notifyReady(
 ): void {
   if (path === "") return;
   try {
-    if (!sendDatagram(path, READY)) setTimeout(notifyReady, RETRY_MS, logger, path).unref();
+    const isQueueFull = !sendDatagram(path, READY);
+    if (isQueueFull) setTimeout(notifyReady, RETRY_MS, logger, path).unref();
   } catch (error) {
     logger.warn(
       { socket: path, reason: QuorateError.from(error).message },

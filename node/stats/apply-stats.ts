@@ -1,6 +1,7 @@
 /**
  * Measures how long entries take to apply, by operation. Reading the clock for each entry would cost too much, so entries are
- * timed in groups, and each gets the mean of its group. Sums and counts stay exact, and a slow entry still shows.
+ * timed in groups, and each gets the mean of its group. The Raft loop calls `onApplied` for each entry, and `onClock` at the end
+ * of a group. The overall sum and the counts stay exact, and a slow entry still shows.
  */
 import type { CommandKind } from "../../src/api/gen/command.ts";
 import { exponentialBounds, Histogram } from "./histogram.ts";
@@ -13,15 +14,16 @@ export interface ApplyOutcome {
   readonly op: string;
   readonly succeeded: boolean;
   readonly seconds: Histogram;
-  /** How many were applied since the clock was read. */
+  /** How many entries of the current group have this outcome. */
   pending: number;
 }
 
 export class ApplyStats {
   readonly #succeeded = new Map<string, ApplyOutcome>();
   readonly #failed = new Map<string, ApplyOutcome>();
-  #touched: ApplyOutcome[] = [];
-  #count = 0;
+  /** The outcomes that occur in the current group. */
+  #groupOutcomes: ApplyOutcome[] = [];
+  #groupEntryCount = 0;
 
   /** The outcomes that have occurred. */
   *outcomes(): Iterable<ApplyOutcome> {
@@ -37,25 +39,25 @@ export class ApplyStats {
       outcome = { op: operationName(kind), succeeded, seconds, pending: 0 };
       outcomes.set(kind, outcome);
     }
-    if (outcome.pending++ === 0) this.#touched.push(outcome);
-    this.#count++;
+    if (outcome.pending++ === 0) this.#groupOutcomes.push(outcome);
+    this.#groupEntryCount++;
   }
 
   /** The operations since the last call of `onClock`, without duplicates. */
   pendingOps(): string[] {
-    return this.#touched.map(({ op }) => op);
+    return this.#groupOutcomes.map(({ op }) => op);
   }
 
-  /** Called with the total time of all entries since the last call. */
+  /** Ends the current group. `seconds` is the total time of its entries. */
   onClock(seconds: number): void {
-    if (this.#count === 0) return;
-    const mean = seconds / this.#count;
-    for (const outcome of this.#touched) {
+    if (this.#groupEntryCount === 0) return;
+    const mean = seconds / this.#groupEntryCount;
+    for (const outcome of this.#groupOutcomes) {
       outcome.seconds.observeMany(mean, outcome.pending);
       outcome.pending = 0;
     }
-    this.#touched.length = 0;
-    this.#count = 0;
+    this.#groupOutcomes.length = 0;
+    this.#groupEntryCount = 0;
   }
 }
 

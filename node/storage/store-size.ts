@@ -13,7 +13,7 @@ import type { DiskSpace } from "./disk-space.ts";
 const POLL_MS = 10;
 /** Less unused space than this is not worth a defragmentation. */
 const UNUSED_BYTES_MIN = 16 * 1024 * 1024;
-/** This share of the disk's free space replaces `UNUSED_BYTES_MIN` if it is smaller. */
+/** On a disk with less than 4 GiB free, the minimum is lower than `UNUSED_BYTES_MIN`: it is this share of the free space. */
 const UNUSED_SHARE_MIN = 1 / 256;
 /** Even when space is short, a defragmentation must free at least this share of the bytes that it copies. */
 const FREED_SHARE_MIN = 1 / 8;
@@ -54,16 +54,21 @@ export class StoreSpace {
    */
   get bytes(): number {
     const { buffer } = this.#machine();
-    // After a snapshot was installed, the count starts again at 0.
-    const since = Math.max(0, buffer.committedBytes - this.#sample.committedBytes);
-    return Math.max(this.#sample.fileBytes + since + buffer.pendingBytes, buffer.liveBytes);
+    // `committedBytes` counts all writes to the store's files. It starts again at 0 after a snapshot was installed.
+    const bytesSinceSample = Math.max(0, buffer.committedBytes - this.#sample.committedBytes);
+    return Math.max(
+      this.#sample.fileBytes + bytesSinceSample + buffer.pendingBytes,
+      buffer.liveBytes,
+    );
   }
 
   /**
-   * The bytes that count toward the quota. Normally that is the size of the live records. That size is less than in etcd's file,
-   * and is the same on every member, whether or not the member keeps large values in value files. Space that waits to be
-   * reclaimed fills the quota only once the files are twice as large as the quota. The result is never 0, which means "unknown"
-   * in responses.
+   * The bytes that count toward the quota. The result is never 0, which means "unknown" in responses. It is the larger of:
+   *
+   * - The size of the live records, which is the normal case. It is less than they take in etcd's file, and is the same on
+   *   every member, whether or not the member keeps large values in value files.
+   * - The size of the files, minus an allowance for space that waits to be reclaimed. With a quota of 2 GiB, the allowance is
+   *   also 2 GiB, so files of 4 GiB fill the quota even if they have few live records.
    */
   get quotaUsedBytes(): number {
     const excessBytes = Math.max(this.#quotaBytes, EXCESS_BYTES_MIN);
@@ -109,25 +114,28 @@ export class StoreSpace {
     const { buffer, store } = this.#machine();
     // During a compaction, a defragmentation would copy records that are about to be removed.
     if (store.isCompacting || this.#defragmenting !== null) return false;
-    if (store.counts.compactedRecords === this.#compactedRecordsAtDefrag) return false;
+    const hasNewRemovals = store.counts.compactedRecords !== this.#compactedRecordsAtDefrag;
+    if (!hasNewRemovals) return false;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
     const unusedFloor = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
     // A defragmentation copies all live records, so it should free more than it copies. On a full disk, a fraction is enough.
     const threshold = disk.isFull
       ? buffer.liveBytes * FREED_SHARE_MIN
       : Math.max(buffer.liveBytes, unusedFloor);
-    return unused > threshold || this.#crowdsQuota(unused);
+    return unused > threshold || this.#isWorthItNearQuota(unused);
   }
 
   /**
-   * Whether removed records take more than half of the room that the rest of the files leaves in the quota. They must also be
-   * enough to be worth the copying (`FREED_SHARE_MIN`).
+   * Whether a defragmentation is due because the files approach the quota. Removed records must take more than half of the room
+   * that the quota would have without them. For example, if the quota is 1,000 MiB and 600 MiB would remain, they must take more
+   * than 200 MiB. They must also be enough to be worth the copying (`FREED_SHARE_MIN`).
    */
-  #crowdsQuota(unusedBytes: number): boolean {
+  #isWorthItNearQuota(unusedBytes: number): boolean {
     const { buffer } = this.#machine();
-    // Without an earlier defragmentation, this is Infinity, so all unused space is assumed to come from removed records.
+    const deletedAtDefrag = this.#deletedBytesAtDefrag.get(buffer);
+    // Without an earlier defragmentation, all unused space is assumed to come from removed records.
     const deletedSinceDefrag =
-      deletedBytesOf(buffer) - (this.#deletedBytesAtDefrag.get(buffer) ?? -Infinity);
+      deletedAtDefrag === undefined ? Infinity : deletedBytesOf(buffer) - deletedAtDefrag;
     // The rest of the unused space is the overhead of the format, which no defragmentation frees.
     const freeableBytes = Math.min(unusedBytes, deletedSinceDefrag);
     const remainingBytes = this.#sample.fileBytes - freeableBytes;

@@ -96,7 +96,7 @@ const RANGE_REQUEST = object<RangeRequest>({
 
 const PAGE_SIZE = 1_000;
 /** After this many broken streams, the rest of a range is read with one Range request for each page. */
-const BROKEN_MAX = 3;
+const BROKEN_STREAMS_MAX = 3;
 
 export class Kv {
   readonly #calls: Calls;
@@ -136,7 +136,7 @@ export class Kv {
     const limit = options.pageSize ?? PAGE_SIZE;
     let revision = options.revision ?? 0;
     let next: KeyRange = range;
-    let broken = 0;
+    let brokenStreams = 0;
     for (;;) {
       const page = await this.range(next, { ...options, limit, revision });
       if (revision <= 0) revision = page.revision;
@@ -145,23 +145,24 @@ export class Kv {
       if (!page.more || last === undefined) return;
       next = { from: keyAfter(last.key), end };
       // Read the next page with a Range request if it is the last one, or if streams are unsupported or keep breaking.
-      if (page.count - page.rows.length <= limit) continue;
-      if (!this.#streams.isKnown || broken >= BROKEN_MAX) continue;
+      const rowsLeft = page.count - page.rows.length;
+      if (rowsLeft <= limit) continue;
+      if (!this.#streams.isKnown || brokenStreams >= BROKEN_STREAMS_MAX) continue;
       try {
-        for await (const rows of this.#streamed(next, limit, { ...options, revision })) {
+        for await (const rows of this.#streamPages(next, limit, { ...options, revision })) {
           yield { rows, revision };
           next = { from: keyAfter((rows.at(-1) as KeyValue).key), end };
         }
         return;
       } catch {
         // The loop continues with a Range request, which tries other members, or fails with an error of its own.
-        broken++;
+        brokenStreams++;
       }
     }
   }
 
   /** Reads the rest of a range with one stream, in pages of `size` rows. */
-  async *#streamed(
+  async *#streamPages(
     range: KeyRange,
     size: number,
     options: PageOptions,

@@ -20,12 +20,12 @@ export type Locate = (
 /** The name of a channel option. Its value is a `Locate` function, which the resolver then calls instead of `addressesOf`. */
 export const LOCATE = "quorate.locate";
 
-/** Every channel needs this option, or grpc-js looks for a proxy by a rule of its own. Ours is in proxy.ts. */
+/** Keeps grpc-js from choosing an HTTP proxy by its own rule. Every channel needs this, because proxy.ts makes that choice. */
 export const DIRECT: GrpcJs.ChannelOptions = { "grpc.enable_http_proxy": 0 };
 
 const SCHEME = "quorate";
 /** Takes the place of a host name that is not valid in a URL: see `optionsFor`. */
-const STAND_IN = "name.invalid";
+const STAND_IN_HOST = "name.invalid";
 /** Pause between two lookups. grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
 const BETWEEN_LOOKUPS_MS = 1_000;
 /** A bundle can contain several copies of grpc-js, each with its own resolvers. */
@@ -33,20 +33,23 @@ const registered = new WeakSet<Experimental>();
 
 /**
  * Returns the options of a channel to `host:port`. grpc-js passes its target to node:http2 as a URL, and a URL cannot have a name
- * that ends in a number, such as `etcd.1`. For such a name, grpc-js gets `STAND_IN`, and these options carry the real name.
+ * that ends in a number, such as `etcd.1`. For such a name, grpc-js gets `STAND_IN_HOST`, and these options carry the real name.
  */
 export function optionsFor(host: string, port: number): GrpcJs.ChannelOptions {
-  if (suitsHttp2(withoutZone(host))) return DIRECT;
+  if (isValidInUrl(withoutZone(host))) return DIRECT;
   const name = withoutLastDot(host);
   const authority = `${name}:${port}`;
   return { ...DIRECT, "grpc.default_authority": authority, "grpc.ssl_target_name_override": name };
 }
 
-function suitsHttp2(authority: string): boolean {
+function isValidInUrl(authority: string): boolean {
   return URL.canParse(`http://${authority}`);
 }
 
-/** The target for `host:port`. An IPv6 address is in brackets, and a zone follows `%25` as in URLs, or `%`. */
+/**
+ * Returns the target with which a channel to `host:port` uses this resolver, and registers the resolver on first use. An IPv6
+ * address is in brackets, and its zone follows `%25` as in URLs, or `%`.
+ */
 export function grpcTarget(grpc: Experimental, host: string, port: number): string {
   if (!registered.has(grpc)) register(grpc);
   registered.add(grpc);
@@ -75,7 +78,7 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
 
     static getDefaultAuthority({ path }: Target): string {
       const authority = withoutLastDot(withoutZone(path));
-      return suitsHttp2(authority) ? authority : STAND_IN;
+      return isValidInUrl(authority) ? authority : STAND_IN_HOST;
     }
 
     updateResolution(): void {
@@ -100,7 +103,7 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
               addresses: [{ host: address, port, localAddress }],
             })),
           ),
-        // retry.ts recognizes these words as proof that the request was not sent.
+        // retry.ts takes the words "Name resolution failed" as proof that the request was not sent.
         ({ message }: Error) =>
           statusOrFromError<never>({
             code: GRPC_STATUS.unavailable,

@@ -62,7 +62,10 @@ export class GrpcServer {
   readonly #crowding: Crowding;
   readonly #http1: Http1;
   readonly #connections: Set<Connection> = new Set();
-  /** All open sockets, each with a function to call when it closes, or null. */
+  /**
+   * All open sockets. For a plaintext connection to a TLS port, the value is the function that `onPlaintext` returned, which is
+   * called when the socket closes. Otherwise the value is null.
+   */
   readonly #sockets: Map<ServerSocket, (() => void) | null> = new Map();
   readonly #listeners: (TcpServer | TlsServer)[] = [];
   readonly #tlsListeners: TlsServer[] = [];
@@ -99,11 +102,11 @@ export class GrpcServer {
    * a Unix socket.
    */
   async listen(at: ListenAddress, tls: TlsListenerOptions | null): Promise<{ port: number }> {
-    const onThreads =
+    const portOnThreads =
       this.#threadCount > 0 && "port" in at
         ? await this.#listenOnThreads(await this.#openThreads(), at, tls)
         : null;
-    const port = onThreads ?? (await this.#listenOnLoop(at, tls));
+    const port = portOnThreads ?? (await this.#listenOnLoop(at, tls));
     this.#startSweeper();
     return { port };
   }
@@ -187,7 +190,7 @@ export class GrpcServer {
   }
 
   async #listenOnLoop(wanted: ListenAddress, tls: TlsListenerOptions | null): Promise<number> {
-    const create = tls === null ? () => this.#listenPlain() : this.#listenTls(tls);
+    const create = tls === null ? () => this.#createPlainListener() : this.#tlsListenerFactory(tls);
     const add = async (at: ListenAddress, reusePort: boolean): Promise<number> => {
       const listener = create();
       this.#listeners.push(listener);
@@ -200,20 +203,20 @@ export class GrpcServer {
       for (let count = 0; count < LISTENERS_PER_ADDRESS; count++) await add(at, reusePort);
     };
     // `listenShared` opens several listeners on one port. It returns null if the system does not allow that.
-    const shared =
+    const sharedPort =
       this.#manyListeners && "port" in wanted ? await listenShared(wanted, addAll) : null;
-    return shared ?? (await add(wanted, false));
+    return sharedPort ?? (await add(wanted, false));
   }
 
-  #listenPlain(): TcpServer {
+  #createPlainListener(): TcpServer {
     const listener = createTcpServer({ noDelay: true }, (socket) => {
-      if (this.#admit(socket)) this.#detectHttp(socket, this.#deadline(socket));
+      if (this.#admit(socket)) this.#detectHttp(socket, this.#startDeadline(socket));
     });
     return listener;
   }
 
   /** Returns a function that creates a listener. All these listeners share the certificates and the queue of handshakes. */
-  #listenTls(tls: TlsListenerOptions): () => TcpServer {
+  #tlsListenerFactory(tls: TlsListenerOptions): () => TcpServer {
     const secure = createTlsListener(tls, this.#engine.limits.handshakeTimeoutMs, (socket) =>
       this.#serveSecure(socket),
     );
@@ -249,7 +252,7 @@ export class GrpcServer {
   #serveSecure(socket: TLSSocket | ThreadSocket): void {
     if (socket.alpnProtocol === "h2") this.#serveInPlace(socket, null);
     else if (socket.alpnProtocol === "http/1.1") this.#http1.accept(socket, null);
-    else this.#detectHttp(socket, this.#deadline(socket));
+    else this.#detectHttp(socket, this.#startDeadline(socket));
   }
 
   /** Listens with the network threads. Resolves with null if the system does not allow that. */
@@ -275,7 +278,7 @@ export class GrpcServer {
         const onEnd = isPlaintext ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null;
         this.#track(socket, onEnd);
         if (tls === null || isPlaintext)
-          this.#detectHttp(socket, this.#deadline(socket, socket.waitedMs));
+          this.#detectHttp(socket, this.#startDeadline(socket, socket.waitedMs));
         else {
           const { handshakeTimeoutMs } = this.#engine.limits;
           const serveIt = (admitted: ThreadSocket): void => this.#serveSecure(admitted);
@@ -287,7 +290,7 @@ export class GrpcServer {
 
   /** On a port that accepts both TLS and plaintext, tells the two apart by the client's first bytes. */
   #detectTls(socket: Socket, queue: HandshakeQueue, { onPlaintext }: TlsListenerOptions): void {
-    const clearDeadline = this.#deadline(socket);
+    const clearDeadline = this.#startDeadline(socket);
     detectTls(socket, (isTls) => {
       if (isTls) {
         clearDeadline(); // The handshake has its own deadline.
@@ -300,7 +303,7 @@ export class GrpcServer {
   }
 
   /** Closes `socket` after the handshake timeout, unless the returned function is called before. */
-  #deadline(socket: ServerSocket, waitedMs: number = 0): () => void {
+  #startDeadline(socket: ServerSocket, waitedMs: number = 0): () => void {
     const leftMs = Math.max(0, this.#engine.limits.handshakeTimeoutMs - waitedMs);
     return closeAfter(socket, leftMs, this.#crowding);
   }
@@ -328,7 +331,9 @@ export class GrpcServer {
     const address = addressOf(socket); // A closed socket no longer knows it.
     socket.once("close", () => {
       this.#sockets.get(socket)?.();
-      if (this.#sockets.delete(socket) && !this.#draining) this.#onDisconnected?.(address);
+      const wasTracked = this.#sockets.delete(socket);
+      if (wasTracked && !this.#draining) this.#onDisconnected?.(address);
+      // The sockets of network threads are subtracted in `onReleased`.
       if (!(socket instanceof ThreadSocket)) this.#engine.counters.connections--;
       if (this.#sockets.size === 0) for (const resolve of this.#onAllClosed) resolve();
     });

@@ -1,7 +1,13 @@
 /**
- * Remembers the records that a compaction has kept, as runs of neighboring records, each with its share of the hash. The next
- * compaction reads only the runs from which it removes a record, so its cost depends on the number of writes instead of the size
- * of the store.
+ * Lets a compaction skip most of the records that the previous compaction has kept.
+ *
+ * Besides removing records, a compaction computes the checksum of the store's history (HashKV), for which it would have to read
+ * every record that it keeps. So it remembers those records in runs. A run is a series of neighboring records, in the order of
+ * revisions, with their combined checksum. The next compaction reads a run only if it removes one of its records, and otherwise
+ * reuses the checksum. The amount that it reads then depends on the number of writes instead of the size of the store.
+ *
+ * As in etcd, a main revision is the revision of a transaction, which may have several records. A compaction at `main` compacts
+ * the store to that revision.
  */
 import { joinCrc32c } from "../base/checksum.ts";
 import type { HashPart } from "./hash.ts";
@@ -17,7 +23,7 @@ export interface Run extends HashPart {
   readonly records: number;
 }
 
-interface OpenRun {
+interface MutableRun {
   readonly from: number;
   records: number;
   crc: number;
@@ -30,14 +36,14 @@ interface OpenRun {
 export type Step = Run | { readonly from: number; readonly end: number };
 
 export class KeptRuns {
-  /** The compaction's revision, which is the last one that the runs cover; 0 for none. */
-  readonly #main: number;
-  readonly #runs: OpenRun[] = [];
+  /** The revision of the compaction that kept these runs, which is the last revision that they cover; 0 for none. */
+  readonly #compactedMain: number;
+  readonly #runs: MutableRun[] = [];
   /** The `from` of the last call of `add`. */
   #lastFrom = -1;
 
   constructor(main: number) {
-    this.#main = main;
+    this.#compactedMain = main;
   }
 
   /** Adds a record, or a run of an earlier compaction, in the order of revisions. */
@@ -56,11 +62,14 @@ export class KeptRuns {
     return this.#runs.length === 0;
   }
 
-  /** Marks the run from which a compaction at `main` removes a revision of this key, if there is one. */
+  /**
+   * Checks whether the next compaction, at `main`, removes the record that the previous one kept for the key in this slot of the
+   * index. If so, marks the run of that record as touched, which means that it must be read.
+   */
   touch(leaf: Leaf, slot: number, main: number): void {
     const history = leaf.historyAt(slot);
     if (history === null) return;
-    const keptLastTime = keptMain(history, this.#main);
+    const keptLastTime = keptMain(history, this.#compactedMain);
     if (keptLastTime === null) return;
     const keptNow = keptMain(history, main);
     if (keptNow !== keptLastTime) this.#runAt(keptLastTime).isTouched = true;
@@ -79,17 +88,18 @@ export class KeptRuns {
       }
     }
     // The revisions since the previous compaction are in no run, so they are always read.
-    yield { from: readFrom ?? this.#main + 1, end: main + 1 };
+    yield { from: readFrom ?? this.#compactedMain + 1, end: main + 1 };
   }
 
-  #runAt(main: number): OpenRun {
+  /** Finds the run that covers this main revision. */
+  #runAt(main: number): MutableRun {
     let [low, high] = [0, this.#runs.length];
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
-      if ((this.#runs[middle] as OpenRun).from <= main) low = middle;
+      if ((this.#runs[middle] as MutableRun).from <= main) low = middle;
       else high = middle;
     }
-    return this.#runs[low] as OpenRun;
+    return this.#runs[low] as MutableRun;
   }
 }
 

@@ -1,8 +1,13 @@
 /**
- * Reports the size of each key and of its history, in key order. The index has most sizes. Those that it lacks are read from the
- * store, and then stay in the index.
+ * Reports the size of each key and of its history, in key order, for usage reports and for the size limits of prefixes.
  *
- * The walk pins no revision, so no compaction waits for it. Each key counts as it is when the walk reaches it.
+ * The sizes come from the in-memory index, a B+tree in whose leaves each key has a slot. The index may lack sizes, for example
+ * after a start from a checkpoint. Those are read from the store, and then stay in the index.
+ *
+ * The walk over the keys is divided into short slices, so that the member can serve requests in between. It pins no revision, so
+ * no compaction waits for it. Each key counts as it is when the walk reaches it.
+ *
+ * As in etcd, a record is identified by `main`, the revision of its transaction, and `sub`, its position in that transaction.
  */
 import { Bucket } from "../backend/buckets.ts";
 import { LARGE_VALUE_BYTES } from "../backend/values/summary.ts";
@@ -22,23 +27,23 @@ const SLICE_GENERATIONS = 16_384;
 /** Bytes of keys, or of records that are read, in one slice. */
 const SLICE_BYTES = 512 * 1024;
 /**
- * The size that a slice assumes for a record that it must read from LevelDB. With value files, such records are small. Without
- * them, a record may have any size, so this assumption lets a slice read only 16.
+ * The size that a slice assumes for a value before reading it, if large values may be in LevelDB instead of in value files. The
+ * value can then have any size, so a slice reads at most 16 of them.
  */
-const ANY_VALUE_BYTES = SLICE_BYTES / 16;
+const UNBOUNDED_VALUE_BYTES = SLICE_BYTES / 16;
 
 export interface SizeQuery {
   readonly from: Key;
   /** OPEN_END for no bound. */
   readonly end: Key;
-  /** The changes of the main revisions (after, upTo] count as `writes`. */
+  /** The revisions (after, upTo], in which each key's changes are counted. `visit` gets that count as `writes`. */
   readonly writes: { readonly after: number; readonly upTo: number };
   /** `liveBytes` is 0 for a deleted key. */
   readonly visit: (key: Key, liveBytes: number, historyBytes: number, writes: number) => void;
 }
 
 /** A record whose size the index lacks. */
-interface Unsized {
+interface UnsizedRecord {
   readonly key: Key;
   readonly main: number;
   readonly sub: number;
@@ -60,7 +65,7 @@ export async function measureKeys(
 ): Promise<void> {
   const endSlice = async (next: Key | null): Promise<void> => {
     await pause(next);
-    if (core.closed) throw closed();
+    if (core.closed) throw closedError();
   };
   for (let from: Key | null = query.from; from !== null;) {
     const { next, isUnsized } = measureSlice(core.index, { ...query, from });
@@ -73,7 +78,10 @@ export async function measureKeys(
   }
 }
 
-/** Visits a slice of keys. `next` is where to continue, or null at the end; with `isUnsized`, the index lacks a size there. */
+/**
+ * Visits one slice of keys. Returns `next`, the key at which to continue, or null at the end. `isUnsized` means that the slice
+ * stopped early, because the index lacks a size of that key.
+ */
 export function measureSlice(
   index: TreeIndex,
   { from, end, writes, visit }: SizeQuery,
@@ -99,7 +107,7 @@ export function measureSlice(
         return false;
       }
       const live = leaf.isLive(slot) ? (leaf.sizes[slot] as number) : 0;
-      visit(key, live, Math.max(0, bytes - live), changesOf(leaf, slot, writes));
+      visit(key, live, Math.max(0, bytes - live), countChanges(leaf, slot, writes));
     }
     keys += endSlot - first;
     keyBytes += leaf.keys.size;
@@ -118,36 +126,39 @@ function generationsAt(leaf: Leaf, slot: number): number {
 
 /** The size of all records of the key; -1 if one is not known. */
 function totalBytes(leaf: Leaf, slot: number): number {
-  if (leaf.sizes[slot] === 0 && leaf.isLive(slot)) return -1;
+  const lacksNewestSize = leaf.sizes[slot] === 0 && leaf.isLive(slot);
+  if (lacksNewestSize) return -1;
   let generation = leaf.historyAt(slot);
   if (generation === null) return leaf.sizes[slot] as number;
   let bytes = 0;
   for (; generation !== null; generation = generation.older) {
-    if (generation.sized < generation.mains.length) return -1;
+    const lacksSomeSizes = generation.sized < generation.mains.length;
+    if (lacksSomeSizes) return -1;
     bytes += generation.bytes;
   }
   return bytes;
 }
 
 /** Counts the key's changes in the main revisions (after, upTo]. */
-function changesOf(leaf: Leaf, slot: number, { after, upTo }: SizeQuery["writes"]): number {
+function countChanges(leaf: Leaf, slot: number, { after, upTo }: SizeQuery["writes"]): number {
   const newest = leaf.mains[slot] as number;
   if (newest <= after) return 0;
   let generation = leaf.historyAt(slot);
   if (generation === null) return newest <= upTo ? 1 : 0;
   let changes = 0;
   for (; generation !== null; generation = generation.older) {
-    const before = generation.search(after, SUB_MAX);
-    changes += generation.search(upTo, SUB_MAX) - before;
+    // `search` returns the position of the last change at or before a revision, or -1 if the generation has none.
+    const lastBeforeInterval = generation.search(after, SUB_MAX);
+    changes += generation.search(upTo, SUB_MAX) - lastBeforeInterval;
     // This generation reaches back to `after`, so the older ones have no change in the interval.
-    if (before >= 0) break;
+    if (lastBeforeInterval >= 0) break;
   }
   return changes;
 }
 
 /** The records without a size in a slice of keys. One key may have millions, so they are found as they are needed. */
-function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsized, void> {
-  const newest: Unsized[] = [];
+function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<UnsizedRecord, void> {
+  const newest: UnsizedRecord[] = [];
   const histories: (readonly [Key, Generation])[] = [];
   let keys = 0;
   let keyBytes = 0;
@@ -182,11 +193,11 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
 }
 
 /** Adds the sizes of a slice of `records` to the index. Returns false if no records were left. */
-async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<boolean> {
+async function readSizes(core: Core, records: Iterator<UnsizedRecord, void>): Promise<boolean> {
   const { values } = core.backend;
   const areLargeValuesInFiles = values.usesValueFiles && values.isConverted;
-  const assumedValueBytes = areLargeValuesInFiles ? LARGE_VALUE_BYTES : ANY_VALUE_BYTES;
-  const sizes: (readonly [Unsized, number])[] = [];
+  const assumedValueBytes = areLargeValuesInFiles ? LARGE_VALUE_BYTES : UNBOUNDED_VALUE_BYTES;
+  const sizes: (readonly [UnsizedRecord, number])[] = [];
   const reads: Uint8Array[] = [];
   for (let bytes = 0; bytes < SLICE_BYTES && sizes.length < SLICE_KEYS;) {
     const { done, value: record } = records.next();
@@ -201,28 +212,33 @@ async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<
   }
   const payloads = await core.buffer.getMany(Bucket.keys, reads).catch((error: unknown) => {
     core.onDamage(error);
-    throw core.closed ? closed() : error;
+    throw core.closed ? closedError() : error;
   });
-  let read = 0;
+  let nextPayload = 0;
   for (const [record, size] of sizes) {
-    // The record may be missing, because a compaction removes it before it drops the revision from the index. Until then, any
-    // size will do except 0, which means unknown.
-    noteSize(core.index, record, size >= 0 ? size : (payloads[read++]?.length ?? 1));
+    // The payload may be missing, because a compaction removes a record before it drops the revision from the index. Until then,
+    // the record counts as 1 byte, because 0 would mean that its size is still unknown.
+    noteSize(core.index, record, size >= 0 ? size : (payloads[nextPayload++]?.length ?? 1));
   }
   return sizes.length > 0;
 }
 
 /** Stores a size in the index. Does nothing if a write, a compaction or another walk has changed the entry meanwhile. */
-function noteSize(index: TreeIndex, { key, main, sub, generation }: Unsized, bytes: number): void {
+function noteSize(
+  index: TreeIndex,
+  { key, main, sub, generation }: UnsizedRecord,
+  bytes: number,
+): void {
   if (generation === null) {
     index.sizeRead(key, main, sub, bytes);
     return;
   }
+  // A generation accepts only the size of its newest revision that has none yet.
   const at = generation.mains.length - generation.sized - 1;
   if (at >= 0 && generation.mains[at] === main && generation.subAt(at) === sub)
     generation.addSize(bytes);
 }
 
-function closed(): QuorateError {
+function closedError(): QuorateError {
   return new QuorateError("unavailable", "the store was closed while its keys were counted");
 }

@@ -4,6 +4,9 @@
  *
  * Two things can make entries disappear. They are released when their segment is no longer needed, and replaced when a new leader
  * overwrites the end of the log.
+ *
+ * A batch is valid only if its header has the right salt and generation. The salt is a random number that all batches of one log
+ * share. The generation is the segment's number, which changes when its file is reused.
  */
 import { assertDefined } from "../base/assert.ts";
 import { EMPTY } from "../base/bytes.ts";
@@ -48,7 +51,10 @@ export class SegmentReader {
   readonly #memory: Uint8Array | undefined;
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
-  /** Whether the source lacked some of the bytes that were requested last. */
+  /**
+   * Whether the last call of `bytes` returned fewer bytes than requested. If `batch` returns null, this tells a batch that the
+   * source does not have from one that is invalid.
+   */
   hasMissed = false;
 
   /** `memory` is used as the window whenever it is large enough. */
@@ -80,6 +86,7 @@ export class SegmentReader {
     return this.#window.subarray(start, start + length);
   }
 
+  /** Returns the location that the header of a batch at `offset` must agree with. */
   placeOf(offset: number, salt: number | null): BatchLocation {
     return { salt, generation: this.generation, offset, room: this.size - offset };
   }
@@ -100,9 +107,10 @@ export class SegmentReader {
 }
 
 const READ_WINDOW_BYTES = 128 * 1024;
-/** Larger, because each load takes several turns of the event loop. */
+/** The window of `loadRange`. It is larger, because an asynchronous read takes several turns of the event loop. */
 const LOAD_WINDOW_BYTES = 1024 * 1024;
-const SPARE_BYTES_MAX = 4 * 1024 * 1024;
+/** `EntryMemory` drops a buffer that has grown beyond this size, instead of reusing it. */
+const REUSED_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
  * Reusable memory for a caller that reads entries all the time. With new buffers for each read, V8 would run a full garbage
@@ -115,7 +123,7 @@ export class EntryMemory {
 
   /** Frees the memory for reuse. Everything that was copied before may be overwritten from now on. */
   clear(): void {
-    if (this.#bytes.length > SPARE_BYTES_MAX) this.#bytes = new Uint8Array(0);
+    if (this.#bytes.length > REUSED_BYTES_MAX) this.#bytes = new Uint8Array(0);
     this.#used = 0;
   }
 
@@ -135,9 +143,13 @@ export class EntryMemory {
 }
 
 /**
- * Reads entries in [from, end): at least one, then as many as fit in `bytesMax` of data. Verifies each batch that it reads. Stops
- * at the first batch that the source does not have, even if the result is then empty. Returns null if `from` was released. With
- * `memory`, the entries are valid until that is used again. Invariant: from < end <= last + 1.
+ * Reads entries in [from, end), and verifies each batch that it reads. Invariant: from < end <= map.last + 1.
+ *
+ * - Normally it returns the first entry, and then as many as fit in `bytesMax` of data.
+ * - It stops early at a batch that the source does not have, even if the result is then empty.
+ * - It returns null if `from` was released.
+ *
+ * With `memory`, the entries stay valid only until that memory is used again.
  */
 export function readRange(
   device: Source,
@@ -194,20 +206,24 @@ export async function loadRange(
   salt: number,
   range: EntryRange,
 ): Promise<readonly Entry[]> {
-  const first = map.find(range.from);
-  if (first === null) return [];
+  const firstBatch = map.find(range.from);
+  if (firstBatch === null) return [];
   const lastIndex = (range.end - 1) as Index;
-  const last = assertDefined(map.find(lastIndex), "only durable entries are read");
+  const lastBatch = assertDefined(map.find(lastIndex), "only durable entries are read");
   // Replacing an entry also replaces all later ones, and the new entries go into a new batch. So if the last entry of the range
   // is still in the same batch, none of the range was replaced.
   const isIntact = (): boolean => {
-    const now = map.find(lastIndex);
-    return range.from >= map.first && now?.segment === last.segment && now.offset === last.offset;
+    const current = map.find(lastIndex);
+    const isInSameBatch =
+      current?.segment === lastBatch.segment && current.offset === lastBatch.offset;
+    return range.from >= map.first && isInSameBatch;
   };
-  const { segment, offset } = first;
+  const { segment, offset } = firstBatch;
   const room = segment.size - offset;
-  // The size of the last batch is not known before it is read, so `READ_WINDOW_BYTES` are allowed for it.
-  const wanted = last.segment === segment ? last.offset - offset + READ_WINDOW_BYTES : room;
+  // Read to the end of the last batch, or to the end of this segment if that batch is in a later one. The size of the last batch
+  // is not known before it is read, so `READ_WINDOW_BYTES` are allowed for it.
+  const wanted =
+    lastBatch.segment === segment ? lastBatch.offset - offset + READ_WINDOW_BYTES : room;
   let window: Uint8Array = EMPTY;
   try {
     window = await device.load(segment.name, offset, Math.min(wanted, room, LOAD_WINDOW_BYTES));

@@ -43,6 +43,7 @@ const ON_DEMAND: Plugin = {
   name: "on-demand",
   setup(bundler) {
     bundler.onResolve({ filter: /^[^.]/ }, ({ path, kind, namespace }) => {
+      // The stub's own `require` stays in the bundle, and loads the package at run time.
       if (namespace === "on-demand") return { path, external: true };
       return kind.startsWith("dynamic") && PACKAGES.includes(path)
         ? { path, namespace: "on-demand" }
@@ -55,7 +56,7 @@ const ON_DEMAND: Plugin = {
 };
 
 export interface Scripts {
-  /** By name. */
+  /** The text of each file that is embedded in the executable, by file name. */
   readonly assets: ReadonlyMap<string, string>;
   readonly licenses: string;
 }
@@ -72,6 +73,7 @@ export async function bundleScripts(): Promise<Scripts> {
   const program = await build({
     ...common,
     entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),
+    // Only a checkout bundles the console's page at run time. The executable has the finished page among its assets.
     external: ["*/bundle-page.ts"],
     plugins: [WITHOUT_FILES, ON_DEMAND, plainMembers],
   });
@@ -84,6 +86,7 @@ export async function bundleScripts(): Promise<Scripts> {
     ).map((name) => ({ in: require.resolve(name), out: basename(assetOfPackage(name), ".cjs") })),
     outExtension: { ".js": ".cjs" },
   });
+  // The loader runs first in each thread, and makes all other modules load from the embedded assets.
   const loader = await build({
     ...unsplit,
     format: "iife",

@@ -3,7 +3,7 @@ import { misspelled } from "../../../src/base/nearest.ts";
 import { asCalled } from "../../runtime/program.ts";
 
 /** Maps command words of other tools, and of etcdctl's API version 2, to the Quorate command that the user probably means. */
-const MEANT: readonly (readonly [words: readonly string[], command: string])[] = [
+const MEANT_COMMANDS: readonly (readonly [words: readonly string[], command: string])[] = [
   [["set", "mk", "update", "write"], "quorate ctl put"],
   [["read", "cat"], "quorate ctl get"],
   [["ls", "list", "keys"], 'quorate ctl get --prefix "" --keys-only'],
@@ -19,7 +19,7 @@ const MEANT: readonly (readonly [words: readonly string[], command: string])[] =
 ];
 
 /** Commands of etcd's programs that Quorate does not have, with what to do instead. */
-const ABSENT: ReadonlyMap<string, string> = new Map([
+const ABSENT_COMMANDS: ReadonlyMap<string, string> = new Map([
   ["datascale", "etcd's own etcdctl can run it against Quorate"],
   ["gateway", "etcd's own program can run it in front of Quorate"],
   ["grpc-proxy", "etcd's own program can run it in front of Quorate"],
@@ -28,7 +28,7 @@ const ABSENT: ReadonlyMap<string, string> = new Map([
 
 /** If `word` is a command of etcd that Quorate lacks, returns advice for the end of an error message. Otherwise returns null. */
 export function absence(word: string): string | null {
-  const advice = ABSENT.get(word);
+  const advice = ABSENT_COMMANDS.get(word);
   return advice === undefined ? null : `Quorate does not have it; ${advice}`;
 }
 
@@ -41,15 +41,19 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["keep-alive", "renew"],
 ];
 
-/** The whole command that is usually meant by these words; null if there is none. */
+/**
+ * Returns the whole command that these words usually mean, or null if there is none. If the program was started under one of
+ * etcd's names, such as `etcdctl`, the command uses etcd's program too.
+ */
 export function meantBy(words: string): string | null {
-  const command = MEANT.find(([known]) => known.includes(words))?.[1];
+  const command = MEANT_COMMANDS.find(([known]) => known.includes(words))?.[1];
   return command === undefined ? null : asCalled(command);
 }
 
 /** Returns the one of `names` that `word` is a synonym or a misspelling of, or null if none is close. */
 export function similar(word: string, names: readonly string[]): string | null {
-  const synonym = SYNONYMS.find((all) => all.includes(word))?.find((one) => names.includes(one));
+  const sameVerbs = SYNONYMS.find((verbs) => verbs.includes(word));
+  const synonym = sameVerbs?.find((verb) => names.includes(verb));
   return synonym ?? misspelled(word, names);
 }
 

@@ -9,7 +9,8 @@ import { replaceFile } from "../../../src/process/replace-file.ts";
 
 const DRAFT_SUFFIX = /\.[\da-f]{8}\.part$/;
 /**
- * A draft (the file of an unfinished download) counts as abandoned after this time without a write. Live downloads write often.
+ * A draft (the file of an unfinished download) counts as abandoned after this time without a write. A download that is still
+ * running writes much more often.
  */
 const ABANDONED_MS = 3_600_000;
 
@@ -41,7 +42,7 @@ export async function saveSnapshot(
     }
   }
   const write = async (file: FileHandle): Promise<void> => {
-    // The time of the new draft serves as "now", because the file system may be on another machine with another clock.
+    // The new draft's modification time serves as "now", because the file system may be on another machine with another clock.
     const { mtimeMs } = await file.stat();
     await deleteDrafts(path, mtimeMs - ABANDONED_MS).catch(() => {});
     for await (const bytes of checkedSnapshot(receive(), path)) await file.writeFile(bytes);

@@ -1,4 +1,7 @@
-/** A snapshot file: an etcd database, followed by its SHA-256 checksum. */
+/**
+ * Opens a snapshot file for the commands that work without a cluster, such as `quorate snapshot status`. The file is an etcd
+ * database, followed by its SHA-256 checksum. A database that was copied from etcd's data directory has no checksum.
+ */
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { QuorateError, codeOf } from "../../../src/base/errors.ts";
@@ -31,7 +34,7 @@ export class SnapshotFile {
       return new SnapshotFile(path, handle, database, databaseBytes, hasDigest);
     } catch (error) {
       await handle.close();
-      throw named(path, error);
+      throw withPathInMessage(path, error);
     }
   }
 
@@ -54,11 +57,11 @@ export class SnapshotFile {
   }
 
   /**
-   * Resolves with the SHA-256 of the database. `stored` says how to treat the checksum at the end of the file. Rejects with
+   * Resolves with the SHA-256 of the database. `policy` says how to treat the checksum at the end of the file. Rejects with
    * "corruption" if that checksum differs and is not `ignored`, and with "configuration" if it is missing but `required`.
    */
-  async checkDigest(io: CommandIo, stored: "required" | "ifPresent" | "ignored"): Promise<Buffer> {
-    if (!this.#hasDigest && stored === "required") {
+  async checkDigest(io: CommandIo, policy: "required" | "ifPresent" | "ignored"): Promise<Buffer> {
+    if (!this.#hasDigest && policy === "required") {
       throw new QuorateError(
         "configuration",
         `${this.path} has no checksum at its end: it is truncated, or was copied from a data directory, in which case add --skip-hash-check`,
@@ -72,7 +75,7 @@ export class SnapshotFile {
       progress.add(length);
     }
     const digest = hash.digest();
-    if (!this.#hasDigest || stored === "ignored") return digest;
+    if (!this.#hasDigest || policy === "ignored") return digest;
     if (digest.equals(await readAt(this.#handle, this.#databaseBytes, DIGEST_BYTES))) return digest;
     throw new QuorateError(
       "corruption",
@@ -85,7 +88,7 @@ export class SnapshotFile {
     try {
       return await work(this.database);
     } catch (error) {
-      throw named(this.path, error);
+      throw withPathInMessage(this.path, error);
     }
   }
 
@@ -106,15 +109,16 @@ async function openFile(path: string): Promise<FileHandle> {
   } catch (error) {
     const code = codeOf(error) ?? "";
     const reason = code === "ENOENT" ? "does not exist" : `cannot be read (${code})`;
-    const isEtcds = path.endsWith("member/snap/db") && ["ENOENT", "ENOTDIR"].includes(code);
-    const hint = isEtcds
+    const isMissingEtcdDatabase =
+      path.endsWith("member/snap/db") && ["ENOENT", "ENOTDIR"].includes(code);
+    const hint = isMissingEtcdDatabase
       ? ": Quorate has no such file, but 'snapshot restore' also takes the data directory itself"
       : "";
     throw new QuorateError("configuration", `${path} ${reason}${hint}`, error);
   }
 }
 
-function named(path: string, error: unknown): unknown {
+function withPathInMessage(path: string, error: unknown): unknown {
   if (!(error instanceof QuorateError) || error.message.startsWith(path)) return error;
   return new QuorateError(error.code, `${path}: ${error.message}`, error);
 }

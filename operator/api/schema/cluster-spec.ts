@@ -31,6 +31,7 @@ const RULES: readonly Rule[] = [
     fieldPath: ".replicas",
   },
   {
+    // If the quota is set and both values are valid quantities, the size must be greater than quota + quota.
     rule:
       `!has(${QUOTA}) || !${isQuantity(QUOTA)} || !${isQuantity("self.storage.size")} || ` +
       `${asQuantity("self.storage.size")}.compareTo(${asQuantity(QUOTA)}.add(${asQuantity(QUOTA)})) > 0`,

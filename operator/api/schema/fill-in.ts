@@ -1,9 +1,9 @@
-/** Fills in the defaults of a schema. Pure. */
+/** Fills in the defaults of a custom resource's schema, when the operator reads a spec and when the CRDs are generated. Pure. */
 import type { Json, JsonObject, Node, ObjectNode } from "./node.ts";
 
 /**
- * Which defaults to fill in. `kept` selects the defaults that the API server stores in the object. `all` adds the `implied`
- * defaults, which only the operator uses.
+ * Which defaults to fill in. A field's schema can have two kinds: `value`, which the API server stores in the object, and
+ * `implied`, which only the operator uses. "kept" selects the first kind, and "all" selects both.
  */
 export type Extent = "kept" | "all";
 

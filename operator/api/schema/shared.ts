@@ -2,7 +2,7 @@
 import type { IntegerNode, ListNode, Node, ObjectNode, Pattern, Rule, StringNode } from "./node.ts";
 import { choice, int64, list, map, object, string, time } from "./node.ts";
 
-const LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
+const DNS_LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 
 export const DURATION: Pattern = {
   regex: "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$",
@@ -30,7 +30,7 @@ type StringOptions = Partial<Omit<StringNode, "kind" | "doc">>;
 
 export function dnsLabel(doc: string, options: StringOptions = {}): StringNode {
   const pattern = {
-    regex: `^${LABEL}$`,
+    regex: `^${DNS_LABEL}$`,
     says: "must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit",
   };
   return string(doc, { pattern, maxLength: 63, minLength: 1, ...options });
@@ -38,15 +38,15 @@ export function dnsLabel(doc: string, options: StringOptions = {}): StringNode {
 
 export function dnsSubdomain(doc: string, options: StringOptions = {}): StringNode {
   const pattern = {
-    regex: `^${LABEL}(\\.${LABEL})*$`,
+    regex: `^${DNS_LABEL}(\\.${DNS_LABEL})*$`,
     says: "must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit",
   };
   return string(doc, { pattern, maxLength: 253, minLength: 1, ...options });
 }
 
 /**
- * Returns the schema of a duration. Any additional `rules` must accept strings that are not durations, because the field's
- * pattern already rejects those with a clear message.
+ * Returns the schema of a duration, with `value` as its default. Any additional `rules` must accept strings that are not
+ * durations, because the field's pattern already rejects those with a clear message.
  */
 export function duration(
   doc: string,
@@ -55,7 +55,7 @@ export function duration(
   return string(doc, { pattern: DURATION, maxLength: 32, ...options });
 }
 
-/** Returns a CEL expression that tests whether a string is a duration. Use it before calling `duration()` in a rule. */
+/** Returns a CEL expression that tests whether a string is a duration. A rule tests this before it calls CEL's `duration()`. */
 export function isDuration(expression: string): string {
   return `${expression}.matches(${celString(DURATION.regex)})`;
 }
@@ -287,7 +287,7 @@ export function observedGeneration(): IntegerNode {
   );
 }
 
-/** Limits the length of an object's name, so that longer names can be derived from it. */
+/** Requires an object's name to be a short DNS label that begins with a letter, so that longer names can be derived from it. */
 export function nameRule(maxLength: number, why: string): Rule {
   return {
     rule: `self.metadata.name.size() <= ${maxLength} && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')`,
@@ -297,5 +297,5 @@ export function nameRule(maxLength: number, why: string): Rule {
   };
 }
 
-/** The longest name of a QuorateBackup or a QuorateTask. */
+/** The longest name of a QuorateBackup or a QuorateTask. It leaves room for derived names, such as that of a Job. */
 export const REQUEST_NAME_MAX = 52;

@@ -28,6 +28,7 @@ export interface Attached {
   readonly labels: Readonly<Record<string, string>>;
 }
 
+/** Adds nothing to the pod. Other values spread it, and set only the fields that they need. */
 export const NOTHING: Attached = {
   args: [],
   volumes: [],
@@ -37,7 +38,7 @@ export const NOTHING: Attached = {
   labels: {},
 };
 
-/** Mounts a Secret. `arg` is the flag that tells the Job's program where the mounted file is. */
+/** Mounts a Secret as the volume `name`. `arg` is the flag that tells the Job's program where the mounted file is. */
 export function attachSecret(
   name: string,
   secretName: string,

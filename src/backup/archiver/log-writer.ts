@@ -3,9 +3,9 @@
  * while it uploads the previous one. Several archivers may store the same log at once, and each ends its segments at other
  * entries.
  *
- * A segment also has marks, each of which says that an entry was the cluster's last one at a certain time. A mark may arrive
- * after its entry. `Timeline` decides which marks are stored. While the cluster is idle, marks are stored in a tail, a segment
- * without entries.
+ * Entries have no timestamps, so a restore to a point in time relies on marks. A mark says that an entry was the cluster's last
+ * one at a certain time. Members send marks in the stream of entries, and a mark may arrive after its entry. `Timeline` decides
+ * which marks are stored in the segments. While the cluster is idle, marks are stored in a tail, a segment without entries.
  */
 import { randomBytes } from "node:crypto";
 import type { LogBatch } from "../../client/client.ts";
@@ -26,9 +26,9 @@ import { Timeline } from "./timeline.ts";
 
 /** A segment is closed at this size, so that archiver and restore need little memory. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
-/** Tells the timeline that the time of some entries is unknown. */
+/** `Timeline.onMissed` takes a time at which entries without a mark existed. This value means that no such time is known. */
 const UNKNOWN_MS = 0;
-/** The time of a mark that has lost its real time. It is earlier than any real time. */
+/** Replaces the time of a mark that a wrong clock has put in the future. It is earlier than any real time. */
 const PLACEHOLDER_MS = 1;
 /** A `SegmentBuilder` raises the times of marks to a lower bound. This bound raises none. */
 const NO_LOWER_BOUND_MS = 0;
@@ -54,15 +54,15 @@ export class LogWriter {
   #builder: SegmentBuilder;
   #timeline: Timeline;
   /** The last entry that is stored. */
-  #stored: LogPosition;
+  #lastStored: LogPosition;
   #markedIndex: number;
   /** The upload of a segment that is in progress; null if there is none. */
-  #storing: Promise<void> | null = null;
+  #upload: Promise<void> | null = null;
 
   constructor(options: LogWriterOptions) {
     const { clusterId, position, mark } = options;
     this.#options = options;
-    this.#stored = position;
+    this.#lastStored = position;
     this.#markedIndex = mark?.index ?? 0;
     this.#timeline = new Timeline(mark);
     this.#builder = new SegmentBuilder(clusterId, position, NO_LOWER_BOUND_MS);
@@ -84,7 +84,10 @@ export class LogWriter {
     return this.#builder.lastIndex + 1;
   }
 
-  /** The first entry whose mark has not arrived yet. A member sends a mark only together with its entry. */
+  /**
+   * The first entry whose mark has not arrived yet. A new stream must read again from here, because a member sends marks only for
+   * the entries of that stream.
+   */
   get unmarkedIndex(): number {
     return (this.#timeline.last?.index ?? this.#builder.lastIndex) + 1;
   }
@@ -94,10 +97,10 @@ export class LogWriter {
   }
 
   get storedIndex(): number {
-    return this.#stored.index;
+    return this.#lastStored.index;
   }
 
-  /** The last stored entry whose time is stored too. */
+  /** The last stored entry whose mark is stored too. Unlike for `unmarkedIndex`, a mark that has only arrived does not count. */
   get markedIndex(): number {
     return this.#markedIndex;
   }
@@ -150,20 +153,22 @@ export class LogWriter {
 
   /** Begins to store what was added, unless a segment is being stored already. */
   begin(): void {
-    if (this.#storing !== null || this.#builder.entryCount === 0) return;
+    if (this.#upload !== null || this.#builder.entryCount === 0) return;
     const { time } = this.#options;
     const first = this.#builder.lastIndex - this.#builder.entryCount + 1;
     const segment = this.#builder.build();
-    this.#storing = this.#store(first, segment).finally(() => {
-      this.#storing = null;
+    this.#upload = this.#store(first, segment).finally(() => {
+      this.#upload = null;
     });
-    this.#storing.catch(() => {}); // thrown by `settle`
-    if (this.#timeline.isAhead(time.now())) this.#restartTimeline(segment.last);
+    this.#upload.catch(() => {}); // thrown by `settle`
+    const isLastMarkInFuture = this.#timeline.isAhead(time.now());
+    if (isLastMarkInFuture) this.#restartTimeline(segment.last);
   }
 
   /**
-   * Starts a new timeline after a wrong clock has put the stored times in the future. The last mark loses its time. Times may go
-   * back only between two segments, so `segmentEnd` must be the last entry of the segment that was just closed.
+   * Starts a new timeline after a wrong clock has put the stored marks in the future. The new timeline gets the last mark without
+   * its time, so that further marks can have the correct, earlier times. Times may go back only between two segments, so
+   * `segmentEnd` must be the last entry of the segment that was just closed.
    */
   #restartTimeline(segmentEnd: LogPosition): void {
     const { clusterId, onBreak } = this.#options;
@@ -177,7 +182,7 @@ export class LogWriter {
 
   /** Waits for the segment that is being stored. */
   async settle(): Promise<void> {
-    await this.#storing;
+    await this.#upload;
   }
 
   /** Stores everything that was added. */
@@ -189,7 +194,7 @@ export class LogWriter {
 
   /** Whether the mark of the last stored entry arrived after its segment was stored, and no entry has followed to carry it. */
   get hasLateMark(): boolean {
-    return this.#isIdle && this.#markedIndex < this.#stored.index;
+    return this.#isIdle && this.#markedIndex < this.#lastStored.index;
   }
 
   /**
@@ -200,14 +205,14 @@ export class LogWriter {
     const { archive, folder, clusterId, clocks, signal } = this.#options;
     if (!this.#isIdle) return null;
     this.#repeatLastMark();
-    const [last, idle] = [this.#stored, this.#timeline.idleMark];
+    const [last, idle] = [this.#lastStored, this.#timeline.idleMark];
     const marks = [...this.#builder.marks, ...(idle === null ? [] : [idle])];
     const mark = marks.at(-1) ?? null;
-    // Until the object store's clock is known, a random suffix forces a new object, whose modification time reveals that clock.
-    // The name might otherwise never change: it contains the last trusted time, and a member's time is trusted only if another
-    // clock agrees with it.
-    const uid = clocks.knowsStore ? "" : randomBytes(4).toString("hex");
-    const key = tailKey(folder, last.index, mark?.unixMs ?? 0, uid);
+    // A member's time is trusted only if the archiver's or the object store's clock agrees with it. The object store's clock is
+    // read from the modification time of a new object. But a tail is named after the last trusted time, so without that clock,
+    // there might never be a new object. Until the clock is known, a random suffix therefore makes each name new.
+    const suffix = clocks.knowsStore ? "" : randomBytes(4).toString("hex");
+    const key = tailKey(folder, last.index, mark?.unixMs ?? 0, suffix);
     await archive.create(key, encodeSegment(clusterId, last, [], marks), signal, clocks);
     this.#markedIndex = Math.max(this.#markedIndex, last.index);
     return mark;
@@ -215,8 +220,8 @@ export class LogWriter {
 
   /** Whether all entries are stored, and the mark of the last one has arrived. */
   get #isIdle(): boolean {
-    const isStored = this.#storing === null && this.#builder.entryCount === 0;
-    return isStored && this.#timeline.last?.index === this.#stored.index;
+    const isStored = this.#upload === null && this.#builder.entryCount === 0;
+    return isStored && this.#timeline.last?.index === this.#lastStored.index;
   }
 
   /**
@@ -243,7 +248,7 @@ export class LogWriter {
       if (!isIntact)
         onBreak(`${archive.objects.uri(key)} is damaged, and the store does not replace it`);
     });
-    this.#stored = last;
+    this.#lastStored = last;
     this.#markedIndex = Math.max(this.#markedIndex, segment.mark?.index ?? 0);
     onStored(segment);
   }

@@ -1,6 +1,7 @@
 /**
- * Implements `transfer backup`, which streams a member's snapshot to an object store and verifies it. The manifest, a file that
- * describes the snapshot, is written last, so a backup is complete if its manifest exists.
+ * Implements `quorate-operator transfer backup`, which runs in a backup Job. It streams a member's snapshot to an object store
+ * and verifies it. The manifest, a file that describes the snapshot, is written last, so a backup is complete if its manifest
+ * exists.
  */
 import { dirname, normalize } from "node:path";
 import {
@@ -42,7 +43,7 @@ export interface BackupOptions {
 /** Makes the backup. If a previous attempt completed the backup but its result was lost, returns that result again. */
 export async function runBackup(options: BackupOptions): Promise<BackupResult> {
   const { store, backup, signal, log } = options;
-  const began = options.now();
+  const beganMs = options.now();
   const folder = folderOf(options.path, backup.name, backup.uid);
   const existing = await readManifest(store, folder, signal);
   if (existing !== null && existing.backup.uid !== backup.uid)
@@ -62,7 +63,7 @@ export async function runBackup(options: BackupOptions): Promise<BackupResult> {
   }
   if (isNewUpload) {
     const text = encodeManifest(manifest);
-    await store.put(manifestKey(folder), once(text), { owner: backup.uid, signal });
+    await store.put(manifestKey(folder), asStream(text), { owner: backup.uid, signal });
   }
   return {
     kind: "backup",
@@ -76,7 +77,7 @@ export async function runBackup(options: BackupOptions): Promise<BackupResult> {
     storedBytes: manifest.storedBytes,
     sha256: manifest.storedSha256,
     verified: options.verify,
-    seconds: Math.ceil((options.now() - began) / 1000),
+    seconds: Math.ceil((options.now() - beganMs) / 1000),
   };
 }
 
@@ -156,7 +157,7 @@ export async function storeSnapshot(
   );
   const { index, term } = await source.position();
   const key = snapshotKey(folder, compression);
-  const { plain, stored } = await send(source, store, key, options);
+  const { plain, stored } = await streamToStore(source, store, key, options);
   log(`stored ${store.uri(key)}: ${stored.bytes} bytes, uncompressed ${plain.bytes}`);
   return {
     formatVersion: 1,
@@ -166,6 +167,7 @@ export async function storeSnapshot(
     serverVersion: options.serverVersion ?? member.version,
     member: member.name,
     revision: source.revision,
+    // The index is 0 if the server does not report the snapshot's position in the log, as with etcd.
     ...(index === 0 ? {} : { index, term }),
     authEnabled: source.authEnabled,
     created,
@@ -178,7 +180,7 @@ export async function storeSnapshot(
   };
 }
 
-async function send(
+async function streamToStore(
   source: Source,
   store: ObjectStore,
   key: string,
@@ -194,6 +196,6 @@ async function send(
   return { plain, stored };
 }
 
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
+async function* asStream(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
   yield bytes;
 }

@@ -1,4 +1,4 @@
-/** Reads a stored snapshot and compares its hashes with the expected ones. */
+/** Reads a snapshot from an object store and compares its hashes with the expected ones, for backups, restores, and archives. */
 import type { ObjectStore } from "../store.ts";
 import { TransferError } from "./result.ts";
 import { Meter, checkedSnapshot, drain, decompressed } from "./streams.ts";
@@ -21,35 +21,35 @@ export interface VerifiedSnapshot {
 
 /**
  * Yields a stored snapshot without its compression. Throws "SnapshotDamaged" at the end unless the hashes are as expected.
- * Otherwise calls `onRead`.
+ * If they are, calls `onVerified`.
  */
 export async function* readSnapshot(
   store: Pick<ObjectStore, "uri" | "get">,
   key: string,
   expected: ExpectedHashes,
   signal: AbortSignal,
-  onRead: (read: VerifiedSnapshot) => void,
+  onVerified: (found: VerifiedSnapshot) => void,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const what = store.uri(key);
+  const uri = store.uri(key);
   const stored = new Meter();
   const plain = new Meter();
-  const bytes = decompressed(stored.through(store.get(key, signal)), what);
-  yield* checkedSnapshot(plain.through(bytes), what);
-  const read: VerifiedSnapshot = {
+  const bytes = decompressed(stored.through(store.get(key, signal)), uri);
+  yield* checkedSnapshot(plain.through(bytes), uri);
+  const found: VerifiedSnapshot = {
     sizeBytes: plain.bytes,
     sha256: plain.sha256(),
     storedBytes: stored.bytes,
     storedSha256: stored.sha256(),
   };
-  const isOther =
-    (expected.sha256 !== null && expected.sha256 !== read.storedSha256) ||
-    (expected.plainSha256 !== null && expected.plainSha256 !== read.sha256);
-  if (isOther)
+  const hasWrongHash =
+    (expected.sha256 !== null && expected.sha256 !== found.storedSha256) ||
+    (expected.plainSha256 !== null && expected.plainSha256 !== found.sha256);
+  if (hasWrongHash)
     throw new TransferError(
       "SnapshotDamaged",
-      `${what} differs from the file that was stored: its SHA-256 is now ${read.storedSha256}`,
+      `${uri} differs from the file that was stored: its SHA-256 is now ${found.storedSha256}`,
     );
-  onRead(read);
+  onVerified(found);
 }
 
 /** Fetches a damaged file once more, since it may have been damaged on the way. */
@@ -72,8 +72,9 @@ export async function verifySnapshot(
   expected: ExpectedHashes,
   signal: AbortSignal,
 ): Promise<VerifiedSnapshot> {
-  let read: VerifiedSnapshot | null = null;
-  await drain(readSnapshot(store, key, expected, signal, (found) => (read = found)));
-  if (read === null) throw new TransferError("Failed", `${store.uri(key)} was not read completely`);
-  return read;
+  let verified: VerifiedSnapshot | null = null;
+  await drain(readSnapshot(store, key, expected, signal, (found) => (verified = found)));
+  if (verified === null)
+    throw new TransferError("Failed", `${store.uri(key)} was not read completely`);
+  return verified;
 }

@@ -1,10 +1,13 @@
 /**
- * Finds faults in the events that a member has recorded about itself. Each kind of event has a rule of the same name. One event
- * may cover an episode: repeated waits of one kind, with their count, their total, and the longest (`worstMs`).
+ * The rules with which `quorate ctl doctor` finds faults in the events that a member has recorded about itself. Each rule is
+ * named after the kind of event that it reads. One event may cover an episode: repeated waits of one kind, with their count,
+ * their total, and the longest (`worstMs`).
  *
- * A fault whose severity is null is reported only if it explains something, such as an election. It can explain an election only
- * if its `worstMs` is long or absent. If several faults are merged into one finding, the fault with the highest `weight`
- * describes it.
+ * Three fields of a fault decide how it appears in the report:
+ *
+ * - `severity` is null for a minor fault, which is reported only if it explains something, such as an election.
+ * - `worstMs` is the fault's longest wait. If it is under half the election timeout, a minor fault cannot explain an election.
+ * - `weight` ranks equally severe faults. If several are merged into one finding, the one with the highest weight describes it.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
@@ -19,9 +22,9 @@ import { clientText, counted } from "./words.ts";
 const LONG_WAIT_MS = 1_000;
 /** The `worstMs` of a fault that has no single wait that could cause an election. */
 const NO_LONG_WAIT = 0;
-/** Shorter waits count if they add up to `WAITS_MS`, and take `WAITS_SHARE` of their episode. */
-const WAITS_MS = 3_000;
-const WAITS_SHARE = 0.4;
+/** Shorter waits cause a warning only if they add up to this time, and also take this share of their episode. */
+const TOTAL_WAIT_MS_MIN = 3_000;
+const WAIT_SHARE_MIN = 0.4;
 /** Commits of the store run in the background, so only a much longer wait counts for them. */
 const LONG_COMMIT_MS = 10_000;
 /** The fewest pauses in an episode that can count as ongoing. */
@@ -39,9 +42,10 @@ const REJECTED_CONNECTIONS = 100;
 const LOCKED_OUT = { attempts: 3, withinMs: 300_000 };
 
 /** A fault as a rule returns it. Its period and member default to those of the event. */
-type Found = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
-type Indexed = Evidence & { readonly near: Near<ShownEvent> };
-type Rule = (event: ShownEvent, evidence: Indexed) => Found | null;
+type RuleFault = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
+/** `near` returns the events at about the time of a period. It may return others too, so callers still compare the times. */
+type IndexedEvidence = Evidence & { readonly near: Near<ShownEvent> };
+type Rule = (event: ShownEvent, evidence: IndexedEvidence) => RuleFault | null;
 
 const RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries({
@@ -72,7 +76,12 @@ export function eventFaults(evidence: Evidence): Fault[] {
 }
 
 /** The member's events of this kind during the period. */
-function during(evidence: Indexed, member: string, kind: string, period: Period): ShownEvent[] {
+function eventsDuring(
+  evidence: IndexedEvidence,
+  member: string,
+  kind: string,
+  period: Period,
+): ShownEvent[] {
   return evidence
     .near(period)
     .filter(
@@ -84,7 +93,7 @@ function during(evidence: Indexed, member: string, kind: string, period: Period)
 }
 
 /** Returns a fault for the time in which the member was down before this start. `ending` says how its previous run ended. */
-function start(event: ShownEvent, evidence: Indexed): Found {
+function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
   const { member, unixMs, lastSeenUnixMs, cause: ending } = event;
   // Before its first start, the member was away all the time. `fromMs: 0` stands for that.
   if (ending === "first")
@@ -100,14 +109,15 @@ function start(event: ShownEvent, evidence: Indexed): Found {
     .near({ fromMs: lastSeenUnixMs, untilMs: unixMs, isOngoing: false })
     .filter((other) => other.kind === "peerUnreachable" && other.peer === member)
     .map((other) => periodOf(other, evidence));
-  const noticed = runsOf(absences, LONG_WAIT_MS)
+  // Several peers report the same outage. Merge their reports, and take the outage that lasted until this start.
+  const outage = runsOf(absences, LONG_WAIT_MS)
     .map(joined)
     .find((absence) => absence.fromMs < unixMs && absence.untilMs >= unixMs - LONG_WAIT_MS);
   // The member went down at its last sign of life or when its peers lost it, whichever is later. If neither time is known (0),
   // the time of the start stands in.
-  const wentDownMs = Math.max(noticed?.fromMs ?? 0, lastSeenUnixMs) || unixMs;
+  const wentDownMs = Math.max(outage?.fromMs ?? 0, lastSeenUnixMs) || unixMs;
   const fromMs = Math.min(unixMs, wentDownMs);
-  const startedAgain = `and started again ${noticed === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
+  const startedAgain = `and started again ${outage === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
   const times = { fromMs, weight: unixMs - fromMs };
   if (ending === "clean")
     return {
@@ -117,22 +127,23 @@ function start(event: ShownEvent, evidence: Indexed): Found {
       cause: `${member} was shut down, ${startedAgain}.`,
     };
   const lastMoments = { fromMs: lastSeenUnixMs, untilMs: fromMs, isOngoing: false };
-  const atMemoryLimit = during(evidence, member, "memoryPressure", lastMoments).find(
+  const atMemoryLimit = eventsDuring(evidence, member, "memoryPressure", lastMoments).find(
     ({ cause }) => cause === "limit",
   );
   const cause = `${member} was killed or crashed, ${startedAgain}.`;
   if (atMemoryLimit === undefined) return { ...times, kind: "crashed", severity: "warning", cause };
+  const [, remedy] = ADVICE.memory;
   return {
     ...times,
     kind: "crashed",
     severity: "problem",
     cause: `${cause} It probably ran out of memory: it had ${size(atMemoryLimit.bytes)} of its limit of ${size(atMemoryLimit.limitBytes)}.`,
-    remedy: ADVICE.memory[1],
+    remedy,
   };
 }
 
 function severityOfWaits({ worstMs, totalMs, durationMs }: ShownEvent): Fault["severity"] {
-  const isFrequent = totalMs >= WAITS_MS && totalMs >= WAITS_SHARE * durationMs;
+  const isFrequent = totalMs >= TOTAL_WAIT_MS_MIN && totalMs >= WAIT_SHARE_MIN * durationMs;
   return worstMs >= LONG_WAIT_MS || isFrequent ? "warning" : null;
 }
 
@@ -142,7 +153,7 @@ function howLong({ count, worstMs, durationMs }: ShownEvent): string {
   return `${counted(count, "time")} in ${span(durationMs)}, for up to ${span(worstMs)}`;
 }
 
-function slowDisk(event: ShownEvent): Found {
+function slowDisk(event: ShownEvent): RuleFault {
   const { member, worstMs, totalMs } = event;
 
   if (event.cause === "store") {
@@ -164,7 +175,7 @@ function slowDisk(event: ShownEvent): Found {
   };
 }
 
-function stall(event: ShownEvent, evidence: Indexed): Found {
+function stall(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
   const { member } = event;
   const base = { severity: severityOfWaits(event), weight: event.totalMs, worstMs: event.worstMs };
   const stalledText = `${member} stalled ${howLong(event)}`;
@@ -175,7 +186,7 @@ function stall(event: ShownEvent, evidence: Indexed): Found {
       return { ...base, kind: "throttled", cause: `${stalledText}, throttled by its CPU limit.` };
     case "starved":
       // Any shared machine has a long wait now and then. It still counts if it explains an election.
-      if (event.totalMs < WAITS_MS) base.severity = null;
+      if (event.totalMs < TOTAL_WAIT_MS_MIN) base.severity = null;
       return {
         ...base,
         kind: "stalled",
@@ -183,7 +194,7 @@ function stall(event: ShownEvent, evidence: Indexed): Found {
       };
     case "paused": {
       const cause = `${member} was paused or blocked ${howLong(event)}.`;
-      // The member has answered, so a single pause is over. Only repeated pauses can be ongoing.
+      // The member has sent this event to the doctor, so it is not paused now. Only repeated pauses can be ongoing.
       const isOngoing = event.count >= REPEATED_PAUSES && periodOf(event, evidence).isOngoing;
       const { totalMs, worstMs, worstUnixMs } = event;
       const longest = { fromMs: worstUnixMs - worstMs, untilMs: worstUnixMs, isOngoing: false };
@@ -191,31 +202,32 @@ function stall(event: ShownEvent, evidence: Indexed): Found {
       return { ...base, kind: "paused", isOngoing, cause, pauses };
     }
     default: {
-      const callers = during(evidence, member, "heavyCaller", periodOf(event, evidence));
+      // The member was busy. Blame a client if one caused much of its load at that time.
+      const callers = eventsDuring(evidence, member, "heavyCaller", periodOf(event, evidence));
       const caller = callers.find(({ percent }) => percent >= HEAVY_PERCENT);
       const cause = `${stalledText}, busy with its own work.`;
       if (caller !== undefined)
-        return { ...base, kind: "heavyCaller", cause: `${callsOf(caller)} ${cause}` };
+        return { ...base, kind: "heavyCaller", cause: `${callsText(caller)} ${cause}` };
       const remedy = "Look for very large transactions, deletions, and ranges in its log.";
       return { ...base, kind: "stalled", cause, remedy };
     }
   }
 }
 
-function cpuThrottled(event: ShownEvent, { members }: Evidence): Found {
+function cpuThrottled(event: ShownEvent, { members }: Evidence): RuleFault {
   const { member, percent, totalMs, durationMs } = event;
   const millis = members.find(({ name }) => name === member)?.vitals?.process.cpuLimitMillis ?? 0;
   const limit = event.isOngoing && millis > 0 ? ` of ${millis / 1000} CPUs` : "";
   return {
     kind: "throttled",
-    severity: percent >= THROTTLED_PERCENT && totalMs >= WAITS_MS ? "warning" : null,
+    severity: percent >= THROTTLED_PERCENT && totalMs >= TOTAL_WAIT_MS_MIN ? "warning" : null,
     cause: `${member} was throttled by its CPU limit${limit} for ${span(durationMs)}, in up to ${percent}% of the scheduler's periods.`,
     weight: totalMs + durationMs,
     worstMs: NO_LONG_WAIT,
   };
 }
 
-function memoryPressure(event: ShownEvent): Found {
+function memoryPressure(event: ShownEvent): RuleFault {
   const { member, bytes, limitBytes, totalMs, durationMs } = event;
   if (event.cause === "limit") {
     const cause = `${member} used ${size(bytes)} of its memory limit of ${size(limitBytes)}.`;
@@ -226,24 +238,24 @@ function memoryPressure(event: ShownEvent): Found {
 }
 
 /** A busy client is no problem by itself. So its fault has no severity, and is reported only if other calls suffer. */
-function heavyCaller(event: ShownEvent): Found | null {
+function heavyCaller(event: ShownEvent): RuleFault | null {
   if (event.percent < HEAVY_PERCENT) return null;
   return {
     kind: "heavyCaller",
     severity: null,
-    cause: callsOf(event),
+    cause: callsText(event),
     weight: event.count,
     worstMs: NO_LONG_WAIT,
   };
 }
 
-function callsOf(event: ShownEvent): string {
+function callsText(event: ShownEvent): string {
   const { member, method, count, bytes, durationMs, percent } = event;
   const what = `${counted(count, "call")}${method && `, such as ${method},`} with ${size(bytes)}`;
   return `${clientText(event)} made ${what} in ${span(durationMs)}. That was up to ${percent}% of the load of ${member}.`;
 }
 
-function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
+function diskSpace(event: ShownEvent, evidence: Evidence): RuleFault | null {
   const { member, bytes, limitBytes, durationMs } = event;
   const { isOngoing } = periodOf(event, evidence);
   const free = `${size(bytes)} of ${size(limitBytes)} free`;
@@ -256,23 +268,23 @@ function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
   return { kind: "diskFull", severity: "problem", cause, weight: 1 + durationMs };
 }
 
-function clockJump({ member, cause: direction, worstMs }: ShownEvent): Found | null {
+function clockJump({ member, cause: direction, worstMs }: ShownEvent): RuleFault | null {
   if (worstMs < CLOCK_JUMP_MS) return null;
   const cause = `The clock of ${member} jumped ${direction} by ${span(worstMs)}.`;
   return { kind: "clock", severity: "warning", cause };
 }
 
-function dataReplaced({ member, cause: why }: ShownEvent): Found | null {
+function dataReplaced({ member, cause: why }: ShownEvent): RuleFault | null {
   if (why !== "damaged") return null;
   const cause = `${member} found its data damaged, and was rebuilt from its peers.`;
   return { kind: "damaged", severity: "problem", cause };
 }
 
 /**
- * Reports an alarm that was disarmed. Each member records that, and `judge` merges the repetitions. An alarm that is still raised
- * is found in the members' status instead.
+ * Reports an alarm that was disarmed. Each member records that, and judge.ts merges the repetitions. An alarm that is still
+ * raised is found in the members' status instead.
  */
-function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
+function alarmCleared(event: ShownEvent, { events }: Evidence): RuleFault | null {
   const { member, peer, cause: type, unixMs } = event;
   if (type !== "nospace" && type !== "corrupt") return null;
   const raised = events.findLast(
@@ -295,7 +307,7 @@ function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
  * Reports a client whose certificate is rejected again and again. The fault is the client's, so its attempts at all members are
  * added up, and make one finding.
  */
-function lockedOut(event: ShownEvent, evidence: Indexed): Found | null {
+function lockedOut(event: ShownEvent, evidence: IndexedEvidence): RuleFault | null {
   const { member, address, reason, count, unixMs } = event;
   const { attempts, withinMs } = LOCKED_OUT;
   const around = { fromMs: unixMs - withinMs, untilMs: unixMs + withinMs, isOngoing: false };
@@ -303,22 +315,23 @@ function lockedOut(event: ShownEvent, evidence: Indexed): Found | null {
     other.address === address &&
     other.reason === reason &&
     overlaps(periodOf(other, evidence), around, 0);
-  if (count < attempts && sum(evidence.near(around).filter(isAlike), (one) => one.count) < attempts)
-    return null;
-  const is = periodOf(event, evidence).isOngoing ? "is" : "was";
+  const attemptsAtAllMembers = (): number =>
+    sum(evidence.near(around).filter(isAlike), (one) => one.count);
+  if (count < attempts && attemptsAtAllMembers() < attempts) return null;
+  const isOrWas = periodOf(event, evidence).isOngoing ? "is" : "was";
   return {
     kind: "rejectedConnections",
     member: null,
     severity: "warning",
     weight: count,
-    cause: `${clientText(event)} ${is} locked out by ${member} because of its certificate: ${reason}.`,
+    cause: `${clientText(event)} ${isOrWas} locked out by ${member} because of its certificate: ${reason}.`,
     effect: "That client is not served.",
     remedy:
       "Give it a valid certificate, or stop it. If its certificate is right, correct the members' --trusted-ca-file (docs/tls.md).",
   };
 }
 
-function rejectedConnections(event: ShownEvent, evidence: Indexed): Found | null {
+function rejectedConnections(event: ShownEvent, evidence: IndexedEvidence): RuleFault | null {
   const { member, cause: why, count, durationMs } = event;
   if (why === "clientTls" && event.reason !== "") return lockedOut(event, evidence);
   // Port scanners and TCP health checks fail a few handshakes at every server. So failed handshakes count only if there are many,
@@ -331,5 +344,6 @@ function rejectedConnections(event: ShownEvent, evidence: Indexed): Found | null
       : `TLS failed on its port for ${why === "peerTls" ? "peers" : "clients"}`;
   const cause = `${member} rejected ${counted(count, "connection")} in ${span(durationMs)}: ${reason}.`;
   const found = { kind: "rejectedConnections", severity: "warning", cause, weight: count } as const;
-  return why === "limit" ? { ...found, remedy: ADVICE.connections[1] } : found;
+  const [, remedy] = ADVICE.connections;
+  return why === "limit" ? { ...found, remedy } : found;
 }

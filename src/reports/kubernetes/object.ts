@@ -1,9 +1,11 @@
-/** A Kubernetes object in any of the encodings in which kube-apiserver stores it. */
+/** Decodes a Kubernetes object from any of the encodings in which kube-apiserver stores it, so that it can be shown to a user. */
 import { decode } from "cborg";
 import type { ValueFormat } from "../shown-value.ts";
 import { type Fields, type Tree, fieldsAt, isFields, parseJson, textOf } from "./tree.ts";
 
 const HIDDEN = "(hidden)";
+/** The length of "k8s\0", with which a value in protobuf begins. */
+const PROTOBUF_PREFIX_BYTES = 4;
 /** RFC 8949: "self-described CBOR", and "expected conversion to base64". */
 const CBOR_TAGS = {
   55799: (content: () => unknown): unknown => content(),
@@ -16,7 +18,7 @@ export interface StoredObject {
   readonly object: Fields;
   /** If false, `object` has only its type and metadata. */
   readonly isKnownKind: boolean;
-  /** What `object` lacks, as sentences that have not been escaped by `printable` yet. */
+  /** What `object` lacks, as sentences. They may contain control characters, so escape them before printing. */
   readonly gaps: readonly string[];
 }
 
@@ -26,7 +28,7 @@ export async function decodeObject(
   value: Uint8Array,
 ): Promise<StoredObject | null> {
   if (encoding === "kubernetes-protobuf")
-    return (await import("./protobuf.ts")).decodeProtobuf(value.subarray(4));
+    return (await import("./protobuf.ts")).decodeProtobuf(value.subarray(PROTOBUF_PREFIX_BYTES));
   const tree =
     encoding === "kubernetes-json"
       ? parseJson(textOf(value))
@@ -35,6 +37,7 @@ export async function decodeObject(
   const { apiVersion, kind, metadata, ...rest } = tree;
   if (typeof apiVersion !== "string" || typeof kind !== "string" || !isFields(metadata))
     return null;
+  // The object is rebuilt so that these three fields come first.
   return { object: { apiVersion, kind, metadata, ...rest }, isKnownKind: true, gaps: [] };
 }
 
@@ -61,10 +64,11 @@ function fromCbor(item: unknown): Tree {
 export function hideSecrets(tree: Tree, isInSecretList = false): boolean {
   if (typeof tree !== "object" || tree === null) return false;
   const { kind } = fieldsAt(tree);
-  // The items of a list from kube-apiserver have no kind.
+  // The items of a list from kube-apiserver have no kind, so `isInSecretList` tells that they are Secrets.
   const isSecret = isFields(tree) && (kind === "Secret" || isInSecretList);
   // A SecretList passes the flag to its array of items, and that array passes it to each item.
   const areChildrenInList = isFields(tree) ? kind === "SecretList" : isInSecretList;
+  // Has an element for each part of the tree, which says whether something was hidden there.
   const didHide = Object.values(tree).map((child) => hideSecrets(child, areChildrenInList));
   if (isSecret) didHide.push(hide(tree, "data"), hide(tree, "stringData"));
   if (isSecret || didHide.includes(true))

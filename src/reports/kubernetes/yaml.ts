@@ -1,12 +1,21 @@
-/** Writes YAML that kubectl reads back as the same object, and that cannot control a terminal. */
+/**
+ * Writes a stored Kubernetes object as YAML, to show it to a user. kubectl reads the YAML back as the same object, and the text
+ * has no characters that could control a terminal.
+ */
 import { Document, Scalar, visit } from "yaml";
 import type { Tree } from "./tree.ts";
 
-/** The control and invisible characters that `printable` escapes, and the two characters that YAML forbids. */
+/** Control and invisible characters, except newline and tab, and the two characters that YAML forbids. */
 const UNSAFE = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
 /** What Go's parser reads as a number. It accepts more forms than YAML 1.1 does, and ignores underscores. */
 const GO_NUMBER = /^[-+]?(0[box][\da-f]+|(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?)$/i;
-/** A merge key, a tab outside of a block, or a block whose indentation parsers disagree about. */
+/**
+ * Strings that a parser may misread unless they are quoted:
+ *
+ * - `<<`, which is YAML's merge key.
+ * - A string that begins with white space. As a block, it would have an indentation that parsers disagree about.
+ * - A single line that contains a tab.
+ */
 const AMBIGUOUS = /^<<$|^\s|^[^\n\t]*\t[^\n]*$/;
 
 /**

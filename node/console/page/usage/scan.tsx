@@ -1,6 +1,6 @@
 /**
- * Measures usage by reading all keys, for a server that cannot count them itself. The scan is expensive, so it runs only when the
- * user clicks.
+ * Lets the console's usage page find what fills the store by reading all keys, if the member cannot count them itself. This scan
+ * is expensive, so it runs only when the user clicks.
  */
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
@@ -18,21 +18,22 @@ const NOT_STARTED = { data: undefined, error: null, isRunning: false };
 
 /** Returns the state of a scan, and a function that starts it. Leaving the page, or changing `prefix` or `by`, ends the scan. */
 export function useScan(prefix: string, by: UsageBy | undefined): Scan {
-  const abort = useMemo(() => new AbortController(), [prefix, by]);
-  // `of` identifies the scan by its controller, so that the state of an earlier `prefix` or `by` is ignored.
+  const controller = useMemo(() => new AbortController(), [prefix, by]);
+  // Each `prefix` and `by` has its own controller. `of` says which one the state belongs to, so that an old state is ignored.
   const [state, setState] = useState<Omit<Scan, "start"> & { of?: AbortController }>(NOT_STARTED);
-  useEffect(() => () => abort.abort(), [abort]);
+  useEffect(() => () => controller.abort(), [controller]);
   const run = async (): Promise<void> => {
-    const ended = { ...NOT_STARTED, of: abort };
-    setState({ ...ended, isRunning: true });
+    const blankState = { ...NOT_STARTED, of: controller };
+    setState({ ...blankState, isRunning: true });
     try {
-      const response = await request("usageScan", { prefix, by }, abort.signal);
-      setState({ ...ended, data: (await response.json()) as UsageReport });
+      const response = await request("usageScan", { prefix, by }, controller.signal);
+      setState({ ...blankState, data: (await response.json()) as UsageReport });
     } catch (thrown) {
-      if (!abort.signal.aborted) setState({ ...ended, error: toServerError(thrown) });
+      if (!controller.signal.aborted) setState({ ...blankState, error: toServerError(thrown) });
     }
   };
-  return { ...(state.of === abort ? state : NOT_STARTED), start: () => void run() };
+  const currentState = state.of === controller ? state : NOT_STARTED;
+  return { ...currentState, start: () => void run() };
 }
 
 export function ScanOffer({ isRunning, error, start }: Scan): VNode {
