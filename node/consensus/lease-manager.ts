@@ -3,9 +3,10 @@
  * Other members forward renewals to the leader. The state machine's `lessor` holds the leases. It tracks their deadlines only
  * while it is "primary", from `promote` until `demote`.
  *
- * Another member may have become the leader without this member knowing. So a lease is renewed only shortly after a quorum has
- * confirmed this member as the leader, which `linearize` asks for. Any later leader was elected after that confirmation, and
- * extends each lease by an election timeout, so the renewal holds there too.
+ * Renewals are not written to the log, and another member may have become the leader without this member knowing. So a lease is
+ * renewed only shortly after a quorum has confirmed this member as the leader, which `linearize` asks for. Any newer leader was
+ * elected after that confirmation, and then gave the lease its TTL plus an election timeout. That ends later than the TTL that
+ * this member promises, so the renewal holds even though the new leader never hears of it.
  *
  * A lease does not expire while its renewal waits for that confirmation, or for this member's disk.
  *
@@ -44,9 +45,11 @@ type Clocks = Pick<Time, "now" | "wall">;
 const RETRY_EXPIRING_MS = 50;
 const RENEW_ATTEMPTS = 100;
 /**
- * How long a confirmation of leadership stays valid, in election timeouts. Followers do not always wait for an election timeout:
- * they elect a new leader early if several attempts to connect to the old one are refused (src/raft/failover.ts). A confirmation
- * expires sooner than those attempts can be made, so that a lease is not renewed here after a new leader has revoked it.
+ * How long a confirmation of leadership stays valid, in election timeouts: 50 ms if the election timeout is one second.
+ *
+ * It is this short because followers do not always wait for an election timeout. They elect a new leader early if several
+ * attempts to connect to the old one are refused (src/raft/failover.ts). A confirmation expires sooner than those attempts can be
+ * made, so that a lease is not renewed here after a new leader has revoked it.
  */
 const CONFIRMED_ELECTIONS = 1 / 20;
 
@@ -65,7 +68,7 @@ export class LeaseManager {
   #confirmedAtUnixMs = 0;
   /** Whether the cluster was frozen at the last tick. While it is frozen, leases are neither renewed nor expired. */
   #isFrozen = false;
-  /** The renewals that wait for a confirmation. */
+  /** The renewals that wait for a confirmation. Each is an object, because several may wait for the same lease. */
   readonly #waitingRenewals = new Set<{ readonly id: bigint }>();
   expiredCount = 0;
   renewedCount = 0;
@@ -101,7 +104,7 @@ export class LeaseManager {
   tick(): void {
     const { alarms, lessor } = this.#context.machine;
     const now = this.#clock.now();
-    this.#noteStall(now);
+    this.#confirmIfStalled(now);
     for (const { id } of this.#waitingRenewals) lessor.postpone(id, now);
     if (!lessor.isPrimary || this.#stallConfirmation !== null) return;
     const wasFrozen = this.#isFrozen;
@@ -114,16 +117,20 @@ export class LeaseManager {
   }
 
   /**
-   * Renews a lease. A TTL of 0 in the result means that there is no such lease. Answers at once if this member was just confirmed
-   * as the leader, and has applied everything that any leader may have acknowledged. Otherwise waits for a quorum first, because
-   * the lease may have been granted or revoked without this member's knowledge. "No such lease" always waits for a quorum,
-   * because the client then gives up everything that depends on the lease.
+   * Renews a lease. A TTL of 0 in the result means that there is no such lease.
+   *
+   * Answers at once if this member was just confirmed as the leader, and has applied everything that any leader may have
+   * acknowledged. Otherwise waits for a quorum first, because the lease may have been granted or revoked without this member's
+   * knowledge. "No such lease" always waits for a quorum, because the client then gives up everything that depends on the lease.
+   *
+   * `renewer` is told only about a renewal that is answered at once.
    */
   renew(id: bigint, renewer?: Renewer): Renewal | Promise<Renewal> {
     const now = this.#clock.now();
-    this.#noteStall(now);
+    this.#confirmIfStalled(now);
     const { loop, machine } = this.#context;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
+    // The confirmation must be recent by both clocks. A wall clock that was set back makes it count as old too.
     const wallAgeMs = Math.abs(this.#clock.wall() - this.#confirmedAtUnixMs);
     const ageMs = Math.max(now - this.#confirmedAtMs, wallAgeMs);
     const isConfirmed = ageMs < CONFIRMED_ELECTIONS * this.#electionMs;
@@ -141,7 +148,7 @@ export class LeaseManager {
   }
 
   /** Detects a stall, and then asks a quorum to confirm this leader. */
-  #noteStall(now: number): void {
+  #confirmIfStalled(now: number): void {
     const gap = now - this.#lastTickMs;
     this.#lastTickMs = now;
     if (gap <= this.#electionMs / 2 || !this.#context.machine.lessor.isPrimary) return;
@@ -150,10 +157,10 @@ export class LeaseManager {
       "event loop was blocked; confirming leadership",
     );
     const confirming = linearize(this.#context);
-    const end = (): void => {
+    const stopWaiting = (): void => {
       if (this.#stallConfirmation === confirming) this.#stallConfirmation = null;
     };
-    confirming.then(end, end);
+    confirming.then(stopWaiting, stopWaiting);
     this.#stallConfirmation = confirming;
   }
 

@@ -55,8 +55,12 @@ export function isQuorumConnected(observed: ObservedMembership): boolean {
 
 /**
  * Checks that the present voters would form a quorum of the larger cluster. The new member counts as down, since it has not
- * started yet. As in etcd, a new learner also raises the quorum, since it will become a voter. A cluster of one member may always
- * grow.
+ * started yet. For example, a fourth member raises the quorum to three, so all three present voters are needed.
+ *
+ * - To add a voter, that many voters must have started.
+ * - To add a voter or a learner, that many must be connected. As in etcd, this applies to a learner since it will become a voter.
+ *
+ * A cluster of one started member may always grow.
  */
 function addError(
   change: "addVoter" | "addLearner",
@@ -95,17 +99,18 @@ function removeError(id: MemberId, observed: ObservedMembership): ApiError | nul
   // here, and fails as an unknown member when the entry is applied.
   if (target === undefined || target.isLearner) return null;
   const voters = votersOf(observed);
-  const rest = voters.filter((member) => member.id !== id);
-  if (rest.filter(isStarted).length < majority(rest.length)) return API_ERRORS.notEnoughStarted;
-  const { calls, counts: isTargetCounted } = MEMBER_STATES[observed.stateOf(id)];
+  const remainingVoters = voters.filter((member) => member.id !== id);
+  if (remainingVoters.filter(isStarted).length < majority(remainingVoters.length))
+    return API_ERRORS.notEnoughStarted;
+  const { calls: callHandling, counts: isTargetCounted } = MEMBER_STATES[observed.stateOf(id)];
   // A member withholds all calls if its disk lacks data or has another history.
-  const hasWrongDisk = calls === "withhold";
+  const hasWrongDisk = callHandling === "withhold";
   if (hasWrongDisk) return null;
   const isDown = id !== observed.self && observed.connectedMs(id) === null;
   if (isDown) return null;
   // `voters` includes the member to remove, so subtract that member if its state counts.
   const connected = countConnected(voters, observed, STABLE_MS) - (isTargetCounted ? 1 : 0);
-  return connected < majority(rest.length) ? API_ERRORS.unhealthy : null;
+  return connected < majority(remainingVoters.length) ? API_ERRORS.unhealthy : null;
 }
 
 function votersOf({ members }: ObservedMembership): readonly Member[] {

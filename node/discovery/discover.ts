@@ -40,6 +40,10 @@ export async function discover(
   }
 }
 
+/**
+ * Registers this member with a discovery service, the registry, and waits until all members have. `token` identifies the new
+ * cluster, and takes the place of `--initial-cluster-token`.
+ */
 async function discoverByRegistry(
   config: Config,
   registry: Registry,
@@ -48,9 +52,9 @@ async function discoverByRegistry(
 ): Promise<Config> {
   const { name, advertisePeerUrls: urls } = config;
   const id = memberId(urls, token, null).toString(16);
-  const own = { id, value: urls.map((url) => `${name}=${url}`).join(",") };
+  const ownEntry = { id, value: urls.map((url) => `${name}=${url}`).join(",") };
   try {
-    const registered = await joinRegistry(registry, own, logger);
+    const registered = await joinRegistry(registry, ownEntry, logger);
     const initialCluster = parseInitialCluster("--discovery", registered.join(","));
     if (initialCluster.size !== registered.length) {
       throw new QuorateError(

@@ -1,4 +1,4 @@
-/** Opens the listeners for the URLs of a flag. */
+/** Opens a member's listening sockets for the URLs of a flag such as `--listen-client-urls`. */
 import { lookup } from "node:dns/promises";
 import { rmSync, statSync } from "node:fs";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -14,7 +14,7 @@ interface Listener {
   /** The host and port, or the path of a Unix socket. */
   readonly label: string;
   /** Whether it listens on all addresses of the machine. */
-  readonly isGeneral: boolean;
+  readonly isWildcard: boolean;
   /** Whether a URL with TLS names this address. */
   secure: boolean;
   /** Whether a URL without TLS names this address. */
@@ -26,9 +26,13 @@ type Listen = (at: ListenAddress) => Promise<unknown>;
 /** Each of these hosts means all addresses, both IPv4 and IPv6, as it does in Go and therefore in etcd. */
 const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 /** Error codes that mean that the machine does not have the address, or has no IPv6. */
-const ABSENT: ReadonlySet<string> = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"]);
+const NO_SUCH_ADDRESS_CODES: ReadonlySet<string> = new Set([
+  "EADDRNOTAVAIL",
+  "EAFNOSUPPORT",
+  "EINVAL",
+]);
 /** Error codes that mean that the system, or a sandbox, has no SO_REUSEPORT that Node can use. */
-const UNSUPPORTED: ReadonlySet<string> = new Set(["ENOTSUP", "ENOPROTOOPT"]);
+const NO_REUSE_PORT_CODES: ReadonlySet<string> = new Set(["ENOTSUP", "ENOPROTOOPT"]);
 
 /**
  * Listens on all URLs. An address with both an http and an https URL accepts both TLS and plaintext, so that clients can be moved
@@ -42,16 +46,17 @@ export async function listenAll(
   credentials: Credentials,
   { reusePort }: Pick<Config, "reusePort">,
 ): Promise<void> {
-  for (const { url, label, isGeneral, secure, plain } of listenersOf(urls)) {
+  for (const { url, label, isWildcard, secure, plain } of listenersOf(urls)) {
     const allowPlaintext = plain || credentials.settings.allowPlaintext;
-    const exclusive: Listen = async (at) =>
+    const listenExclusively: Listen = async (at) =>
       await server.listen(at, secure ? credentials.listenerOptions(server, allowPlaintext) : null);
-    const listen = reusePort === true && !isUnix(url) ? sharing(exclusive) : exclusive;
+    const listen =
+      reusePort === true && !isUnix(url) ? withReusePort(listenExclusively) : listenExclusively;
     try {
       if (isUnix(url)) {
         removeSocket(label);
         await listen({ path: label });
-      } else if (isGeneral) await listenOnAll(url, listen);
+      } else if (isWildcard) await listenOnWildcard(url, listen);
       else await listenOnHost(url, listen);
     } catch (error) {
       if (error instanceof QuorateError) throw error;
@@ -65,12 +70,12 @@ export async function listenAll(
 }
 
 /** Makes `listen` share its port with other processes (SO_REUSEPORT), if the system supports that. */
-function sharing(listen: Listen): Listen {
+function withReusePort(listen: Listen): Listen {
   return async (at) => {
     try {
       return await listen({ ...at, reusePort: true });
     } catch (error) {
-      if (!UNSUPPORTED.has(codeOf(error))) throw error;
+      if (!NO_REUSE_PORT_CODES.has(codeOf(error))) throw error;
       return await listen(at);
     }
   };
@@ -84,18 +89,18 @@ function listenersOf(urls: readonly HostUrl[]): Listener[] {
   const listeners = new Map<string, Listener>();
   for (const url of urls) {
     const host = dialHost(url.hostname);
-    const isGeneral = ALL_ADDRESSES.has(host);
+    const isWildcard = ALL_ADDRESSES.has(host);
     const label = isUnix(url) ? socketPath(url) : `${host}:${portOf(url)}`;
-    const key = isGeneral ? `*:${portOf(url)}` : label;
-    const listener = listeners.get(key) ?? { url, label, isGeneral, secure: false, plain: false };
+    const key = isWildcard ? `*:${portOf(url)}` : label;
+    const listener = listeners.get(key) ?? { url, label, isWildcard, secure: false, plain: false };
     if (isSecure(url)) listener.secure = true;
     else listener.plain = true;
     listeners.set(key, listener);
   }
-  return [...listeners.values()].toSorted((a, b) => Number(a.isGeneral) - Number(b.isGeneral));
+  return [...listeners.values()].toSorted((a, b) => Number(a.isWildcard) - Number(b.isWildcard));
 }
 
-async function listenOnAll(url: HostUrl, listen: Listen): Promise<void> {
+async function listenOnWildcard(url: HostUrl, listen: Listen): Promise<void> {
   const port = portOf(url);
   try {
     await listen({ port });
@@ -106,20 +111,23 @@ async function listenOnAll(url: HostUrl, listen: Listen): Promise<void> {
   }
 }
 
-/** Listens on each address of a name: `localhost` often means both 127.0.0.1 and ::1, and clients use either. */
+/**
+ * Listens on each address of a name: `localhost` often means both 127.0.0.1 and ::1, and clients use either. Skips the addresses
+ * that this machine does not have, and fails if it has none of them.
+ */
 async function listenOnHost(url: HostUrl, listen: Listen): Promise<void> {
   const found = await lookup(dialHost(url.hostname), { all: true });
   const addresses = new Set(found.map(({ address }) => address));
-  const absent: unknown[] = [];
+  const noSuchAddressErrors: unknown[] = [];
   for (const address of addresses) {
     try {
       await listen({ host: address, port: portOf(url) });
     } catch (error) {
-      if (!ABSENT.has(codeOf(error))) throw error;
-      absent.push(error);
+      if (!NO_SUCH_ADDRESS_CODES.has(codeOf(error))) throw error;
+      noSuchAddressErrors.push(error);
     }
   }
-  if (absent.length === addresses.size) throw absent[0];
+  if (noSuchAddressErrors.length === addresses.size) throw noSuchAddressErrors[0];
 }
 
 function codeOf(error: unknown): string {

@@ -1,6 +1,8 @@
 /**
- * Connects to other members, with TLS if their URL says so. Proxy variables are ignored, so that a proxy that is meant for
- * downloads cannot cost a cluster its quorum.
+ * Connects to other members, with TLS if their URL says so. A `PeerDialer` returns a gRPC client for calls to a peer. A
+ * `PeerConnector` returns a bare socket, for the link that carries Raft messages (link.ts).
+ *
+ * Proxy variables are ignored, so that a proxy that is meant for downloads cannot cost a cluster its quorum.
  */
 import { connect as connectTcp, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -76,8 +78,12 @@ export function peerDialer(tls: Credentials, locate: Locate = addressesOf): Peer
       ? peerChannel(tls, url.hostname)
       : grpc.credentials.createInsecure();
     const keepalive = KEEPALIVES[use];
-    const route = { ...optionsFor(url.hostname, portOf(url)), [LOCATE]: locate };
-    return new grpc.Client(target, channel, { ...route, ...PEER_CHANNEL_OPTIONS, ...keepalive });
+    const resolverOptions = { ...optionsFor(url.hostname, portOf(url)), [LOCATE]: locate };
+    return new grpc.Client(target, channel, {
+      ...resolverOptions,
+      ...PEER_CHANNEL_OPTIONS,
+      ...keepalive,
+    });
   };
 }
 
@@ -93,10 +99,10 @@ export function peerConnector(tls: Credentials, locate: Locate = addressesOf): P
  * Resolves with the first connection to one of the addresses. Node's `autoSelectFamily` is not used, because it gives up an
  * address when it tries the next. It would never reach a distant member whose other address has no route.
  */
-async function connectToAny(found: Awaited<ReturnType<Locate>>, port: number): Promise<Socket> {
+async function connectToAny(addresses: Awaited<ReturnType<Locate>>, port: number): Promise<Socket> {
   const sockets: Socket[] = [];
   const attempts: Promise<Socket>[] = [];
-  for (const { address: host, localAddress } of found) {
+  for (const { address: host, localAddress } of addresses) {
     if (attempts.length > 0) {
       // Wait before trying the next address. Stop if an attempt succeeds meanwhile, and continue at once if all have failed.
       const anySucceeds = Promise.any(attempts).then(Boolean, () => false);

@@ -1,19 +1,23 @@
 /**
- * Which user has made which revision, in memory. Consecutive revisions with the same user and cause share one run, so the record
- * grows only where the author changes. A revision that no run covers has an unknown author.
+ * The in-memory table behind authors.ts, which records who changed a key. An author is a user together with a ChangeCause.
+ *
+ * Here, a run is a range of consecutive revisions with the same author, and not a start of the process. The table therefore grows
+ * only where the author changes. A revision that no run covers has an unknown author.
+ *
+ * The runs are packed into one buffer in the order of their revisions. A run's position is its index there. Each run has:
  *
  * ```
  * offset  0  8 bytes  last revision of the run, as a big-endian double
  *         8  2 bytes  number of its revisions
- *        10  2 bytes  position of its author in the list of names
+ *        10  2 bytes  ID of its author: an index into the list of names
  * ```
- * A name is the digit of a ChangeCause, followed by the user.
+ * A name encodes an author as the digit of the ChangeCause followed by the user, such as `1alice`.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import { type Kept, positionOf, type Stretches } from "./kept-stretches.ts";
 
 export const RUN_BYTES = 12;
-/** The offsets of the second and third field of a run. The position of a name in the list is also called its ID. */
+/** The offsets of the second and third field of a run. */
 const LENGTH_AT = 8;
 const NAME_ID_AT = 10;
 /** This many runs take 18 MiB. Further runs are not recorded until some are dropped. */
@@ -27,10 +31,10 @@ export class AuthorRuns implements Stretches {
   count = 0;
   #view = new DataView(new ArrayBuffer(INITIAL_RUNS * RUN_BYTES));
   #names: string[] = [];
-  #ids = new Map<string, number>();
-  #characters = 0;
+  #idsByName = new Map<string, number>();
+  #nameCharacters = 0;
   /** The author of the last run; null if that run must not be extended. */
-  #last: ChangeAuthor | null = null;
+  #lastAuthor: ChangeAuthor | null = null;
 
   get names(): readonly string[] {
     return this.#names;
@@ -41,11 +45,12 @@ export class AuthorRuns implements Stretches {
     return this.count === 0 ? 0 : this.endOf(this.count - 1);
   }
 
-  /** Whether there may be no room for another author's name. */
+  /** Whether the list of names is more than half full, by the number of names or by their total length. */
   get isShortOfNames(): boolean {
-    return this.#names.length > NAMES_MAX / 2 || this.#characters > NAME_CHARACTERS_MAX / 2;
+    return this.#names.length > NAMES_MAX / 2 || this.#nameCharacters > NAME_CHARACTERS_MAX / 2;
   }
 
+  /** Returns the last revision of the run at this position. */
   endOf(position: number): number {
     return this.#view.getFloat64(position * RUN_BYTES);
   }
@@ -58,15 +63,18 @@ export class AuthorRuns implements Stretches {
 
   find(revision: number): ChangeAuthor | null {
     const position = positionOf(this, revision);
-    if (position === this.count || revision < this.#firstOf(position)) return null;
+    if (position === this.count || revision < this.#firstRevisionOf(position)) return null;
     const name = this.#names[this.#view.getUint16(position * RUN_BYTES + NAME_ID_AT)];
     if (name === undefined) return null;
     return { user: name.slice(1), cause: Number(name.charAt(0)) as ChangeAuthor["cause"] };
   }
 
-  /** `revision` must be above `end`. */
+  /**
+   * Records the author of `revision`, which must be above `end`. Extends the last run if possible, and otherwise starts a new
+   * one. If there is no room for the run or the name, the author stays unknown.
+   */
   add(revision: number, author: ChangeAuthor): void {
-    if (this.#last?.user === author.user && this.#last.cause === author.cause) {
+    if (this.#lastAuthor?.user === author.user && this.#lastAuthor.cause === author.cause) {
       const at = (this.count - 1) * RUN_BYTES;
       const length = this.#view.getUint16(at + LENGTH_AT);
       if (this.#view.getFloat64(at) === revision - 1 && length < RUN_REVISIONS_MAX) {
@@ -81,12 +89,12 @@ export class AuthorRuns implements Stretches {
     this.#view.setFloat64(at, revision);
     this.#view.setUint16(at + LENGTH_AT, 1);
     this.#view.setUint16(at + NAME_ID_AT, id);
-    this.#last = author;
+    this.#lastAuthor = author;
   }
 
   /**
-   * Replaces the runs from `position` on with saved runs. Returns false if the saved data does not fit the existing runs and
-   * names.
+   * Loads a part of the saved file: appends `names` to the list of names, and replaces the runs from `position` on with `runs`.
+   * Returns false if the saved data does not fit the existing runs and names.
    */
   restore(position: number, names: readonly string[], runs: Uint8Array): boolean {
     const added = runs.length / RUN_BYTES;
@@ -108,8 +116,8 @@ export class AuthorRuns implements Stretches {
     const position = positionOf(this, revision + 1);
     if (position === this.count) return;
     // How many revisions remain of the first run that ends above `revision`.
-    const length = revision - this.#firstOf(position) + 1;
-    this.#last = null;
+    const length = revision - this.#firstRevisionOf(position) + 1;
+    this.#lastAuthor = null;
     this.count = length > 0 ? position + 1 : position;
     if (length <= 0) return;
     this.#view.setFloat64(position * RUN_BYTES, revision);
@@ -117,8 +125,8 @@ export class AuthorRuns implements Stretches {
   }
 
   /**
-   * Keeps the runs at the positions in `old`, and all from `recentFrom` on, by moving them to the front. Drops the other runs,
-   * and the names that only those used.
+   * Drops the runs that are no longer needed, and the names that only those runs used. The runs that stay, which move to the
+   * front, are those at the positions listed in `old` and all from the position `recentFrom` on.
    */
   keep({ recentFrom, old }: Kept): void {
     const view = this.#view;
@@ -127,8 +135,8 @@ export class AuthorRuns implements Stretches {
     // The new ID for each previous ID; -1 until a kept run uses the name.
     const newIds = new Int32Array(namesBefore.length).fill(-1);
     this.#names = [];
-    this.#ids = new Map();
-    this.#characters = 0;
+    this.#idsByName = new Map();
+    this.#nameCharacters = 0;
     this.count = 0;
     const move = (position: number): void => {
       const from = position * RUN_BYTES;
@@ -143,25 +151,26 @@ export class AuthorRuns implements Stretches {
     for (let position = recentFrom; position < countBefore; position++) move(position);
   }
 
-  #firstOf(position: number): number {
+  #firstRevisionOf(position: number): number {
     return this.endOf(position) - this.#view.getUint16(position * RUN_BYTES + LENGTH_AT) + 1;
   }
 
   /** Returns the name's ID, or null if the name is new and there is no room for it. */
   #findOrAddName(name: string): number | null {
-    const known = this.#ids.get(name);
+    const known = this.#idsByName.get(name);
     if (known !== undefined) return known;
     const isFull =
-      this.#names.length === NAMES_MAX || this.#characters + name.length > NAME_CHARACTERS_MAX;
+      this.#names.length === NAMES_MAX || this.#nameCharacters + name.length > NAME_CHARACTERS_MAX;
     return isFull ? null : this.#addName(name);
   }
 
   #addName(name: string): number {
-    this.#ids.set(name, this.#names.length);
-    this.#characters += name.length;
+    this.#idsByName.set(name, this.#names.length);
+    this.#nameCharacters += name.length;
     return this.#names.push(name) - 1;
   }
 
+  /** Makes room for this many more runs. Returns false if the total would exceed `RUNS_MAX`. */
   #reserve(runs: number): boolean {
     const needed = this.count + runs;
     if (needed * RUN_BYTES <= this.#view.byteLength) return true;

@@ -1,4 +1,7 @@
-/** Writes call trees in the format of pprof: github.com/google/pprof, proto/profile.proto. */
+/**
+ * Encodes the CPU and heap profiles that profiler.ts takes for `--enable-pprof`, so that `go tool pprof` can read them. The
+ * format is in github.com/google/pprof, proto/profile.proto.
+ */
 import type { Runtime } from "node:inspector";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
@@ -26,7 +29,7 @@ export async function encodeProfile(measured: Measured): Promise<Uint8Array> {
   const strings = new StringTable();
   const functions = new Map<string, FunctionInput & { readonly id: number }>();
   const samples: SampleInput[] = [];
-  const idOf = ({ functionName, url, lineNumber }: CallTree["frame"]): number => {
+  const findOrAddFunction = ({ functionName, url, lineNumber }: CallTree["frame"]): number => {
     const key = `${url}:${lineNumber}:${functionName}`;
     const known = functions.get(key);
     if (known !== undefined) return known.id;
@@ -35,12 +38,12 @@ export async function encodeProfile(measured: Measured): Promise<Uint8Array> {
     // pprof adds up functions of the same name, so anonymous ones are named by their place. `systemName` is left unset, because
     // pprof would remove the text in parentheses from it.
     const name = functionName || `anonymous ${path.replace(/.*\//, "")}:${lineNumber + 1}`;
-    const [named, filename] = [strings.dedup(name), strings.dedup(path)];
-    functions.set(key, { id, name: named, filename, startLine: lineNumber + 1 });
+    const [nameIndex, pathIndex] = [strings.dedup(name), strings.dedup(path)];
+    functions.set(key, { id, name: nameIndex, filename: pathIndex, startLine: lineNumber + 1 });
     return id;
   };
   const visit = ({ frame, value, children }: CallTree, callers: readonly number[]): void => {
-    const stack = [idOf(frame), ...callers];
+    const stack = [findOrAddFunction(frame), ...callers];
     if (value > 0) samples.push({ locationId: stack, value: [Math.round(value)] });
     for (const child of children) visit(child, stack);
   };
@@ -58,6 +61,7 @@ export async function encodeProfile(measured: Measured): Promise<Uint8Array> {
       { id: 1, filename: strings.dedup("quorate"), hasFunctions: true, hasFilenames: true },
     ],
     function: [...functions.values()],
+    // Samples refer to locations. A call tree names only functions, so each function is one location, with the same ID.
     location: Array.from(functions.values(), ({ id, startLine = 0 }) => ({
       id,
       mappingId: 1,

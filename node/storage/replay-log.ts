@@ -1,4 +1,7 @@
-/** Applies the entries of a log before the member serves clients. */
+/**
+ * Applies log entries to a state machine without Raft. This is for work that is done before a member serves clients, such as
+ * forcing a new cluster, and for offline commands such as a restore.
+ */
 import { assertDefined } from "../../src/base/assert.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -6,6 +9,7 @@ import type { Index } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 
+/** Limits both the entries that are read at once, and the applied data that waits to be written to the store. */
 const ENTRIES_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -56,11 +60,11 @@ export async function applyEntry(
   machine: StateMachine,
   entry: Parameters<StateMachine["apply"]>[0],
 ): Promise<void> {
+  // A large entry is applied in slices, with a turn of the event loop between them.
   let isDone = machine.apply(entry);
   while (!isDone) {
     await systemScheduler.turn();
     isDone = machine.resume();
   }
-  // Limits the data that waits to be written to the store.
   if (machine.buffer.pendingBytes > ENTRIES_BYTES_MAX) await machine.buffer.drain();
 }

@@ -1,6 +1,9 @@
 /**
- * Alerts about disks, space, the network, and certificates. An alert with `inCluster` is also in the PrometheusRule that the
- * operator creates for each cluster. With "only", the alert is in that PrometheusRule alone.
+ * Alerts about disks, space, the network, and certificates. `inCluster` says where an alert goes:
+ *
+ * - absent: into manifests/monitoring/alerts.yaml, which covers all clusters
+ * - true: also into the PrometheusRule that the operator creates for each cluster
+ * - "only": into that PrometheusRule alone
  */
 import { SPACE_LOW } from "../cluster/model/space.ts";
 import { type Alert, MEMBERS } from "./alert.ts";
@@ -171,6 +174,7 @@ export const RESOURCE_ALERTS: readonly Alert[] = [
     alert: "QuorateFileDescriptorsLow",
     severity: "warning",
     for: "10m",
+    // Other programs export the `process_` metrics too, so the second line keeps only members.
     expr: `
       process_open_fds{${MEMBERS}} / process_max_fds{${MEMBERS}} > 0.8
       and on (job, instance) etcd_server_has_leader{${MEMBERS}}`,

@@ -18,7 +18,7 @@ import { ABANDON_FILE, FILE_FINALIZER } from "./names.ts";
 import { failedAt, jobOutcome, strandedPod } from "./outcome.ts";
 import { isCopy } from "./record.ts";
 
-const LOOK_MS = 5_000;
+const RECHECK_MS = 5_000;
 /** Delay between two Jobs that try to delete the file. */
 export const AGAIN_MS = 60_000;
 
@@ -34,14 +34,15 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
   if (isAbandoned || wasNeverBegun || isClaimGone) return removeFinalizer();
   // A copy of a QuorateBackup, such as one that Velero has restored, shares its file with the original, which may still need it.
   if (isCopy(backup)) return removeFinalizer();
-  if (job !== null && isRunning(job, facts.now))
+  if (job !== null && needsStopping(job, facts.now))
     return deleting(facts, "the running backup is being stopped", {
       kind: "deleteJob",
       job: job.job,
     });
   const place = storageOf(facts, spec);
   if (place === null)
-    // The QuorateBackupStore may have been deleted with its namespace. In that case, the action removes the finalizer.
+    // The QuorateBackupStore is missing. If its namespace is being deleted, it cannot be created again, so the action then
+    // removes the finalizer. Otherwise the action does nothing.
     return deleting(
       facts,
       `the stored file cannot be deleted, since the QuorateBackupStore ${spec.destination.storeRef?.name ?? ""} does not exist: create it again, or set the annotation ${ABANDON_FILE}=true to leave the file behind`,
@@ -52,8 +53,8 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
   const template = templateOf(facts);
   const { assignsIds } = facts;
   const identity = identityOf(backup);
-  const built = buildDeleteJob({ backup: identity, spec, place, image, template, assignsIds });
-  const action = { kind: "createJob", job: built, isRemoval: true } as const;
+  const newJob = buildDeleteJob({ backup: identity, spec, place, image, template, assignsIds });
+  const action = { kind: "createJob", job: newJob, isRemoval: true } as const;
   return deleting(facts, "the stored file is being deleted", action);
 }
 
@@ -70,7 +71,7 @@ export function templateOf({
  * Whether the Job must be stopped, or is still stopping. A Job is "held" if its transfer has failed, but another container keeps
  * the pod running.
  */
-function isRunning({ job, pods }: ObservedJob, now: number): boolean {
+function needsStopping({ job, pods }: ObservedJob, now: number): boolean {
   // A deleted pod that is stranded on a failed node may never stop, so the deletion does not wait for it.
   if (strandedPod(pods, now) !== undefined) return false;
   const { kind } = jobOutcome(job, pods, now);
@@ -94,6 +95,7 @@ function planDeleteJob(facts: ObservedBackup, { job, pods }: ObservedJob): Backu
         ? deleting(facts, message)
         : deleting(facts, message, { kind: "deleteJob", job, leavesPods: true });
     }
+    // The Job has succeeded, so the file is gone.
     default:
       return removeFinalizer();
   }
@@ -105,10 +107,11 @@ function removeFinalizer(): BackupDecision {
   return { status: null, action: { kind: "finalizer", present: false }, afterMs: null };
 }
 
+/** Returns a decision that reports the phase Deleting with this message, takes the action, and checks again soon. */
 function deleting(
   facts: ObservedBackup,
   message: string,
   action: BackupDecision["action"] = NONE,
 ): BackupDecision {
-  return { status: statusOf(facts, { phase: "Deleting", message }), action, afterMs: LOOK_MS };
+  return { status: statusOf(facts, { phase: "Deleting", message }), action, afterMs: RECHECK_MS };
 }

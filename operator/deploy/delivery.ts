@@ -1,10 +1,16 @@
-/** Delivers the image to the nodes, either through a registry, or with the tool that runs a local Kubernetes cluster. */
+/**
+ * Gets the image that `npm run deploy` has built onto the nodes: either through a registry, or with the tool that runs a local
+ * Kubernetes cluster.
+ */
 import { join } from "node:path";
 import { type Builder, pushImage, repositoryIn, saveImage } from "./image.ts";
 import type { Kubectl } from "./kubectl.ts";
 import { type Command, Failure, requireProgram, show, withFolder } from "./programs.ts";
 
-/** podman and buildah put `localhost/` before a name without a host, and a kubelet would look for such a name on Docker Hub. */
+/**
+ * The image's name if there is no registry. It includes a host, so that the builder and the kubelet agree on it: podman and
+ * buildah would store a bare `quorate` as `localhost/quorate`, but the kubelet would look for it on Docker Hub.
+ */
 const LOCAL_REPOSITORY = "localhost/quorate";
 
 export interface Delivery {
@@ -25,13 +31,13 @@ export function chooseDelivery(kubectl: Kubectl, registry: string | undefined): 
     };
   }
   const load = loadCommand(kubectl);
-  const useRegistry =
+  const registryAdvice =
     "name a registry that the nodes can pull from: npm run deploy -- --registry=HOST/PATH";
   if (load === null)
     throw new Failure(
-      `The context ${kubectl.name} is not one of kind, minikube or k3d, so ${useRegistry}`,
+      `The context ${kubectl.name} is not one of kind, minikube or k3d, so ${registryAdvice}`,
     );
-  requireProgram(load[0], `Install it, or ${useRegistry}`);
+  requireProgram(load[0], `Install it, or ${registryAdvice}`);
   return {
     repository: LOCAL_REPOSITORY,
     // An archive works with every builder, whichever engine runs the nodes.
@@ -41,10 +47,10 @@ export function chooseDelivery(kubectl: Kubectl, registry: string | undefined): 
         saveImage(builder, image, archive);
         show(
           [...load, archive],
-          `If ${load[0]} does not manage this Kubernetes cluster, ${useRegistry}`,
+          `If ${load[0]} does not manage this Kubernetes cluster, ${registryAdvice}`,
         );
       }),
-    advice: `Run the command again to load the image into all nodes, or ${useRegistry}`,
+    advice: `Run the command again to load the image into all nodes, or ${registryAdvice}`,
   };
 }
 

@@ -19,26 +19,26 @@ export const INSTALL_PATH = "manifests/install.yaml";
 export const NAMESPACE = "quorate-system";
 export const CHART_PATH = "charts/quorate-operator";
 export const DEFAULT_IMAGE: string = `${DEFAULT_REPOSITORY}:${QUORATE_VERSION}`;
-const HELM_ONLY: ReadonlySet<string> = new Set(["app.kubernetes.io/managed-by", "helm.sh/chart"]);
+const HELM_KEYS: ReadonlySet<string> = new Set(["app.kubernetes.io/managed-by", "helm.sh/chart"]);
 /** Matches the comment about the default image, which is in the install manifest and in the chart's values. */
-const UNPUBLISHED = /^ *# No image is published under the default name.*\n/gm;
-const HEAD = `# Generated from charts/quorate-operator by \`npm run generate\`.
+const UNPUBLISHED_COMMENT = /^ *# No image is published under the default name.*\n/gm;
+const HEADER_COMMENT = `# Generated from charts/quorate-operator by \`npm run generate\`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
 `;
 /** The end of the line with the operator's image. */
-const NEVER_PULLED = ", imagePullPolicy: Never";
+const PULL_POLICY_NEVER = ", imagePullPolicy: Never";
 /** A flow collection that is longer than this has each entry on a line of its own. */
 const FLOW_COLUMNS = 40;
 const CRD = "CustomResourceDefinition";
 /** What templates/rbac.yaml gives each role with the default values. test/conformance/chart.test.ts compares it with helm. */
-const ROLES: Readonly<Record<string, readonly object[]>> = {
+const RULES_BY_ROLE: Readonly<Record<string, readonly object[]>> = {
   "quorate-operator": [...RULE_SETS.namespaced, ...RULE_SETS.cluster],
   "quorate-operator-leader": RULE_SETS.own,
   "quorate-operator-view": RULE_SETS.view,
   "quorate-operator-edit": RULE_SETS.edit,
 };
 
-interface Rendered {
+interface ManifestObject {
   readonly kind: string;
   readonly metadata: {
     readonly name: string;
@@ -58,7 +58,7 @@ export function installManifest(root: string, rendered: string): string {
   const objects = objectsOf(rendered).filter(
     ({ metadata }) => metadata.annotations?.["helm.sh/hook"] === undefined,
   );
-  return format(root, [namespace(), ...objects.map(withoutHelm)]);
+  return format(root, [namespace(), ...objects.map(withoutHelmMetadata)]);
 }
 
 /**
@@ -71,36 +71,36 @@ export function refreshedManifest(root: string): string | null {
   if (!committed.includes(checksumLine(root))) return null;
   const objects = objectsOf(committed).map((object) => {
     const { kind, metadata } = object;
-    if (kind.endsWith("Role")) return { ...object, rules: ROLES[metadata.name] };
+    if (kind.endsWith("Role")) return { ...object, rules: RULES_BY_ROLE[metadata.name] };
     if (kind !== CRD) return object;
     const [plural] = metadata.name.split(".");
-    return parse(read(`${CHART_PATH}/files/crd/${plural}.yaml`)) as Rendered;
+    return parse(read(`${CHART_PATH}/files/crd/${plural}.yaml`)) as ManifestObject;
   });
   return format(root, objects);
 }
 
-function objectsOf(text: string): Rendered[] {
+function objectsOf(text: string): ManifestObject[] {
   return parseAllDocuments(text)
-    .map((document) => document.toJS() as Rendered | null)
+    .map((document) => document.toJS() as ManifestObject | null)
     .filter((object) => object !== null);
 }
 
-function format(root: string, objects: readonly Rendered[]): string {
+function format(root: string, objects: readonly ManifestObject[]): string {
   const documents = objects.map((object) => {
     if (object.kind === "Deployment") return formatDeployment(object);
     // helm sorts the keys of what it copies.
     const sortMapEntries = object.kind === CRD;
     return stringify(object, { aliasDuplicateObjects: false, lineWidth: 0, sortMapEntries });
   });
-  return HEAD + checksumLine(root) + documents.join("---\n");
+  return HEADER_COMMENT + checksumLine(root) + documents.join("---\n");
 }
 
 /**
- * Formats the Deployment with the pull policy on the same line as the image. Earlier manuals tell users to replace everything
- * from the default image name to the end of the line. That command must remove the policy too, because the policy would keep the
- * user's own image from being pulled.
+ * Formats the Deployment with the pull policy on the same line as the image. The manuals of earlier releases have a command that
+ * replaces everything from the default image name to the end of the line. That command must remove the policy Never too, because
+ * the policy would keep the user's own image from being pulled.
  */
-function formatDeployment(deployment: Rendered): string {
+function formatDeployment(deployment: ManifestObject): string {
   const document = new Document(deployment, { aliasDuplicateObjects: false });
   const container = document.getIn(["spec", "template", "spec", "containers", 0]);
   if (!isMap(container)) throw new Error("the operator's Deployment has no container");
@@ -114,7 +114,7 @@ function formatDeployment(deployment: Rendered): string {
   container.flow = true;
   return document
     .toString({ lineWidth: FLOW_COLUMNS })
-    .replace(/,\n +imagePullPolicy: Never$/m, NEVER_PULLED);
+    .replace(/,\n +imagePullPolicy: Never$/m, PULL_POLICY_NEVER);
 }
 
 /** Returns the line with a checksum of the chart's handwritten files and of the names of the CRDs. */
@@ -126,17 +126,20 @@ function checksumLine(root: string): string {
   return `# Checksum of the templates: ${hash.digest("hex").slice(0, 16)}\n`;
 }
 
-/** Returns the install manifest or the chart's values, with the default image replaced by this image. */
+/**
+ * Returns the install manifest or the chart's values, with the default image replaced by this image. In the values, the tag stays
+ * empty if it equals the version, which the chart uses by default.
+ */
 export function withImage(text: string, { name, repository, tag }: Image): string {
   return text
-    .replaceAll(UNPUBLISHED, "")
-    .replace(NEVER_PULLED, ", imagePullPolicy: IfNotPresent")
+    .replaceAll(UNPUBLISHED_COMMENT, "")
+    .replace(PULL_POLICY_NEVER, ", imagePullPolicy: IfNotPresent")
     .replaceAll(DEFAULT_IMAGE, name)
     .replace(`repository: ${DEFAULT_REPOSITORY}`, `repository: ${repository}`)
     .replace('tag: ""', `tag: "${tag === QUORATE_VERSION ? "" : tag}"`);
 }
 
-function namespace(): Rendered & { apiVersion: string } {
+function namespace(): ManifestObject & { apiVersion: string } {
   return {
     apiVersion: "v1",
     kind: "Namespace",
@@ -147,18 +150,18 @@ function namespace(): Rendered & { apiVersion: string } {
   };
 }
 
-function withoutHelm(object: Rendered): Rendered {
+function withoutHelmMetadata(object: ManifestObject): ManifestObject {
   const { annotations, labels, ...metadata } = object.metadata;
-  const kept = (map: Readonly<Record<string, string>> = {}): [string, string][] =>
-    Object.entries(map).filter(([key]) => !HELM_ONLY.has(key) && !key.startsWith("helm.sh/"));
+  const nonHelmEntries = (map: Readonly<Record<string, string>> = {}): [string, string][] =>
+    Object.entries(map).filter(([key]) => !HELM_KEYS.has(key) && !key.startsWith("helm.sh/"));
   return {
     ...object,
     metadata: {
       ...metadata,
-      ...(labels === undefined ? {} : { labels: Object.fromEntries(kept(labels)) }),
-      ...(kept(annotations).length === 0
+      ...(labels === undefined ? {} : { labels: Object.fromEntries(nonHelmEntries(labels)) }),
+      ...(nonHelmEntries(annotations).length === 0
         ? {}
-        : { annotations: Object.fromEntries(kept(annotations)) }),
+        : { annotations: Object.fromEntries(nonHelmEntries(annotations)) }),
     },
   };
 }

@@ -8,29 +8,32 @@
  */
 
 /** The upper half of a freeze's member id: "frez" in ASCII. The lower half is random, and identifies one switch. */
-const MARK = 0x6672657an;
+const FREEZE_ID_PREFIX = 0x6672657an;
 
 /** Returns the member id for a new freeze. `random` has 32 bits. */
 export function freezeId(random: number): bigint {
-  return (MARK << 32n) | BigInt(random >>> 0);
+  return (FREEZE_ID_PREFIX << 32n) | BigInt(random >>> 0);
 }
 
 /** Whether the member id of a CORRUPT alarm says that another cluster took over, or is about to. */
 export function isFreezeId(memberId: bigint): boolean {
-  return memberId >> 32n === MARK;
+  return memberId >> 32n === FREEZE_ID_PREFIX;
 }
 
-/** Returns the message for a cluster which finds that another switch has frozen the cluster that it follows. */
+/**
+ * Returns the message for a cluster that cannot take over, because the cluster that it follows is already frozen for another
+ * switch. `id` is the member id of that freeze.
+ */
 export function describeRivalFreeze(id: bigint): string {
   return `the followed cluster was frozen by another switch, with the alarm CORRUPT of member ${id}`;
 }
 
 /** An alarm as members list it among their errors. The id is decimal. */
-const CORRUPT = /memberID:(\d+) alarm:CORRUPT/g;
+const CORRUPT_ALARM_PATTERN = /memberID:(\d+) alarm:CORRUPT/g;
 
 /** Whether the errors in the status of a member name a freeze. */
 export function reportsFreeze(errors: readonly string[]): boolean {
   return errors.some((text) =>
-    [...text.matchAll(CORRUPT)].some(([, id = "0"]) => isFreezeId(BigInt(id))),
+    [...text.matchAll(CORRUPT_ALARM_PATTERN)].some(([, id = "0"]) => isFreezeId(BigInt(id))),
   );
 }

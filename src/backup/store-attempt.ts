@@ -1,5 +1,6 @@
 /**
- * One attempt at an operation on a bucket. The attempt is abandoned when its connections stop making progress.
+ * One attempt at an operation on a bucket that stores backups (bucket-store.ts). The attempt is abandoned when its connections
+ * stop making progress.
  *
  * The libraries of the cloud providers cannot enforce that: some have no timeout, or only one for a whole request, and none
  * passes an abort signal on to its login. So the attempt itself watches every `node:http` request that is made on its behalf.
@@ -16,7 +17,7 @@ export interface Deadlines {
 }
 
 /** Number of progress checks within the shorter of the two deadlines. */
-const CHECKS = 4;
+const CHECKS_PER_DEADLINE = 4;
 
 /**
  * Holds the callback of the attempt on whose behalf the current code runs. Node reports each new HTTP request to that callback.
@@ -29,15 +30,15 @@ subscribe("http.client.request.created", (message) => {
 /** Every attempt must be ended with `finish` or `abandon`. */
 export class Attempt {
   readonly #deadlines: Deadlines;
-  readonly #caller: AbortSignal;
+  readonly #callerSignal: AbortSignal;
   readonly #abandoned = new AbortController();
   readonly #requests = new Set<ClientRequest>();
-  readonly #onAbort = (): void => this.abandon(this.#caller.reason);
+  readonly #onAbort = (): void => this.abandon(this.#callerSignal.reason);
   #isFinished = false;
 
   constructor(deadlines: Deadlines, signal: AbortSignal) {
     this.#deadlines = deadlines;
-    this.#caller = signal;
+    this.#callerSignal = signal;
     if (signal.aborted) this.#onAbort();
     else signal.addEventListener("abort", this.#onAbort);
   }
@@ -48,7 +49,7 @@ export class Attempt {
    */
   async wait<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { signal } = this.#abandoned;
-    const watch = this.#watchProgress();
+    const progressTimer = this.#watchProgress();
     try {
       const observe = (request: ClientRequest): void => this.#observe(request);
       return await untilAborted(signal, () => observers.run(observe, work, signal));
@@ -56,13 +57,13 @@ export class Attempt {
       this.abandon(thrown);
       throw signal.reason;
     } finally {
-      clearInterval(watch);
+      clearInterval(progressTimer);
     }
   }
 
   /** Ends the attempt, and leaves the connections open for reuse. */
   finish(): void {
-    this.#caller.removeEventListener("abort", this.#onAbort);
+    this.#callerSignal.removeEventListener("abort", this.#onAbort);
     this.#isFinished = true;
     for (const request of this.#requests) this.#release(request);
   }
@@ -110,17 +111,18 @@ export class Attempt {
    */
   #watchProgress(): NodeJS.Timeout {
     const { connectMs, idleMs } = this.#deadlines;
-    const everyMs = Math.min(connectMs, idleMs) / CHECKS;
-    let lastBytes = this.#bytes();
+    const everyMs = Math.min(connectMs, idleMs) / CHECKS_PER_DEADLINE;
+    let lastBytes = this.#transferredBytes();
     let quietMs = 0;
     return setInterval(() => {
-      const bytes = this.#bytes();
+      const bytes = this.#transferredBytes();
       quietMs = bytes === lastBytes ? quietMs + everyMs : 0;
       lastBytes = bytes;
       const isConnecting = [...this.#requests].some(({ socket }) => socket?.connecting === true);
-      const [limitMs, missing] = isConnecting ? [connectMs, "connection"] : [idleMs, "progress"];
+      const limitMs = isConnecting ? connectMs : idleMs;
+      const awaited = isConnecting ? "connection" : "progress";
       if (quietMs >= limitMs)
-        this.abandon(networkError("ETIMEDOUT", `no ${missing} for ${limitMs / 1000} s`));
+        this.abandon(networkError("ETIMEDOUT", `no ${awaited} for ${limitMs / 1000} s`));
     }, everyMs);
   }
 
@@ -128,7 +130,7 @@ export class Attempt {
    * Returns the bytes that the open requests have read and written. A socket counts bytes as written when it accepts them, so a
    * large body shows progress only if it is sent in slices.
    */
-  #bytes(): number {
+  #transferredBytes(): number {
     let bytes = 0;
     for (const { socket } of this.#requests)
       bytes += (socket?.bytesRead ?? 0) + (socket?.bytesWritten ?? 0);

@@ -68,7 +68,9 @@ export const SHARED_FIELDS: Fields<SharedOptions> = {
   endpoint: optional(STRING),
   serializable: nullable(BOOLEAN),
 };
+/** Checks the options of a read, and ignores unknown ones. */
 export const READ_OPTIONS: Rule<SharedOptions> = object(SHARED_FIELDS);
+/** Checks the options of a write, and rejects unknown ones, since a misspelled option could change what is written. */
 export const WRITE_OPTIONS: Rule<SharedOptions> = exactly(SHARED_FIELDS);
 
 export function optionsOf(kind: CallKind): Rule<SharedOptions> {
@@ -150,7 +152,7 @@ export class Calls {
     const bytes = Buffer.from(method.encodeRequest(request));
     const tried = new Set<Endpoint>();
     let lastError: ClientError | null = null;
-    let rejections = 0;
+    let tokenRejections = 0;
     for (;;) {
       const { endpoint, token } = await this.#targetFor(
         method,
@@ -165,7 +167,11 @@ export class Calls {
         if (kind === "write") await assertAlive(endpoint, timeoutMs);
         // The endpoint may have been closed while this call waited, for example by `setEndpoints`. Choose again.
         if (endpoint.isClosed) continue;
-        const metadata = metadataOf(token, kind, this.#consent(endpoint, options, deadline));
+        const metadata = metadataOf(
+          token,
+          kind,
+          this.#redirectConsent(endpoint, options, deadline),
+        );
         const attempt = { endpoint, kind, timeoutMs, metadata, deadline };
         const response = await callOnce(method, bytes, attempt);
         endpoint.succeeded();
@@ -174,7 +180,7 @@ export class Calls {
         if (!(thrown instanceof AttemptError)) throw thrown;
         lastError = errorOf(kind, thrown, endpoint);
         const decision = this.#decideRetry(kind, thrown.failure, options, token);
-        if (decision === "fail" || rejections > REJECTIONS_MAX) throw lastError;
+        if (decision === "fail" || tokenRejections > REJECTIONS_MAX) throw lastError;
         if (decision === "elsewhere") {
           // Both make the client prefer other members for a while. `avoid` does so for longer.
           if (lastError.message === REDIRECTED) endpoint.avoid();
@@ -183,15 +189,16 @@ export class Calls {
         } else {
           // The member has rejected the token, so the next attempt logs in again.
           this.#tokens.discard(token);
-          await deadline.wait(REJECTION_PAUSE_MS * rejections++);
+          await deadline.wait(REJECTION_PAUSE_MS * tokenRejections++);
         }
       }
     }
   }
 
   /**
-   * Opens a stream at a connected member. `onEnd` reports every error of the member, including a rejection of the stream. If the
-   * member rejects the token, the next stream gets a new token.
+   * Opens a stream at a connected member, and sends `first` as its first request. Only a bidirectional stream can do without one.
+   * `onEnd` reports every error of the member, including a rejection of the stream. If the member rejects the token, the next
+   * stream gets a new token.
    */
   async stream<Request, Response>(
     method: MethodSpec<Request, Response>,
@@ -210,7 +217,7 @@ export class Calls {
       // For a named member, the header says "never", which is always safe to send.
       const isMemberNamed = options.endpoint !== undefined;
       const consent =
-        canReopen || isMemberNamed ? this.#consent(endpoint, options, deadline) : null;
+        canReopen || isMemberNamed ? this.#redirectConsent(endpoint, options, deadline) : null;
       const maybeDiscardToken = ({ message }: ClientError): boolean => {
         if (!this.hasCredentials || !isTokenRejected(message, token === "")) return false;
         this.#tokens.discard(token);
@@ -232,8 +239,9 @@ export class Calls {
   }
 
   /**
-   * Returns the member and the token for an attempt. Waits for a connection before it logs in, because only that wait ends at
-   * this call's deadline. All calls share one login, which has its own deadline.
+   * Returns the member and the token for an attempt. It waits for a connection first, and logs in only then. That way, if no
+   * member can be reached, the call fails at its own deadline. A login would not, because all calls share it, and it has a
+   * separate deadline.
    */
   async #targetFor(
     { path }: { readonly path: string },
@@ -253,6 +261,7 @@ export class Calls {
     return { endpoint: await this.endpoints.acquire(tried, deadline, lastError), token };
   }
 
+  /** Waits for a connection to the member `name`, or to any member if the caller has named none. */
   async #endpointFor(
     name: string | undefined,
     tried: Set<Endpoint>,
@@ -265,11 +274,14 @@ export class Calls {
   }
 
   /**
-   * Returns the value of the header with which the client consents to a redirect, or null to send no header. "now" means that
-   * another member can take the call. "later" means that the client knows other members, but cannot use one at the moment.
-   * "never" means that the caller has named the member.
+   * Returns the value of the header with which the client consents to a redirect:
+   *
+   * - "never" if the caller has named the member
+   * - null, for no header, if the client has only one endpoint
+   * - "now" if another member can take the call
+   * - "later" if the client knows other members, but cannot use one at the moment
    */
-  #consent(
+  #redirectConsent(
     chosen: Endpoint,
     { endpoint }: MemberCallOptions,
     deadline: Deadline,
@@ -373,7 +385,10 @@ async function callOnce<Request, Response>(
   }
 }
 
-/** With `hasleader`, a member without a leader rejects the request immediately, so that another one can be tried. */
+/**
+ * Returns the headers of a request. With `hasleader`, a member without a leader rejects the request immediately, so that another
+ * one can be tried.
+ */
 function metadataOf(token: string, kind: CallKind, consent: RedirectConsent | null): Metadata {
   const metadata = new Metadata();
   metadata.set("client-api-version", API_VERSION);
@@ -392,11 +407,11 @@ function statusOf({ code, details }: ServiceError): status {
 
 function failureOf(error: ServiceError | null): Failure {
   if (error === null) return { code: "internal", text: "a reply without a message", sent: true };
-  const sent = statusOf(error) !== status.UNAVAILABLE || !provesUnsent(error.details);
+  const isCertainlyUnsent = statusOf(error) === status.UNAVAILABLE && provesUnsent(error.details);
   const code = codeOfStatus(statusOf(error)) ?? "unknown";
   // grpc-js has its own text for this error. Callers get the same text for every deadline.
   const text = code === "deadlineExceeded" ? API_ERRORS.deadlineExceeded.text : error.details;
-  return { code, text, sent };
+  return { code, text, sent: !isCertainlyUnsent };
 }
 
 /** Returns whether the error comes from a live member, as far as that can be recognized. */
@@ -419,6 +434,7 @@ function errorOf(kind: CallKind, thrown: AttemptError, endpoint: Endpoint): Clie
     outcomeUnknown: isOutcomeUnknown(kind, failure),
     endpoint: endpoint.name,
   };
+  // The error does not tell the compact revision, and 0 stands for unknown.
   if (failure.text === API_ERRORS.compacted.text) return new CompactedError(0, details);
   return new ClientError(failure.code, failure.text, details);
 }

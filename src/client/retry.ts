@@ -35,7 +35,7 @@ export interface RetryContext {
 }
 
 /** Errors because of the token. The request was not executed. */
-const TOKEN_REJECTED: ReadonlySet<string> = new Set([
+const TOKEN_REJECTED_TEXTS: ReadonlySet<string> = new Set([
   API_ERRORS.invalidAuthToken.text,
   API_ERRORS.authOldRevision.text,
   API_ERRORS.userEmpty.text,
@@ -45,15 +45,18 @@ const TOKEN_REJECTED: ReadonlySet<string> = new Set([
 export const REJECTIONS_MAX = 3;
 
 /**
- * Returns whether a new token may help. A member takes a request without a token for one from the user that the client's
- * certificate names. So if the request lacked a token, a login may also help against "permission denied".
+ * Returns whether a new token may help against the error with this text. That includes "permission denied" if the request had no
+ * token: the member then ran it as the user in the client's certificate, who may have fewer permissions than the user that logs
+ * in.
  */
 export function isTokenRejected(text: string, lacksToken = false): boolean {
-  return TOKEN_REJECTED.has(text) || (lacksToken && text === API_ERRORS.permissionDenied.text);
+  return (
+    TOKEN_REJECTED_TEXTS.has(text) || (lacksToken && text === API_ERRORS.permissionDenied.text)
+  );
 }
 
 /** Errors after which a proposal may still be applied. */
-const UNCERTAIN: ReadonlySet<string> = new Set([
+const UNKNOWN_OUTCOME_TEXTS: ReadonlySet<string> = new Set([
   API_ERRORS.stopped.text,
   API_ERRORS.leaderChanged.text,
   API_ERRORS.timeout.text,
@@ -66,7 +69,7 @@ const UNCERTAIN: ReadonlySet<string> = new Set([
 ]);
 
 /** Codes with which a server rejects a request without executing it. */
-const REJECTIONS: ReadonlySet<ErrorCode> = new Set([
+const NOT_EXECUTED_CODES: ReadonlySet<ErrorCode> = new Set([
   "invalidArgument",
   "notFound",
   "alreadyExists",
@@ -78,7 +81,7 @@ const REJECTIONS: ReadonlySet<ErrorCode> = new Set([
 ] as const);
 
 /** Codes after which another member may be able to answer a read. */
-const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
+const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
   "unavailable",
   "deadlineExceeded",
   "cancelled",
@@ -106,8 +109,8 @@ export function decideRetry(
   if (isTokenRejected(failure.text, context.lacksToken)) {
     // A client without a password cannot log in, but may be authenticated by its certificate. `authOldRevision` only means that
     // users or roles changed during the request, so the same request works when it is repeated.
-    const again = context.hasCredentials || failure.text === API_ERRORS.authOldRevision.text;
-    return again ? "authenticate" : "fail";
+    const mayWorkAgain = context.hasCredentials || failure.text === API_ERRORS.authOldRevision.text;
+    return mayWorkAgain ? "authenticate" : "fail";
   }
   // A sidelined member serves nothing, because its disk lacks data or has another history than the cluster. Like a member without
   // a leader, it rejects a request before it proposes anything, so even a write can be repeated. That is worthwhile with a single
@@ -115,21 +118,21 @@ export function decideRetry(
   if (failure.text === API_ERRORS.noLeader.text || isSidelined(failure.text)) return "elsewhere";
   if (failure.text === API_ERRORS.notSupportedForLearner.text)
     return context.hasOthers ? "elsewhere" : "fail";
-  if (kind !== "write" && TRANSIENT.has(failure.code)) return "elsewhere";
+  if (kind !== "write" && TRANSIENT_CODES.has(failure.code)) return "elsewhere";
   return "fail";
 }
 
 /** Returns whether a failed write may have been applied, or may still be. */
 export function isOutcomeUnknown(kind: CallKind, failure: Failure): boolean {
-  if (kind !== "write" || !failure.sent || REJECTIONS.has(failure.code)) return false;
-  if (UNCERTAIN.has(failure.text)) return true;
+  if (kind !== "write" || !failure.sent || NOT_EXECUTED_CODES.has(failure.code)) return false;
+  if (UNKNOWN_OUTCOME_TEXTS.has(failure.text)) return true;
   // Any other error from a member is definite. An error that is not from a member says nothing about the write.
   return !failure.text.startsWith("etcdserver: ") && !isSidelined(failure.text);
 }
 
 /** Returns whether a stream that failed with this code should be opened again. */
 export function isStreamRetryable(code: ErrorCode): boolean {
-  return TRANSIENT.has(code) || code === "internal";
+  return TRANSIENT_CODES.has(code) || code === "internal";
 }
 
 const BACKOFF: Backoff = { firstMs: 32, longestMs: 1_250 };

@@ -27,7 +27,10 @@ export async function* readServerStream<Request, Response>(
   }
 }
 
-/** Returns the error if a new token may help, and null at the end of the stream. */
+/**
+ * Opens one stream, and yields its messages. Returns null if the stream ends normally. If the token is rejected before the first
+ * message and a new login may help, returns that error. Throws any other error.
+ */
 async function* readOnce<Request, Response>(
   calls: Calls,
   method: MethodSpec<Request, Response>,
@@ -37,7 +40,9 @@ async function* readOnce<Request, Response>(
 ): AsyncGenerator<Response, ClientError | null, undefined> {
   const queue: Response[] = [];
   let hasYielded = false;
-  let waiting: Deferred<void> = deferred();
+  // Resolved when a message arrives or the stream ends.
+  let nextEvent: Deferred<void> = deferred();
+  // Null while the stream is open. The cast keeps TypeScript from assuming that it stays null, since only `onEnd` assigns it.
   let end = null as { readonly error: ClientError | null } | null;
   let stream: OpenStream<Request> | null = null;
   stream = await calls.stream(
@@ -47,18 +52,18 @@ async function* readOnce<Request, Response>(
     {
       onMessage: (message) => {
         if (queue.push(message) >= QUEUE_MAX) stream?.pause();
-        waiting.resolve();
+        nextEvent.resolve();
       },
       onEnd: (error) => {
         end = { error };
-        waiting.resolve();
+        nextEvent.resolve();
       },
     },
     options,
   );
   const { signal } = options;
   const cancel = (): void => stream.cancel();
-  const undo = signal === undefined ? null : onAborted(signal, cancel);
+  const removeAbortListener = signal === undefined ? null : onAborted(signal, cancel);
   try {
     for (;;) {
       if (signal?.aborted === true) throw abortedError(signal);
@@ -69,15 +74,16 @@ async function* readOnce<Request, Response>(
         yield message;
       } else if (end !== null) {
         const { error } = end;
-        if (error === null || (!hasYielded && stream.maybeDiscardToken(error))) return error;
+        if (error === null) return null;
+        if (!hasYielded && stream.maybeDiscardToken(error)) return error;
         throw error;
       } else {
-        await waiting.promise;
-        waiting = deferred();
+        await nextEvent.promise;
+        nextEvent = deferred();
       }
     }
   } finally {
-    undo?.();
+    removeAbortListener?.();
     stream.cancel();
   }
 }

@@ -1,4 +1,10 @@
-/** Reports which client holds which lease, and why leases have ended. */
+/**
+ * Reports which client holds which lease, as in `quorate ctl lease list --holders`, and why leases have ended. Each member knows
+ * only a part of that, so all are asked and their answers are merged.
+ *
+ * A `Survey` lists the members, and which of them could be reached. The `gaps` of a report are sentences that tell the user what
+ * could not be found out, and why.
+ */
 import type {
   ClientInfo,
   EndedLeasesRequest,
@@ -36,7 +42,7 @@ export interface EndedLeasesOptions {
 }
 
 export interface FoundLeases extends Leases {
-  /** The time of each revision in the request, in the same order; 0 or absent if unknown. */
+  /** When each of the request's `revisions` was written, in the same order; 0 or absent if unknown. */
   readonly revisionUnixMs: readonly number[];
 }
 
@@ -69,8 +75,8 @@ export async function findLeases(
     request,
     "the holders of leases",
   );
-  const leading = answers.find(({ member }) => member.status.leader === member.id);
-  const base = (leading ?? answers[0])?.response;
+  const leaderAnswer = answers.find(({ member }) => member.status.leader === member.id);
+  const base = (leaderAnswer ?? answers[0])?.response;
   if (base === undefined) return { ...(await findPlainLeases(client, survey, request)), gaps };
   const newest = new Map<bigint, LeaseInfo>();
   for (const lease of answers.flatMap(({ response }) => response.leases)) {
@@ -90,7 +96,7 @@ export async function findLeases(
     total: base.total,
     revisionUnixMs: base.revisionUnixMs,
     gaps:
-      leading === undefined
+      leaderAnswer === undefined
         ? [...gaps, "Could not get the remaining time of the leases, because no leader answered."]
         : gaps,
   };
@@ -117,9 +123,11 @@ async function findPlainLeases(
       keys: keys.slice(0, KEYS_MAX),
       keyCount: keys.length,
     };
+    // A negative TTL means that the lease does not exist, or no longer does.
     return ttl < 0 ? null : showLease(leaseInfo({ id, ...known }), survey);
   });
-  return { leases, total: ids.length - asked.length + leases.length, revisionUnixMs: [] };
+  const countBeyondLimit = ids.length - asked.length;
+  return { leases, total: countBeyondLimit + leases.length, revisionUnixMs: [] };
 }
 
 /** Reads a few items at a time. Leaves out those for which `read` returns null, and those that the user may not read. */
@@ -148,31 +156,32 @@ export async function readEndedLeases(
     reasons = [],
     limit = LISTED_DEFAULT,
   }: EndedLeasesOptions = {},
-  known?: Survey,
+  knownSurvey?: Survey,
 ): Promise<EndedLeases> {
-  const survey = known ?? (await surveyMembers(client));
+  const survey = knownSurvey ?? (await surveyMembers(client));
   const request = { sinceUnixMs, key, id, reasons, limit };
   const ask = (asked: EndedLeasesRequest): Promise<Answers<EndedLeasesResponse>> =>
     askEach(client, survey, Holders.listEndedLeases, asked, "ended leases");
   // A member searches only by a whole key or lock name, not by a prefix. For a prefix, a second request therefore fetches all
   // ended leases (a `limit` of 0 is the member's maximum), and their keys are compared here. The first request is still needed,
   // because it also finds leases whose keys the member no longer lists.
-  const [named, all] = await Promise.all([
+  const [byKey, anyKey] = await Promise.all([
     ask(request),
     isPrefix ? ask({ ...request, key: EMPTY, limit: 0 }) : null,
   ]);
-  const merged = mergeEnds(named);
-  const unsearched = all === null ? 0 : addEndsWithPrefix(merged, mergeEnds(all), key);
+  const merged = mergeEnds(byKey);
+  const unsearched = anyKey === null ? 0 : addEndsWithPrefix(merged, mergeEnds(anyKey), key);
   const ended = [...merged.values()].toSorted(
     (a, b) => b.unixMs - a.unixMs || b.revision - a.revision,
   );
-  const responses = [...named.answers, ...(all?.answers ?? [])].map(({ response }) => response);
+  const responses = [...byKey.answers, ...(anyKey?.answers ?? [])].map(({ response }) => response);
   const droppedUnixMs = Math.max(0, ...responses.map((response) => response.droppedUnixMs));
   const more = ended.length > limit || responses.some((response) => response.more);
-  // Members drop their records of old leases. If the limit has cut the list anyway, that matters only if a dropped lease ended
-  // after the oldest listed one.
-  const listedFromUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.unixMs ?? 0) : 0;
-  const gaps = new Set([...named.gaps, ...(all?.gaps ?? [])]);
+  const oldestListed = ended.at(Math.min(limit, ended.length) - 1);
+  // Members have dropped records of leases that ended up to `droppedUnixMs`, which is worth a warning. But if the limit has cut
+  // the list, it claims to be complete only from its oldest lease on, and earlier losses do not matter.
+  const listedFromUnixMs = more ? (oldestListed?.unixMs ?? 0) : 0;
+  const gaps = new Set([...byKey.gaps, ...(anyKey?.gaps ?? [])]);
   if (droppedUnixMs > listedFromUnixMs)
     gaps.add(
       `Some leases that ended at or before ${timeText(droppedUnixMs)} may be missing, because members keep only the newest ones for each reason.`,

@@ -1,4 +1,4 @@
-/** The commands of the group lease. */
+/** The `quorate ctl lease` commands. They follow etcdctl in their output and exit codes. */
 import { hex16 } from "../../../src/base/hex.ts";
 import { sleep, systemTime } from "../../../src/process/time.ts";
 import { Lease } from "../../../src/api/gen/methods.ts";
@@ -16,7 +16,7 @@ import { leaseOf } from "./kv-requests.ts";
 import { bytesOf, latin } from "./kv-text.ts";
 import { REPORT_FORMATS } from "./report.ts";
 
-const BAD_ID = "bad lease ID arg";
+const BAD_ID_MESSAGE = "bad lease ID arg";
 const RENEWALS_PER_TTL = 3;
 
 function idField(id: bigint, isHex: boolean): string {
@@ -24,18 +24,18 @@ function idField(id: bigint, isHex: boolean): string {
 }
 
 /**
- * Returns the json and protobuf printers of a lease response. As in etcdctl, the JSON has the header's fields next to `fields`,
- * and the protobuf output has only the header.
+ * Returns the json and protobuf printers of a lease response. `jsonFields` is JSON text without braces, such as `"ID":1,"TTL":5`.
+ * As in etcdctl, the JSON has the header's fields next to those, and the protobuf output has only the header.
  */
 function printersWithHeader(
   header: LeaseKeepAliveResponse["header"],
-  fields: string,
+  jsonFields: string,
 ): {
   json: () => string;
   protobuf: () => Uint8Array;
 } {
   return {
-    json: () => `{${headerJson(header)},${fields}}`,
+    json: () => `{${headerJson(header)},${jsonFields}}`,
     protobuf: () => encodeResponseHeader(assertDefined(header, "an answer has a header")),
   };
 }
@@ -49,7 +49,7 @@ function showRenewal(ctl: Context, { header, id, ttl }: LeaseKeepAliveResponse):
 }
 
 /** Awaits `answer`, and gives any failure the exit code of a connection error, as etcdctl does for these commands. */
-async function connectionErrors<T>(answer: Promise<T>): Promise<T> {
+async function withConnectionExitCode<T>(answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (thrown) {
@@ -96,7 +96,7 @@ export const LEASE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "lease revoke command needs 1 argument",
     async run(ctl, [text]) {
-      const id = leaseOf(text, BAD_ID);
+      const id = leaseOf(text, BAD_ID_MESSAGE);
       const client = await ctl.client();
       const answer = await client
         .call(Lease.leaseRevoke, { id }, "write")
@@ -118,11 +118,13 @@ export const LEASE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "lease timetolive command needs lease ID as argument",
     async run(ctl, [text]) {
-      const id = leaseOf(text, BAD_ID);
+      const id = leaseOf(text, BAD_ID_MESSAGE);
       const wantsKeys = ctl.flags.keys;
       const client = await ctl.client();
       const request = { id, keys: wantsKeys };
-      const answer = await connectionErrors(client.call(Lease.leaseTimeToLive, request, "read"));
+      const answer = await withConnectionExitCode(
+        client.call(Lease.leaseTimeToLive, request, "read"),
+      );
       const { header, ttl, grantedTtl, keys } = answer;
       const keysJson = keys.length === 0 ? "null" : `[${keys.map(bytesJson).join(",")}]`;
       ctl.show({
@@ -160,7 +162,9 @@ export const LEASE_COMMANDS = [
         return;
       }
       const client = await ctl.client();
-      const { header, leases } = await connectionErrors(client.call(Lease.leaseLeases, {}, "read"));
+      const { header, leases } = await withConnectionExitCode(
+        client.call(Lease.leaseLeases, {}, "read"),
+      );
       ctl.show({
         simple: () =>
           `found ${leases.length} leases\n${leases.map(({ id }) => `${hex16(id)}\n`).join("")}`,
@@ -181,14 +185,15 @@ export const LEASE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "lease keep-alive command needs lease ID as argument",
     async run(ctl, [text]) {
-      const id = leaseOf(text, BAD_ID);
+      const id = leaseOf(text, BAD_ID_MESSAGE);
       const client = await ctl.client();
       const show = (answer: LeaseKeepAliveResponse): void => showRenewal(ctl, answer);
       if (ctl.flags.once) {
-        show(await connectionErrors(client.leases.renew(id)));
+        show(await withConnectionExitCode(client.leases.renew(id)));
         return;
       }
       for (;;) {
+        // The renewal has no timeout. The answer is null if the user has stopped the command, or if the lease is gone.
         const answer = await client.leases.renew(id, ctl.unlimited).catch((thrown: unknown) => {
           if (ctl.io.signal.aborted) return null;
           if (messageOf(thrown) === "etcdserver: requested lease not found") return null;

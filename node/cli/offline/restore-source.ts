@@ -1,4 +1,10 @@
-/** Opens the source of a restore that the command's arguments name. */
+/**
+ * Opens the data that `snapshot restore` and `snapshot extract` read. Depending on the arguments, the source is one of these:
+ *
+ * - the data directory of a stopped member
+ * - a snapshot file
+ * - a snapshot file and the archived log after it (`--log`), up to a time, a revision, or the end of that log
+ */
 import { statSync } from "node:fs";
 import { FollowSource } from "../../../src/api/gen/command.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
@@ -29,34 +35,39 @@ export async function openRestoreSource(
   config: Config,
   io: CommandIo,
 ): Promise<MemberSource> {
-  const target = targetOf(flags);
+  const target = parseTarget(flags);
   const folder = flags.log;
   if (folder === null && target.kind !== "end")
     throw usageError("--to-time and --to-revision need --log, the folder with the archived log");
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   if (isDirectory && folder !== null)
     throw usageError(`--log needs a snapshot file, but ${path} is a directory`);
-  const other = (["log", "bump-revision"] as const).find((name) => (flags[name] ?? null) !== null);
-  if (followOf(flags) !== null && (isDirectory || other !== undefined))
-    throw usageError(
-      isDirectory
-        ? `--follow needs a snapshot file, but ${path} is a directory`
-        : `--follow requires the snapshot to be restored unchanged: remove --${other}`,
+  const follow = parseFollowSource(flags);
+  if (follow !== null) {
+    if (isDirectory) throw usageError(`--follow needs a snapshot file, but ${path} is a directory`);
+    const conflictingFlag = (["log", "bump-revision"] as const).find(
+      (name) => (flags[name] ?? null) !== null,
     );
+    if (conflictingFlag !== undefined)
+      throw usageError(
+        `--follow requires the snapshot to be restored unchanged: remove --${conflictingFlag}`,
+      );
+  }
   if (isDirectory) return await DirectorySource.open(path, io, config);
   const skipHashCheck = flags["skip-hash-check"];
-  if (folder === null) return await FileSource.open(path, io, skipHashCheck, followOf(flags));
+  if (folder === null) return await FileSource.open(path, io, skipHashCheck, follow);
   return await LogSource.open(path, { folder, target, skipHashCheck, config, io });
 }
 
-function followOf(flags: SourceFlags): number | null {
+/** Returns the `FollowSource` that `--follow` names, or null without that flag. */
+function parseFollowSource(flags: SourceFlags): number | null {
   const kind = flags.follow ?? null;
   if (kind === null) return null;
   if (kind === "etcd" || kind === "quorate") return FollowSource[kind];
   throw usageError(`--follow=${kind} must be etcd or quorate`);
 }
 
-function targetOf(flags: SourceFlags): RestoreTarget {
+function parseTarget(flags: SourceFlags): RestoreTarget {
   const [time, revision] = [flags["to-time"], flags["to-revision"]];
   if (time !== null && revision !== null)
     throw usageError("--to-time and --to-revision are mutually exclusive: remove one");

@@ -1,4 +1,4 @@
-/** Helpers that write the Markdown of the reference pages. */
+/** Helpers that write the Markdown of the pages in docs/reference, for `npm run generate`. */
 
 /** Explains the origin of a page to readers of its source. Browsers do not show it. */
 export const GENERATED =
@@ -11,7 +11,7 @@ export function table(header: readonly string[], rows: readonly (readonly string
   return lines.map((cells) => `| ${cells.map(escapeCell).join(" | ")} |\n`).join("");
 }
 
-/** Joins the parts of a page with empty lines, without empty parts. */
+/** Joins the parts of a page, with a blank line between them. Empty parts are left out. */
 export function page(...parts: readonly string[]): string {
   const texts = parts.map((part) => part.trimEnd()).filter((part) => part !== "");
   return `${texts.join("\n\n")}\n`;
@@ -21,7 +21,10 @@ export function code(text: string): string {
   return text === "" ? "" : `\`${text}\``;
 }
 
-/** Marks flags and placeholders in a help text as code. Help texts have no such markup, because terminals print them too. */
+/**
+ * Puts backticks around the code in a help text: flags such as `--data-dir`, file names such as `<name>.json`, and the paths
+ * `/metrics` and `/v3`. Help texts have no such markup, because terminals print them too.
+ */
 export function prose(help: string): string {
   return help.replaceAll(
     /(?<![`\w-])(--[a-z][a-z-]*[a-z]|<name>\.\w+|\/(?:metrics|v3)\b)/g,

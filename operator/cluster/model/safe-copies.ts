@@ -1,6 +1,11 @@
 /**
- * Keeps the operator from reducing the number of safe copies of the data (operator-13). A claim that is being deleted is not
- * safe, because Kubernetes keeps it only until its pod stops, and the deletion cannot be canceled.
+ * Keeps the operator from reducing the number of safe copies of the data (the rule operator-13 in operator/DESIGN.md). The plans
+ * that remove or replace a member ask here first.
+ *
+ * Each voter has a copy, which is safe unless the voter's disk is empty or its PersistentVolumeClaim is being deleted. Kubernetes
+ * keeps such a claim only until its pod stops, and the deletion cannot be canceled.
+ *
+ * A slot is one ordinal of the StatefulSet, with its pod, claim, and member. `journal.size` is the current number of pods.
  */
 import { type Wait, wait } from "./action.ts";
 import { type ClusterView, type MemberSlot, mayServe } from "./cluster-view.ts";
@@ -36,37 +41,43 @@ export function votersOnDeletedClaims(view: ClusterView): MemberSlot[] {
  */
 export function neededMembers(view: ClusterView, replicas: number = view.spec.replicas): number {
   const { size, surge } = view.journal;
-  // Zero replicas mean hibernation, which waits for replacements. Until then, the cluster keeps its size without the surge
-  // member.
-  const regular = replicas === 0 ? Math.min(size, surge?.ordinal ?? size) : replicas;
-  const wanted = surge?.isOver === false ? Math.max(regular, surge.ordinal + 1) : regular;
-  if (isReplacementManual(view)) return wanted;
-  // Asks for one member more than there are voters on deleted claims, but for no more than three.
-  return Math.max(wanted, Math.min(votersOnDeletedClaims(view).length + 1, VOTERS_WITH_SPARE));
+  // Zero replicas ask for hibernation, which begins only after pending replacements. Until then, the cluster needs the members
+  // that it has now. The surge member's ordinal is the number of members before it.
+  const withoutSurge = replicas === 0 ? Math.min(size, surge?.ordinal ?? size) : replicas;
+  const withSurge =
+    surge?.isOver === false ? Math.max(withoutSurge, surge.ordinal + 1) : withoutSurge;
+  if (isReplacementManual(view)) return withSurge;
+  // One voter on a deleted claim needs a second member to copy its data to, and two need a third. With three or more members, the
+  // voters can be replaced one at a time.
+  const neededToCopy = Math.min(votersOnDeletedClaims(view).length + 1, VOTERS_WITH_SPARE);
+  return Math.max(withSurge, neededToCopy);
 }
 
 /**
- * Returns a wait if this member may not be removed yet, and otherwise null. A member that serves is removed only while no other
- * member is missing.
+ * Returns what the operator must wait for before it removes this member, or null if it need not wait. This rule does not hold
+ * back a member that is down. One that may still serve has a copy of the data, so it stays in these cases:
+ *
+ * - A surge is over, and its pod still exists without being a member.
+ * - The cluster has fewer voters than it needs.
  */
 export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | null {
   const { voters, journal } = view;
-  const isDeleted = isOnDeletedClaim(view, slot);
-  // With two voters, the member list is readable only if both answer. So this voter runs, even if other calls to it failed.
-  const mustBeRunning = isDeleted && voters.length <= 2;
+  const isClaimDeleted = isOnDeletedClaim(view, slot);
+  // With up to two voters, the member list is readable only if all of them answer. So this voter runs, even if it seems down.
+  const mustBeRunning = isClaimDeleted && voters.length <= 2;
   if (!mayServe(view, slot) && !mustBeRunning) return null;
   const { surge } = journal;
   const surgeSlot = view.slots.find(
     ({ ordinal }) => ordinal === surge?.ordinal && ordinal < journal.size,
   );
-  // The pod of an abandoned surge member would take the node that this member frees.
+  // A leftover surge pod must go first, because it would take the node that this member frees.
   if (surge?.isOver === true && surgeSlot?.member === null)
     return wait(
       "AwaitPodGone",
       `${slot.name} will not be removed until the pod ${surgeSlot.name} is gone`,
     );
   // If this member's claim is being deleted, the cluster can still grow to three pods.
-  const podsMax = isDeleted ? Math.max(journal.size, VOTERS_WITH_SPARE) : journal.size;
+  const podsMax = isClaimDeleted ? Math.max(journal.size, VOTERS_WITH_SPARE) : journal.size;
   // Every needed member that can have a pod must vote. At least two must vote, so that a copy remains after the removal.
   const needed = Math.max(2, Math.min(podsMax, neededMembers(view)));
   if (voters.length >= needed) return null;

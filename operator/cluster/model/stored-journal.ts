@@ -1,17 +1,17 @@
 /**
- * Converts the journal to and from the form in its ConfigMap. Only this file knows the old names under which renamed properties
- * are stored.
+ * Converts the journal to and from the JSON in its ConfigMap. Some properties were renamed in the code, but are still stored
+ * under their old names, so that earlier releases can still read the journal. Only this file knows the old names.
  */
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { Journal, LastGoodTemplate, Operation } from "./journal.ts";
 import { REMEDIES } from "./remedies.ts";
 
-/** For each property, by its name in the code: its stored name, and the same table for the properties inside it. */
-type Names<Name extends string = string> = {
-  readonly [Each in Name]?: { readonly stored: string; readonly inside?: Names };
+/** Maps a property's name in the code to its `stored` name. `inside` does the same for the properties of a nested object. */
+type StoredNames<Name extends string = string> = {
+  readonly [Each in Name]?: { readonly stored: string; readonly inside?: StoredNames };
 };
 
-const NAMES: Names<keyof Journal> = {
+const STORED_NAMES: StoredNames<keyof Journal> = {
   pinned: { stored: "latched" },
   accepted: { stored: "adopted" },
   wakeSize: { stored: "asleep" },
@@ -20,11 +20,13 @@ const NAMES: Names<keyof Journal> = {
     inside: {
       pinned: { stored: "latched" },
       upgradedDisks: { stored: "outgrown" },
-    } satisfies Names<keyof LastGoodTemplate>,
+    } satisfies StoredNames<keyof LastGoodTemplate>,
   },
   operation: {
     stored: "operation",
-    inside: { divergentId: { stored: "odd" } } satisfies Names<keyof Operation<"RepairCorruption">>,
+    inside: { divergentId: { stored: "odd" } } satisfies StoredNames<
+      keyof Operation<"RepairCorruption">
+    >,
   },
 };
 
@@ -35,26 +37,36 @@ const REQUIRED_PARTS = ["latched", "adopted", "boot", "recreates", "history"] as
  * Renames properties between their names in the code and their stored names. Keeps the order of the properties, and keeps those
  * that only a newer operator knows.
  */
-function translated(
+function renameProperties(
   value: unknown,
-  names: Names | undefined,
+  names: StoredNames | undefined,
   direction: "read" | "write",
 ): unknown {
   if (names === undefined || value === null || typeof value !== "object") return value;
   const entries = Object.entries(value).map(([key, part]) => {
-    const isRowOfKey = ([name, row]: [string, Names[string]]): boolean =>
-      key === (direction === "read" ? row?.stored : name);
-    // A property without a row in `names` keeps its key.
-    const [nameInCode = key, found] = Object.entries(names).find(isRowOfKey) ?? [];
-    const storedName = found?.stored ?? key;
-    const newKey = direction === "read" ? nameInCode : storedName;
-    return [newKey, translated(part, found?.inside, direction)];
+    const { newKey, inside } = renameKey(key, names, direction);
+    return [newKey, renameProperties(part, inside, direction)];
   });
   return Object.fromEntries(entries);
 }
 
+/** Returns a property's name after the conversion, and the table for its value. A key that is not in `names` stays as it is. */
+function renameKey(
+  key: string,
+  names: StoredNames,
+  direction: "read" | "write",
+): { readonly newKey: string; readonly inside: StoredNames | undefined } {
+  for (const [nameInCode, row] of Object.entries(names)) {
+    if (row === undefined) continue;
+    const { stored, inside } = row;
+    if (direction === "read" && key === stored) return { newKey: nameInCode, inside };
+    if (direction === "write" && key === nameInCode) return { newKey: stored, inside };
+  }
+  return { newKey: key, inside: undefined };
+}
+
 export function journalText(journal: Journal): string {
-  return JSON.stringify(translated(journal, NAMES, "write"));
+  return JSON.stringify(renameProperties(journal, STORED_NAMES, "write"));
 }
 
 /** The journal cannot be read: it was edited, or a newer operator wrote it. */
@@ -86,7 +98,7 @@ export function parseJournal(text: string): Journal {
   const missing = REQUIRED_PARTS.find((part) => !(Reflect.get(parsed, part) instanceof Object));
   if (missing !== undefined) throw damaged(`lacks "${missing}"`);
   try {
-    return withAllDefaults(translated(parsed, NAMES, "read") as Journal);
+    return withAllDefaults(renameProperties(parsed, STORED_NAMES, "read") as Journal);
   } catch (thrown) {
     throw damaged("has no valid spec", { cause: thrown });
   }

@@ -1,4 +1,4 @@
-/** Builds the parts of the pod template that a cluster needs to follow another cluster. */
+/** Builds the flags and volumes with which a cluster's members follow another cluster, which is either Quorate or etcd. */
 import type { FollowedCluster } from "../model/followed.ts";
 
 const TLS_DIR = "/etc/quorate/follow/tls";
@@ -29,14 +29,18 @@ export function followVolumes(followed: FollowedCluster | undefined): {
 } {
   const { tls = null, user = null } = followed ?? {};
   const secrets = [
-    ...(tls === null ? [] : [["follow-tls", tls.secretName, TLS_DIR] as const]),
-    ...(user === null ? [] : [["follow-user", user.secretName, USER_DIR] as const]),
+    ...(tls === null
+      ? []
+      : [{ name: "follow-tls", secretName: tls.secretName, mountPath: TLS_DIR }]),
+    ...(user === null
+      ? []
+      : [{ name: "follow-user", secretName: user.secretName, mountPath: USER_DIR }]),
   ];
   return {
-    volumes: secrets.map(([name, secretName]) => ({
+    volumes: secrets.map(({ name, secretName }) => ({
       name,
       secret: { secretName, defaultMode: 0o440 },
     })),
-    mounts: secrets.map(([name, , mountPath]) => ({ name, mountPath, readOnly: true })),
+    mounts: secrets.map(({ name, mountPath }) => ({ name, mountPath, readOnly: true })),
   };
 }

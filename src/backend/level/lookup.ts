@@ -1,10 +1,13 @@
 /**
- * Reads many records from LevelDB's table files without LevelDB. A long range needs most records of the blocks that it touches,
- * and LevelDB would search and copy each of them separately. This works only for records that are never overwritten, since any
- * table that contains one has the right value.
+ * Speeds up large range requests by reading records directly from LevelDB's table files. Such a request needs most records of the
+ * blocks that it touches, and LevelDB would search and copy each of them separately. This works only for records that are never
+ * overwritten, such as the versions of keys, since any table that contains one has the right value.
  *
  * The caller reads the records that are not found here through LevelDB: those that are not in a table yet, those in tables that
  * were replaced, and those so far apart that LevelDB is faster.
+ *
+ * The requested keys are sorted, and are referred to by their number in that order. A chunk is a group of nearby blocks that are
+ * fetched with one read, together with the requested keys that lie in them.
  */
 import { open, type FileHandle } from "node:fs/promises";
 
@@ -35,7 +38,7 @@ const FRESH_MS = 1_000;
 interface TableContent {
   readonly file: FileHandle;
   readonly handles: readonly BlockHandle[];
-  /** For each block an upper bound of its keys. */
+  /** For each block in `handles`, an upper bound of its keys. */
   readonly bounds: readonly Uint8Array[];
 }
 
@@ -87,19 +90,20 @@ async function openTable(table: LiveTable): Promise<TableContent | null> {
   try {
     const { index } = await readFooter(file, table);
     const bounds: Uint8Array[] = [];
-    return { file, handles: await readHandles(file, table, index, EMPTY, bounds), bounds };
+    const handles = await readHandles(file, table, index, EMPTY, bounds); // also fills `bounds`
+    return { file, handles, bounds };
   } catch (error) {
     await file.close();
     throw error;
   }
 }
 
-/** Handles chunks. A chunk is a group of adjacent blocks that are read at once, with the requested keys that lie in them. */
+/** Takes the requested records out of each chunk that was read. */
 interface ChunkVisitor {
-  /** `bytes` contains the blocks of the chunk. Returns whether the visitor keeps the buffer. */
+  /** `bytes` contains the blocks of the chunk. Returns true if the results point into `bytes`, which then must not be reused. */
   readonly visit: (table: LiveTable, chunk: Chunk, bytes: Buffer) => boolean;
-  /** Buffers that can be reused; null if `visit` always keeps them. */
-  readonly free: Buffer[] | null;
+  /** The pool of read buffers; null if `visit` always returns true. */
+  readonly freeBuffers: Buffer[] | null;
 }
 
 export class TableLookup {
@@ -107,28 +111,28 @@ export class TableLookup {
   /** Ordered by their smallest keys. */
   #tables: readonly LiveTable[] = [];
   /** When the manifest was last read. Negative infinity makes the next call read it. */
-  #readAtMs = Number.NEGATIVE_INFINITY;
-  #reading: Promise<void> | null = null;
+  #manifestReadAtMs = Number.NEGATIVE_INFINITY;
+  #manifestRead: Promise<void> | null = null;
   /** Indexed by path, the most recently used last. */
-  readonly #open = new Map<string, OpenTable>();
+  readonly #openTables = new Map<string, OpenTable>();
   /** Buffers for `fields`, which are reused while they are in the processor's cache. */
-  readonly #free: Buffer[] = [];
-  #idle: NodeJS.Timeout | null = null;
+  readonly #freeBuffers: Buffer[] = [];
+  #idleTimer: NodeJS.Timeout | null = null;
 
   constructor(directory: string) {
     this.#manifest = new ManifestReader(directory);
   }
 
-  /** Stores the payloads that it finds in `found`, at the position of their keys. Throws "corruption". */
+  /** For `Backend.getImmutable`: stores the payload of the key number `n` in `found[n]`, if it finds one. Throws "corruption". */
   async find(keys: PackedKeys, found: (Uint8Array | undefined)[]): Promise<void> {
     const visit: ChunkVisitor["visit"] = (table, chunk, bytes) => {
-      collect(table, bytes, chunk, keys, found);
+      collectPayloads(table, bytes, chunk, keys, found);
       return true;
     };
-    await this.#read(keys, { visit, free: null });
+    await this.#read(keys, { visit, freeBuffers: null });
   }
 
-  /** Implements `Backend.getFields`. */
+  /** For `Backend.getFields`: returns the payloads that it finds, already encoded as protobuf fields with this tag. */
   async fields(keys: PackedKeys, tag: number): Promise<readonly PackedFields[]> {
     const found: PackedFields[] = [];
     const visit: ChunkVisitor["visit"] = (table, chunk, bytes) => {
@@ -136,26 +140,26 @@ export class TableLookup {
       if (packed !== null) found.push(packed);
       return packed?.bytes.buffer === bytes.buffer;
     };
-    await this.#read(keys, { visit, free: this.#free });
+    await this.#read(keys, { visit, freeBuffers: this.#freeBuffers });
     return found;
   }
 
   /** Passes each chunk to `visitor`, in key order. */
   async #read(keys: PackedKeys, visitor: ChunkVisitor): Promise<void> {
-    if (performance.now() - this.#readAtMs > FRESH_MS) {
-      this.#reading ??= this.#readTables().finally(() => (this.#reading = null));
-      await this.#reading;
+    if (performance.now() - this.#manifestReadAtMs > FRESH_MS) {
+      this.#manifestRead ??= this.#readTables().finally(() => (this.#manifestRead = null));
+      await this.#manifestRead;
     }
     for (let from = 0; from < keys.count;) {
       const table = this.#tableOf(keys, from);
-      const end = table === null ? from + 1 : firstAbove(keys, table.largest, from);
+      const end = table === null ? from + 1 : firstKeyAbove(keys, table.largest, from);
       if (table !== null && end - from >= TABLE_KEYS_MIN) {
         const wanted = { from, end };
-        const isCurrent = await this.#opened(table).use((content) =>
-          readIn(table, content, keys, wanted, visitor),
+        const isCurrent = await this.#getOpenTable(table).use((content) =>
+          visitChunks(table, content, keys, wanted, visitor),
         );
         // LevelDB has replaced the table, so the list of tables is out of date.
-        if (!isCurrent) this.#readAtMs = Number.NEGATIVE_INFINITY;
+        if (!isCurrent) this.#manifestReadAtMs = Number.NEGATIVE_INFINITY;
       }
       from = end;
     }
@@ -163,21 +167,24 @@ export class TableLookup {
 
   /** Closes all files. A later call opens them again. */
   async close(): Promise<void> {
-    if (this.#idle !== null) clearTimeout(this.#idle);
-    this.#idle = null;
-    const all = [...this.#open.values()];
-    this.#open.clear();
-    this.#free.length = 0;
+    if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
+    this.#idleTimer = null;
+    const all = [...this.#openTables.values()];
+    this.#openTables.clear();
+    this.#freeBuffers.length = 0;
     await Promise.all(all.map((table) => table.release()));
   }
 
   async #readTables(): Promise<void> {
     const runs = await this.#manifest.read();
     this.#tables = runs.flat().toSorted((a, b) => Buffer.compare(a.smallest, b.smallest));
-    this.#readAtMs = performance.now();
+    this.#manifestReadAtMs = performance.now();
   }
 
-  /** Returns the last table that begins at or below the key number `at`, or null if that table does not cover the key. */
+  /**
+   * Returns the last table that begins at or below the key number `at`, or null if that table does not cover the key. Tables of
+   * different levels may overlap, but no other table is tried: a key that is missed here is left to LevelDB.
+   */
   #tableOf(keys: PackedKeys, at: number): LiveTable | null {
     let [low, high] = [0, this.#tables.length];
     while (low < high) {
@@ -191,17 +198,17 @@ export class TableLookup {
   }
 
   /** Returns the table from the cache of open tables, or adds it and closes the least recently used. Restarts the idle timer. */
-  #opened(table: LiveTable): OpenTable {
-    if (this.#idle === null) {
-      this.#idle = setTimeout(() => void this.close(), FRESH_MS);
-      this.#idle.unref();
-    } else this.#idle.refresh();
-    const opened = this.#open.get(table.path) ?? new OpenTable(table);
-    this.#open.delete(table.path);
-    this.#open.set(table.path, opened);
-    for (const [path, oldest] of this.#open) {
-      if (this.#open.size <= TABLES_MAX) break;
-      this.#open.delete(path);
+  #getOpenTable(table: LiveTable): OpenTable {
+    if (this.#idleTimer === null) {
+      this.#idleTimer = setTimeout(() => void this.close(), FRESH_MS);
+      this.#idleTimer.unref();
+    } else this.#idleTimer.refresh();
+    const opened = this.#openTables.get(table.path) ?? new OpenTable(table);
+    this.#openTables.delete(table.path);
+    this.#openTables.set(table.path, opened);
+    for (const [path, oldest] of this.#openTables) {
+      if (this.#openTables.size <= TABLES_MAX) break;
+      this.#openTables.delete(path);
       void oldest.release();
     }
     return opened;
@@ -209,25 +216,25 @@ export class TableLookup {
 }
 
 /** Reads the chunks of one table that contain the `wanted` keys, all at once, and then visits them in order. */
-async function readIn(
+async function visitChunks(
   table: LiveTable,
   content: TableContent,
   keys: PackedKeys,
   wanted: { readonly from: number; readonly end: number },
-  { visit, free }: ChunkVisitor,
+  { visit, freeBuffers }: ChunkVisitor,
 ): Promise<void> {
   const chunks = planChunks(content, keys, wanted.from, wanted.end);
   const reads = chunks.map(async ({ blocks }) => {
     const { offset } = blocks[0] as BlockHandle;
     const last = blocks.at(-1) as BlockHandle;
     const size = last.offset + last.size - offset;
-    const isReused = free !== null && size <= CHUNK_BYTES_MAX;
-    const into = isReused ? (free.pop() ?? Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX)) : null;
+    const usesPool = freeBuffers !== null && size <= CHUNK_BYTES_MAX;
+    const into = usesPool ? (freeBuffers.pop() ?? Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX)) : null;
     return { into, bytes: await readPart(content.file, table, offset, size, into) };
   });
   for (const [at, { into, bytes }] of (await Promise.all(reads)).entries()) {
-    const isKept = visit(table, chunks[at] as Chunk, bytes);
-    if (into !== null && !isKept) free?.push(into);
+    const isStillInUse = visit(table, chunks[at] as Chunk, bytes);
+    if (into !== null && !isStillInUse) freeBuffers?.push(into);
   }
 }
 
@@ -249,7 +256,7 @@ function planChunks(
     let endOffset = first.offset + first.size;
     // Each round skips the keys in the chunk's last block, and extends the chunk to the block of the next key.
     for (;;) {
-      nextKey = firstAbove(keys, bounds[block] as Uint8Array, nextKey);
+      nextKey = firstKeyAbove(keys, bounds[block] as Uint8Array, nextKey);
       if (nextKey >= end) break;
       const nextBlock = blockOf(bounds, keys, nextKey, block + 1);
       const handle = handles[nextBlock];
@@ -295,7 +302,7 @@ function blockOf(
 }
 
 /** Stores the payloads of the chunk's keys in `found`. */
-function collect(
+function collectPayloads(
   table: LiveTable,
   bytes: Buffer,
   { blocks, from, end }: Chunk,
@@ -330,7 +337,7 @@ function collect(
 }
 
 /** Returns the number of the first key above `bound`, from `from` on. Searches near `from` first, since it is usually there. */
-function firstAbove(keys: PackedKeys, bound: Uint8Array, from: number): number {
+function firstKeyAbove(keys: PackedKeys, bound: Uint8Array, from: number): number {
   let step = 1;
   let low = from;
   while (low + step < keys.count && compareKey(keys, low + step, bound) <= 0) {

@@ -12,8 +12,10 @@ import { QuorateError } from "../../base/errors.ts";
 const BLOCK_BYTES = 32 * 1024;
 /** Version edits applied in one turn of the event loop: well under a millisecond of work. */
 const EDITS_PER_TURN = 500;
-/** CRC (4, masked), length (2), type (1). */
+/** CRC (4, masked), length (2), type (1). The CRC covers the type and the data after it. */
 const RECORD_HEAD_BYTES = 7;
+const RECORD_LENGTH_OFFSET = 4;
+const RECORD_TYPE_OFFSET = 6;
 /** A record that crosses a block boundary is split into a first part, any middle parts, and a last part. Others are full. */
 const RECORD_FULL = 1;
 const RECORD_FIRST = 2;
@@ -45,9 +47,9 @@ export interface LiveTable {
 }
 
 /**
- * Returns the sorted runs of the store: lists of tables that do not overlap, in key order. Every table of level 0 is a run, and
- * so is every other level. They are in the order in which LevelDB searches them for a key.
- * Throws QuorateError "corruption" if the manifest is damaged.
+ * Returns the store's tables, grouped into sorted runs. A sorted run is a list of tables that do not overlap, in key order. The
+ * tables of level 0 may overlap, so each is a run by itself. Each higher level forms one run. The runs are in the order in which
+ * LevelDB searches them for a key. Throws QuorateError "corruption" if the manifest is damaged.
  */
 export async function readRuns(directory: string): Promise<readonly (readonly LiveTable[])[]> {
   return await new ManifestReader(directory).read();
@@ -58,9 +60,9 @@ export class ManifestReader {
   readonly #directory: string;
   #path = "";
   /** The live tables, by level and then by file number. */
-  #files = new Map<number, Map<number, LiveTable>>();
+  #tablesByLevel = new Map<number, Map<number, LiveTable>>();
   /** Offset after the last complete record. */
-  #at = 0;
+  #readUpTo = 0;
   #logNumber = 0;
 
   constructor(directory: string) {
@@ -70,7 +72,7 @@ export class ManifestReader {
   /** Like `readRuns`. Calls must not overlap. */
   async read(): Promise<readonly (readonly LiveTable[])[]> {
     await this.#readEdits();
-    return runsOf(this.#files);
+    return runsOf(this.#tablesByLevel);
   }
 
   /**
@@ -86,19 +88,19 @@ export class ManifestReader {
     const path = await manifestPath(this.#directory);
     if (path !== this.#path) {
       this.#path = path;
-      this.#files = new Map();
-      this.#at = 0;
+      this.#tablesByLevel = new Map();
+      this.#readUpTo = 0;
       this.#logNumber = 0;
     }
     // Records are divided at block boundaries, which are counted from the beginning of the file.
-    const origin = this.#at - (this.#at % BLOCK_BYTES);
-    const bytes = await readFrom(path, origin);
+    const blockStart = this.#readUpTo - (this.#readUpTo % BLOCK_BYTES);
+    const bytes = await readFrom(path, blockStart);
     let edits = 0;
-    for (const { record, end } of records(bytes, path, this.#at - origin)) {
+    for (const { record, end } of records(bytes, path, this.#readUpTo - blockStart)) {
       const edit = new Edit(record, path, this.#directory);
-      edit.applyTo(this.#files);
+      edit.applyTo(this.#tablesByLevel);
       this.#logNumber = edit.logNumber ?? this.#logNumber;
-      this.#at = origin + end;
+      this.#readUpTo = blockStart + end;
       if (++edits % EDITS_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -156,8 +158,8 @@ export async function isManifestWhole(path: string): Promise<boolean> {
 }
 
 /**
- * Yields the records of a file in LevelDB's log format. An incomplete record at the end is still being written: it is left out,
- * and the generator returns false.
+ * Yields the records of a file in LevelDB's log format, each with the offset in `bytes` at which it ends. `bytes` must begin at a
+ * block boundary. An incomplete record at the end is still being written: it is left out, and the generator returns false.
  */
 function* records(
   bytes: Buffer,
@@ -175,12 +177,12 @@ function* records(
       at += room;
       continue;
     }
-    const length = bytes.readUInt16LE(at + 4);
-    const type = bytes[at + 6] ?? 0;
+    const length = bytes.readUInt16LE(at + RECORD_LENGTH_OFFSET);
+    const type = bytes[at + RECORD_TYPE_OFFSET] ?? 0;
     const end = at + RECORD_HEAD_BYTES + length;
     if (end > bytes.length) return false;
     const masked = bytes.readUInt32LE(at);
-    if (unmask(masked) !== crc32c(bytes.subarray(at + 6, end))) {
+    if (unmask(masked) !== crc32c(bytes.subarray(at + RECORD_TYPE_OFFSET, end))) {
       throw new QuorateError("corruption", `${path}: the record at offset ${at} is damaged`);
     }
     if (type === RECORD_FULL || type === RECORD_FIRST) parts = [];

@@ -14,7 +14,8 @@
  * HISTORY/proved.json instead. Those files are still read, whereas earlier releases ignore the folders `tail` and `proof`.
  *
  * A history is the log of one cluster, and HISTORY is the id of that cluster. A restored cluster has another id. If a cluster's
- * log goes back because its members got older disks, the log continues in a new history, ID-2.
+ * log goes back because its members got older disks, the log continues in a new history: HISTORY is then the id followed by
+ * `-2`, then `-3`, and so on. In the functions below, `history` is the whole path PATH/CLUSTER/HISTORY.
  */
 import {
   hex16,
@@ -41,11 +42,11 @@ export type ArchiveName =
   | { readonly kind: "tail"; readonly index: number }
   | { readonly kind: "origin" | "proof" | "other" };
 
-const BASE = /^base\/([0-9a-f]{16})-[^/]+$/;
-const ORIGIN = "origin.json";
-const TAIL = /^tail\/([0-9a-f]{16})-[0-9a-f-]+\.qlog$/;
-const PROOF = /^(proved|proof\/[^/]+)\.json$/;
-const HISTORY = /^([0-9a-f]+)(?:-(\d+))?$/;
+const BASE_FOLDER_PATTERN = /^base\/([0-9a-f]{16})-[^/]+$/;
+const ORIGIN_FILE = "origin.json";
+const TAIL_PATTERN = /^tail\/([0-9a-f]{16})-[0-9a-f-]+\.qlog$/;
+const PROOF_PATTERN = /^(proved|proof\/[^/]+)\.json$/;
+const HISTORY_PATTERN = /^([0-9a-f]+)(?:-(\d+))?$/;
 
 /** Returns the folder of a cluster's archive. */
 export function archiveFolder(path: string | null, cluster: string): string {
@@ -53,7 +54,7 @@ export function archiveFolder(path: string | null, cluster: string): string {
 }
 
 export function originKey(history: string): string {
-  return `${history}/${ORIGIN}`;
+  return `${history}/${ORIGIN_FILE}`;
 }
 
 /**
@@ -62,7 +63,7 @@ export function originKey(history: string): string {
 export function parseHistoryName(
   name: string,
 ): { readonly clusterId: string; readonly number: number } | null {
-  const [, clusterId, number = "1"] = HISTORY.exec(name) ?? [];
+  const [, clusterId, number = "1"] = HISTORY_PATTERN.exec(name) ?? [];
   return clusterId === undefined ? null : { clusterId, number: Number(number) };
 }
 
@@ -87,17 +88,17 @@ export function baseFolder(history: string, index: number, uid: string): string 
   return folderOf(`${history}/base`, hex16(index), uid);
 }
 
-/** Returns which kind of object a key names. `rest` is the key without the folder of the history. */
-export function parseArchiveKey(history: string, rest: string): ArchiveName {
-  if (rest === ORIGIN) return { kind: "origin" };
-  const tail = rest === TAIL_NAME ? "0" : TAIL.exec(rest)?.[1];
-  if (tail !== undefined) return { kind: "tail", index: Number(`0x${tail}`) };
-  if (PROOF.test(rest)) return { kind: "proof" };
-  const slash = rest.lastIndexOf("/");
-  const [folder, file] = [rest.slice(0, slash), rest.slice(slash + 1)];
+/** Returns which kind of object the key `history`/`pathInHistory` names. */
+export function parseArchiveKey(history: string, pathInHistory: string): ArchiveName {
+  if (pathInHistory === ORIGIN_FILE) return { kind: "origin" };
+  const tailIndexHex = pathInHistory === TAIL_NAME ? "0" : TAIL_PATTERN.exec(pathInHistory)?.[1];
+  if (tailIndexHex !== undefined) return { kind: "tail", index: Number(`0x${tailIndexHex}`) };
+  if (PROOF_PATTERN.test(pathInHistory)) return { kind: "proof" };
+  const slash = pathInHistory.lastIndexOf("/");
+  const [folder, file] = [pathInHistory.slice(0, slash), pathInHistory.slice(slash + 1)];
   const range = folder === "log" ? parseSegmentName(file) : null;
   if (range !== null) return { kind: "segment", ...range };
-  const index = BASE.exec(folder)?.[1];
-  if (index === undefined) return { kind: "other" };
-  return { kind: "base", index: Number(`0x${index}`), folder: `${history}/${folder}`, file };
+  const baseIndexHex = BASE_FOLDER_PATTERN.exec(folder)?.[1];
+  if (baseIndexHex === undefined) return { kind: "other" };
+  return { kind: "base", index: Number(`0x${baseIndexHex}`), folder: `${history}/${folder}`, file };
 }
