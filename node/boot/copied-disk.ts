@@ -1,7 +1,9 @@
 /**
- * Detects a pod or a volume that was copied from another Kubernetes namespace. The copy has the IDs, certificates, and peer URLs
- * of the original, so it could take the place of an original member that is restarting. The copy often starts before the operator
- * can stop it. Pure.
+ * Detects, when a member starts, that its pod or its volume was copied from another Kubernetes namespace. The copy has the IDs,
+ * certificates, and peer URLs of the original, so it could take the place of an original member that is restarting. The member
+ * checks this itself, because the copy often starts before the operator can stop it.
+ *
+ * The evidence is the namespace in a pod's DNS name, such as `data` in `kv-0.kv-peers.data.svc`. This file does no I/O.
  */
 import { parsePodUrl } from "../../src/api/boot.ts";
 
@@ -22,15 +24,16 @@ export function findOriginal({ advertised, peers, hosts }: Surroundings): string
   const namespacesOf = (urls: readonly string[], pod: string | null): string[] =>
     urls.flatMap((url) => {
       const found = parsePodUrl(url);
-      return found?.service === own.service && (pod ?? found.pod) === found.pod
-        ? [found.namespace]
-        : [];
+      if (found === null || found.service !== own.service) return [];
+      return pod === null || found.pod === pod ? [found.namespace] : [];
     });
-  // The pod is a copy if /etc/hosts places it in another namespace than its command line does.
-  const names = hosts.split(/\s+/).map((name) => `http://${name}`);
-  const here = namespacesOf(names, own.pod);
-  if (here.length > 0 && !here.includes(own.namespace)) return own.namespace;
+  // The pod is a copy if /etc/hosts places it in another namespace than its command line does. The words of that file get a
+  // scheme only so that they can be parsed like peer URLs.
+  const hostUrls = hosts.split(/\s+/).map((name) => `http://${name}`);
+  const actualNamespaces = namespacesOf(hostUrls, own.pod);
+  if (actualNamespaces.length > 0 && !actualNamespaces.includes(own.namespace))
+    return own.namespace;
   // The volume is a copy if all peers that it records are in another namespace.
-  const theirs = namespacesOf(peers, null);
-  return theirs.includes(own.namespace) ? null : (theirs[0] ?? null);
+  const peerNamespaces = namespacesOf(peers, null);
+  return peerNamespaces.includes(own.namespace) ? null : (peerNamespaces[0] ?? null);
 }

@@ -49,15 +49,17 @@ async function candidatesFor(words: readonly string[]): Promise<readonly Candida
   return startingWith(words.at(-1) ?? "", formats);
 }
 
-async function allCommands(first: string): Promise<readonly CommandWords[]> {
-  const ofCtl = first === "ctl" ? (await import("./ctl/commands.ts")).CTL_COMMANDS : [];
+/** Lists the commands to complete. Only those that begin with `firstWord` are loaded with their flags and subcommands. */
+async function allCommands(firstWord: string): Promise<readonly CommandWords[]> {
+  const ctlCommands = firstWord === "ctl" ? (await import("./ctl/commands.ts")).CTL_COMMANDS : [];
   return [
+    // `quorate` without a command runs a member.
     { name: "", help: "", flags: flagWords(FLAGS) },
     ...[
-      ...(await loadCommands(first)),
+      ...(await loadCommands(firstWord)),
       ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),
       { words: "ctl", help: "", flags: GLOBAL_FLAGS },
-      ...ofCtl.map((each) => ({ ...each, words: `ctl ${each.words}` })),
+      ...ctlCommands.map((each) => ({ ...each, words: `ctl ${each.words}` })),
     ].map(commandWords),
   ];
 }

@@ -1,4 +1,7 @@
-/** Finds URLs by SRV records: `_SERVICE._tcp.DOMAIN` and, for those with TLS, `_SERVICE-ssl._tcp.DOMAIN`. */
+/**
+ * Implements --discovery-srv, with which a member finds its peers, and `quorate ctl` finds its endpoints. Their URLs come from
+ * the SRV records `_SERVICE._tcp.DOMAIN` and, for those with TLS, `_SERVICE-ssl._tcp.DOMAIN`.
+ */
 import dns from "node:dns/promises";
 import { readFile } from "node:fs/promises";
 import { hostname } from "node:os";
@@ -23,8 +26,8 @@ export async function urlsByDns(
   { service, suffix, domain }: SrvQuery,
   resolveSrv: ResolveSrv,
 ): Promise<string[]> {
-  const rest = `${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
-  const records = { https: `_${service}-ssl${rest}`, http: `_${service}${rest}` };
+  const recordEnding = `${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
+  const records = { https: `_${service}-ssl${recordEnding}`, http: `_${service}${recordEnding}` };
   const failures: QuorateError[] = [];
   const found = await Promise.all(
     Object.entries(records).map(async ([scheme, record]) => {
@@ -72,7 +75,8 @@ export function namesToTry(name: string, settings: string, host: string): string
     if (keyword === "options") dotsMin = Number(/\bndots:(\d+)/.exec(line)?.[1] ?? dotsMin);
   }
   const searched = domains.filter((domain) => domain !== ".").map((domain) => `${name}.${domain}`);
-  const hasEnoughDots = name.split(".").length > dotsMin;
+  const dotCount = name.split(".").length - 1;
+  const hasEnoughDots = dotCount >= dotsMin;
   return hasEnoughDots ? [name, ...searched] : [...searched, name];
 }
 

@@ -56,6 +56,7 @@ const WITHOUT_EFFECT: ReadonlySet<number> = new Set([
   1301, 1302,
 ]);
 
+/** What `translate` needs to know about the etcd member whose log is replayed. */
 export interface Replay {
   /** The state machine as of the previous entry. It applies entries by the rules of etcd 3.7. */
   readonly machine: StateMachine;
@@ -72,10 +73,13 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
   if (type === EntryType.confChange || data.length === 0) return EMPTY;
   if (type !== EntryType.normal) throw new Error(`its type ${type} is unknown`);
   const request = new Fields(data);
-  // Skip a request of the v2 API. If there are v2 keys, the user has agreed to drop them before the directory is adopted.
+  // Skip a request of the v2 API, which is the only kind that has a method. A directory with v2 keys is adopted only if the user
+  // has agreed to drop them.
   if (request.present.includes(V2_REQUEST.method)) return EMPTY;
   // Besides its ID and its header, a request has one field, whose number says which kind of request it is.
-  const [field = 0] = request.present.filter((at) => at !== REQUEST.id && at !== REQUEST.header);
+  const [field = 0] = request.present.filter(
+    (each) => each !== REQUEST.id && each !== REQUEST.header,
+  );
   if (WITHOUT_EFFECT.has(field)) return EMPTY;
   const commandField = COMMANDS[field];
   // Decode the same bytes under Quorate's field number. Without such a number, the command is empty and has no kind.
@@ -89,19 +93,23 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
     user,
     authRevision: header.number(HEADER.authRevision),
     // A command with `own` is applied without a permission check.
-    own: !isChecked(kind, user, replay.machine),
+    own: !isCheckedOnApply(kind, user, replay.machine),
     kind,
   };
-  const doubt = doubtOf(command, kind, replay);
-  if (doubt !== null) throw new Error(doubt);
+  const uncertainty = whyEffectIsUncertain(command, kind, replay);
+  if (uncertainty !== null) throw new Error(uncertainty);
   // etcd raises a TTL that is too short when it applies the entry. Quorate does that before it proposes an entry, so it is done
   // here.
   if (kind.kind === "leaseGrant") kind.value.ttl = grantedTtl(kind.value.ttl, replay.electionMs);
   return Buffer.from(encodeCommand(command));
 }
 
-/** Whether etcd checks permissions when it applies the entry. etcd checks those of other requests before it proposes them. */
-function isChecked(kind: CommandKind, user: string, { auth, lessor }: StateMachine): boolean {
+/** Whether etcd checks the permissions for this request when it applies the entry, and not only before it proposes it. */
+function isCheckedOnApply(
+  kind: CommandKind,
+  user: string,
+  { auth, lessor }: StateMachine,
+): boolean {
   // A revocation needs a check only if the user is not root, and the lease has keys.
   if (kind.kind === "leaseRevoke")
     return auth.rootError(user) !== null && (lessor.keysOf(kind.value.id)?.length ?? 0) > 0;
@@ -112,8 +120,8 @@ function isChecked(kind: CommandKind, user: string, { auth, lessor }: StateMachi
  * Returns why etcd may have acknowledged a request that Quorate would not apply, or null if there is no such doubt. Releases of
  * etcd differ in which requests they accept, and etcd's files do not say which patch release wrote them.
  */
-function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | null {
-  const { alarms, auth, authorizer } = replay.machine;
+function whyEffectIsUncertain(command: Command, kind: CommandKind, replay: Replay): string | null {
+  const { alarms } = replay.machine;
   if (kind.kind === "authUserAdd" || kind.kind === "authUserChangePassword") {
     const { password, hashedPassword } = kind.value;
     const usesPassword = kind.kind !== "authUserAdd" || kind.value.options?.noPassword !== true;
@@ -122,9 +130,20 @@ function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | 
   }
   if (kind.kind.startsWith("auth") && alarms.isFrozen)
     return "it changes users or roles of a frozen cluster";
-  if (kind.kind !== "txn") return null;
+  return kind.kind === "txn" ? whyTxnEffectIsUncertain(command, kind.value, replay) : null;
+}
+
+/**
+ * Older releases of etcd check only a part of a transaction against alarms and permissions. The effect is uncertain if that part
+ * passes a check that the whole transaction fails. Since etcd 3.7, the permissions for the whole transaction are always checked.
+ */
+function whyTxnEffectIsUncertain(
+  command: Command,
+  whole: TxnRequest,
+  replay: Replay,
+): string | null {
+  const { alarms, auth, authorizer } = replay.machine;
   const alarmErrorOf = (value: TxnRequest): unknown => alarms.errorFor({ kind: "txn", value });
-  const whole = kind.value;
   const checkedPart = partThatOlderReleasesCheck(whole);
   if (alarms.isRaised(AlarmType.nospace) && alarmErrorOf(whole) !== alarmErrorOf(checkedPart))
     return "only some releases of etcd accept this nested transaction during a NOSPACE alarm";

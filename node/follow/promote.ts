@@ -1,7 +1,9 @@
 /**
- * Promotes this cluster: makes it accept writes without the cooperation of the followed cluster, for example after that cluster
- * was lost. The followed cluster may have used later revisions, which its clients remember in watches and comparisons. So this
- * cluster continues at a much higher revision, and compacts everything before it.
+ * Promotes a standby cluster, for `quorate ctl follow promote`. The standby begins to accept writes without the cooperation of
+ * the cluster that it has followed, for example after that cluster was lost.
+ *
+ * The followed cluster may have used later revisions, which its clients remember in watches and comparisons. So this cluster
+ * continues at a much higher revision, and compacts everything before it.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
@@ -30,7 +32,8 @@ const REPLACED_WARNING =
 
 /**
  * Promotes this cluster, and returns its revisions and warnings for the administrator. `wasReplaced` says that, at the last
- * contact, another cluster had frozen the followed cluster (stopped its writes) in order to take over.
+ * contact, another cluster had frozen the followed cluster (stopped its writes) in order to take over. `connection` is
+ * this member's connection to the followed cluster, if it has one.
  */
 export async function promote(
   context: StandbyContext,
@@ -39,9 +42,9 @@ export async function promote(
 ): Promise<Pick<FollowPromoteResponse, "revision" | "raisedRevision" | "warnings">> {
   if (connection !== null) await assertNoRival(context, connection);
   // The followed cluster's ID is stored at the first contact.
-  const isIdentified = context.machine.following.record.clusterId !== 0n;
+  const hasReachedFollowed = context.machine.following.record.clusterId !== 0n;
   const warnings = [
-    isIdentified ? NOT_FROZEN_WARNING : NEVER_REACHED_WARNING,
+    hasReachedFollowed ? NOT_FROZEN_WARNING : NEVER_REACHED_WARNING,
     ...(wasReplaced ? [REPLACED_WARNING] : []),
   ];
   // An older release cannot apply the entry that raises the revision, so look for members that run one. Members whose release is
@@ -50,6 +53,7 @@ export async function promote(
   const includesUnknown = false;
   const lacking = membersWithout(context, ENTRY_RULES.promotion, includesUnknown);
   if (lacking.length > 0) {
+    // Only stop following, which every release can apply.
     await proposeChange(context, { action: FollowAction.end });
     warnings.push(
       `The revision was not raised, because an older release is running on ${lacking.join(", ")}. Revisions that clients have seen in the other cluster will be reused: restart those clients.`,
@@ -68,8 +72,8 @@ export async function promote(
 
 /** Rejects if the followed cluster still answers, and reports that another standby has frozen it in order to take over. */
 async function assertNoRival(context: StandbyContext, { client }: Connection): Promise<void> {
-  const limit = AbortSignal.timeout(ANSWER_MS_MAX);
-  const rival = await findFreeze(context, client, limit).catch(() => null);
+  const timeout = AbortSignal.timeout(ANSWER_MS_MAX);
+  const rival = await findFreeze(context, client, timeout).catch(() => null);
   if (rival === null) return;
   throw new QuorateError(
     "failedPrecondition",

@@ -35,14 +35,15 @@ export class Links {
   #ownUrls: readonly string[] = [];
   #voters: readonly MemberId[] = [];
   /**
-   * Voters that this member's outdated member list does not have yet, each with the stream that it has opened to this member.
-   * They get a link, because this member may need them in order to catch up.
+   * Voters that joined while this member was behind, so that its member list does not have them yet. They get a link, because
+   * this member may need them in order to catch up. Each value is the stream that the voter has opened to this member, and is
+   * only compared by identity.
    */
-  readonly #unlisted = new Map<MemberId, object>();
+  readonly #unlistedVoters = new Map<MemberId, object>();
 
   /**
-   * `advertisedUrls` are sent in handshakes, so that peers can find this member after it has moved. The member list cannot tell
-   * them, because it cannot be corrected without a quorum.
+   * `advertisedUrls` are sent in handshakes, so that peers can find this member after its address has changed. The member list
+   * may still have the old address, because changing the list needs a quorum.
    */
   constructor(
     self: Identity,
@@ -71,7 +72,7 @@ export class Links {
         continue;
       }
       present.add(id);
-      this.#unlisted.delete(id);
+      this.#unlistedVoters.delete(id);
       const urls = member.peerUrls.join(",");
       const link = this.#links.get(id);
       if (link === undefined) this.#open(id, member.peerUrls);
@@ -80,16 +81,18 @@ export class Links {
     }
     const graceMs = REMOVED_GRACE_ELECTIONS * this.#electionMs;
     for (const [id, link] of this.#links) {
-      if (!present.has(id) && !this.#unlisted.has(id))
+      if (!present.has(id) && !this.#unlistedVoters.has(id))
         link.retire(graceMs, () => this.#links.delete(id));
     }
   }
 
   #open(id: MemberId, peerUrls: readonly string[]): void {
-    // A member with peers soon needs the library for calls to them. Loading it now does not delay a request later.
+    // Load @grpc/grpc-js, which the member needs for other calls to its peers. Loading blocks the event loop, so it is done now,
+    // before a request depends on it.
     grpcJs();
+    const noRefusal = "";
     const greet = (): Handshake => ({
-      ...makeHandshake(this.#self, id, "", this.#ownUrls),
+      ...makeHandshake(this.#self, id, noRefusal, this.#ownUrls),
       ...this.#events.evidenceFor(id),
     });
     this.#links.set(
@@ -104,13 +107,13 @@ export class Links {
    */
   onPeerHandshake(theirs: Handshake, stream: object): void {
     const id = theirs.from as MemberId;
-    const isNew =
+    const isNewUnlistedVoter =
       this.#voters.length > 0 &&
       !this.#links.has(id) &&
       theirs.standing?.voters.includes(id) === true &&
       arePeerUrls(theirs.peerUrls);
-    if (isNew) this.#open(id, theirs.peerUrls);
-    if (isNew || this.#unlisted.has(id)) this.#unlisted.set(id, stream);
+    if (isNewUnlistedVoter) this.#open(id, theirs.peerUrls);
+    if (isNewUnlistedVoter || this.#unlistedVoters.has(id)) this.#unlistedVoters.set(id, stream);
     this.#links.get(id)?.onPeerHandshake(theirs, stream);
   }
 
@@ -118,10 +121,10 @@ export class Links {
   onPeerStreamClosed({ from }: Handshake, stream: object): void {
     const id = from as MemberId;
     this.#links.get(id)?.onPeerStreamClosed(stream);
-    if (this.#unlisted.get(id) !== stream) return;
+    if (this.#unlistedVoters.get(id) !== stream) return;
     this.#links.get(id)?.close();
     this.#links.delete(id);
-    this.#unlisted.delete(id);
+    this.#unlistedVoters.delete(id);
   }
 
   /** Sends the messages now, in one write for each peer. */
@@ -133,10 +136,12 @@ export class Links {
     for (const link of this.#links.values()) link.flush();
   }
 
+  /** Makes each link check that its peer still answers, and measure the round trip. */
   probe(): void {
     for (const link of this.#links.values()) link.probe();
   }
 
+  /** Sends each peer a fresh handshake ahead of all further messages, so that it learns this member's current state. */
   announce(): void {
     for (const link of this.#links.values()) link.announce();
   }
@@ -159,8 +164,9 @@ export class Links {
   /** Returns why peers reject this member, if too many do for it to be part of a quorum; otherwise "". */
   refusal(): string {
     const refusals = this.#voters.map((id) => this.#links.get(id)?.refusal ?? "");
-    const willing = refusals.filter((refusal) => refusal === "").length;
-    if (willing >= majority(this.#voters.length)) return "";
+    // A voter counts as accepting unless it has rejected the link. That includes this member itself, which has no link.
+    const acceptingCount = refusals.filter((refusal) => refusal === "").length;
+    if (acceptingCount >= majority(this.#voters.length)) return "";
     return refusals.find((refusal) => refusal !== "") ?? "";
   }
 

@@ -1,4 +1,4 @@
-/** Counts gRPC calls by method and status. */
+/** Counts and times the gRPC calls of a member's clients, by method and status. `node/metrics` exports the results. */
 import { STATUS_NAMES } from "../../src/api/api-errors.ts";
 import {
   type CallObserver,
@@ -43,7 +43,7 @@ export interface MethodStats {
   readonly handled: number[];
   /** Null unless --metrics=extensive. */
   readonly handling: Histogram | null;
-  /** Null for methods that etcd does not measure as requests. */
+  /** The durations of successful and of failed calls. Null unless the method is in `REQUEST_TYPES`. */
   readonly requests: RequestTimes | null;
   /** Messages of all streams together; null for unary methods, which have one in each direction. */
   readonly messages: MessageCounts | null;
@@ -56,7 +56,7 @@ interface VersionStats {
   stream: number;
 }
 
-/** Called for a unary call that exceeded the limit. `call` is null if it is unknown. */
+/** Called for a unary call that took longer than `warnMs`. `call` is null if it is unknown. */
 export type OnSlowCall = (
   path: string,
   status: Status,
@@ -84,8 +84,8 @@ export class CallStats implements CallObserver {
   /** Transactions without writes. */
   readonly #readTxns: RequestTimes;
   readonly #versions = new Map<string, VersionStats>();
-  /** The version of the last call, since most clients have the same. */
-  #version: VersionStats;
+  /** The entry of `#versions` for the last call. It saves a lookup, since most clients have the same version. */
+  #lastVersion: VersionStats;
 
   constructor(
     router: Router,
@@ -112,7 +112,7 @@ export class CallStats implements CallObserver {
     this.#warnMs = warnMs;
     this.#onSlow = onSlow;
     this.#readTxns = requests.of("ReadonlyTxn");
-    this.#version = this.#versionOf(UNKNOWN_VERSION);
+    this.#lastVersion = this.#findOrAddVersion(UNKNOWN_VERSION);
   }
 
   onStart(method: Method, path: string, call?: ServerCall): void {
@@ -121,9 +121,9 @@ export class CallStats implements CallObserver {
     stats.started++;
     if (stats.messages !== null && call !== undefined) call.messages = stats.messages;
     const version = call?.header("client-api-version") ?? UNKNOWN_VERSION;
-    if (version !== this.#version.version) this.#version = this.#versionOf(version);
-    if (method.kind === "unary") this.#version.unary++;
-    else this.#version.stream++;
+    if (version !== this.#lastVersion.version) this.#lastVersion = this.#findOrAddVersion(version);
+    if (method.kind === "unary") this.#lastVersion.unary++;
+    else this.#lastVersion.stream++;
   }
 
   onEnd(method: Method, path: string, status: Status, elapsedMs: number, call?: ServerCall): void {
@@ -132,13 +132,19 @@ export class CallStats implements CallObserver {
     this.endedCount++;
     stats.handled[status] = (stats.handled[status] ?? 0) + 1;
     stats.handling?.observe(elapsedMs / 1000);
-    if (stats.requests !== null) this.#onRequest(stats.requests, status, elapsedMs / 1000, call);
+    if (stats.requests !== null)
+      this.#observeRequest(stats.requests, status, elapsedMs / 1000, call);
     if (elapsedMs > this.#warnMs && method.kind === "unary") {
       this.#onSlow(path, status, elapsedMs, call ?? null);
     }
   }
 
-  #onRequest(requests: RequestTimes, status: Status, seconds: number, call?: ServerCall): void {
+  #observeRequest(
+    requests: RequestTimes,
+    status: Status,
+    seconds: number,
+    call?: ServerCall,
+  ): void {
     const trace = call?.trace;
     const times = requests.type === "Txn" && !isWrite(trace) ? this.#readTxns : requests;
     // An index above 0 means that the write was applied. It then counts as a success even if it returned an error, such as an
@@ -157,11 +163,11 @@ export class CallStats implements CallObserver {
     return samples;
   }
 
-  #versionOf(version: string): VersionStats {
+  #findOrAddVersion(version: string): VersionStats {
     const known = this.#versions.get(version);
     if (known !== undefined) return known;
     if (this.#versions.size >= CLIENT_VERSIONS_MAX && version !== OTHER_VERSION) {
-      return this.#versionOf(OTHER_VERSION);
+      return this.#findOrAddVersion(OTHER_VERSION);
     }
     const stats: VersionStats = { version, unary: 0, stream: 0 };
     this.#versions.set(version, stats);

@@ -41,14 +41,16 @@ import { type AskArchive, type ObservedArchive, observeArchive } from "./observe
 import { type MemberAccess, pulledAs } from "./observed-backup.ts";
 import { readAccess } from "./reconcile-backup.ts";
 
-/** The interval of reconciles. No watch reports changes of stores, Secrets, and the archive itself. */
-const LOOK_MS = 60_000;
+/** The time between reconciles. No watch reports a change of a QuorateBackupStore, a Secret, or the archive itself. */
+const RECONCILE_INTERVAL_MS = 60_000;
 /** Time until the next proof after one that failed. */
-const RETRY_MS = 3_600_000;
+const PROOF_RETRY_MS = 3_600_000;
+/** The kinds of the archive's objects that the spec may turn off. */
+const OPTIONAL_ARCHIVE_KINDS: readonly Resource[] = [NETWORK_POLICY, POD_MONITOR];
 
 export async function reconcileArchive(
   context: BackupContext,
-  ask: AskArchive,
+  askArchiver: AskArchive,
   ref: ObjectRef,
 ): Promise<ReconcileResult> {
   const { kube } = context;
@@ -56,23 +58,25 @@ export async function reconcileArchive(
   // Kubernetes deletes the objects with their owner.
   if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) return NOTHING_MORE;
   if (cluster.spec.paused === true) return NOTHING_MORE;
-  const facts = await observeArchive(kube, ask, cluster, context.wall());
-  if (facts === null) {
+  const observed = await observeArchive(kube, askArchiver, cluster, context.wall());
+  if (observed === null) {
     // The spec asks for no archive.
     await removeAll(kube, cluster);
     return NOTHING_MORE;
   }
-  // The QuorateBackupStore or the claim does not exist yet. The cluster's status reports that.
-  if (facts.place === null) return { afterMs: LOOK_MS };
-  const input = await inputOf(context, facts, facts.place);
-  const desired = await objectsOf(kube, facts, input);
-  const unwanted = OPTIONAL.filter((kind) => !desired.some(({ resource }) => resource === kind));
+  // The QuorateBackupStore or the claim that should hold the archive does not exist yet. The cluster's status reports that.
+  if (observed.place === null) return { afterMs: RECONCILE_INTERVAL_MS };
+  const input = await inputOf(context, observed, observed.place);
+  const desired = await desiredObjects(kube, observed, input);
+  const unwanted = OPTIONAL_ARCHIVE_KINDS.filter(
+    (kind) => !desired.some(({ resource }) => resource === kind),
+  );
   await doAll([
     ...desired.map((each) => () => apply(kube, cluster, each)),
     ...unwanted.map((kind) => () => remove(kube, cluster, kind, archiveName(ref.name))),
-    () => prove(context, facts, input),
+    () => reconcileProof(context, observed, input),
   ]);
-  return { afterMs: LOOK_MS };
+  return { afterMs: RECONCILE_INTERVAL_MS };
 }
 
 /** Deletes what was created for an archive that the spec no longer asks for. Its files stay. */
@@ -81,13 +85,10 @@ async function removeAll(kube: KubeApi, cluster: QuorateCluster): Promise<void> 
   const deployment = await kube.get(DEPLOYMENT, refTo(cluster, name));
   if (deployment === null) return;
   await remove(kube, cluster, JOB, proofName(cluster.metadata.name));
-  for (const resource of OPTIONAL) await remove(kube, cluster, resource, name);
+  for (const resource of OPTIONAL_ARCHIVE_KINDS) await remove(kube, cluster, resource, name);
   // The Deployment goes last, since its existence tells the next reconcile that something is left.
   await remove(kube, cluster, DEPLOYMENT, name);
 }
-
-/** Kinds that the spec may turn off. */
-const OPTIONAL: readonly Resource[] = [NETWORK_POLICY, POD_MONITOR];
 
 async function remove(
   kube: KubeApi,
@@ -114,15 +115,16 @@ async function apply(
   const live = await kube.get(resource, refOf(object));
   // An object of another owner is left alone. The cluster's status reports it.
   if (live !== null && (!belongsTo(live, cluster, ARCHIVE_LABEL) || !differs(object, live))) return;
-  // If the applied object still differs from the wanted one, applying it again would not help, so the reconcile fails.
-  const field = changedField(object, await kube.apply(resource, object));
+  const applied = await kube.apply(resource, object);
+  // If a field differs right after it was applied, applying it again would not help, so the reconcile fails.
+  const field = changedField(object, applied);
   if (field !== null)
     throw new Error(
       `Kubernetes or a webhook keeps changing ${field} of ${object.kind} ${object.metadata.name}`,
     );
 }
 
-async function objectsOf(
+async function desiredObjects(
   kube: KubeApi,
   { cluster, rest }: ObservedArchive,
   input: ArchiveInput,
@@ -153,7 +155,7 @@ async function inputOf(
     image: pulledAs(image, cluster),
     template: jobTemplateOf(cluster, cluster.spec.podTemplate),
     assignsIds: await assignsJobIds(kube, statefulSet),
-    secrets: await secretsOf(kube, cluster, spec, place),
+    secrets: await digestSecrets(kube, cluster, spec, place),
   };
 }
 
@@ -185,7 +187,7 @@ function sourceOf(cluster: QuorateCluster, access: MemberAccess | null): SourceC
  * Returns a digest that changes with each Secret that the pod uses. The pod must then restart, because its environment keeps the
  * credentials that it started with.
  */
-async function secretsOf(
+async function digestSecrets(
   kube: KubeApi,
   cluster: QuorateCluster,
   { encryptionKeySecretRef }: ObservedArchive["spec"],
@@ -214,31 +216,31 @@ function secretNamesOf(place: BackupStorage): readonly string[] {
 }
 
 /** Creates the Job of the next proof when it is due. The previous Job stays until then, since it holds the last outcome. */
-async function prove(
+async function reconcileProof(
   context: BackupContext,
-  facts: ObservedArchive,
+  observed: ObservedArchive,
   input: ArchiveInput,
 ): Promise<void> {
   const { kube } = context;
-  const { cluster, proof } = facts;
+  const { cluster, proof } = observed;
   const jobName = proofName(cluster.metadata.name);
   const isRunning = proof?.outcome.kind === "running";
   // A restore needs the archive's claim on another node, so a running proof has to release the claim.
-  if (facts.rest === "Restoring") {
+  if (observed.rest === "Restoring") {
     if (isRunning) await remove(kube, cluster, JOB, jobName);
     return;
   }
-  const held = proof?.pods.find((pod) => isHeld(pod));
-  if (proof !== null && held !== undefined) {
+  const heldPod = proof?.pods.find((pod) => isHeld(pod));
+  if (proof !== null && heldPod !== undefined) {
     // The proof has ended, but another container, such as a sidecar, keeps its pod running. After a success the Job can go,
     // because the archive itself records the success. After a failure only the pod is deleted, so that the Job tries again or
     // fails.
     if (proof.outcome.kind === "succeeded") return await remove(kube, cluster, JOB, jobName);
-    const { uid = "" } = held.metadata;
-    await kube.delete(POD, refOf(held), { preconditions: { uid } });
+    const { uid = "" } = heldPod.metadata;
+    await kube.delete(POD, refOf(heldPod), { preconditions: { uid } });
     return;
   }
-  if (!isProofDue(facts)) return;
+  if (!isProofDue(observed)) return;
   // All proofs use the same name. So this reconcile deletes the previous Job, and the next one creates the new Job.
   if (proof !== null) return await remove(kube, cluster, JOB, jobName);
   await kube.create(JOB, buildProof(input));
@@ -246,6 +248,7 @@ async function prove(
 
 function isProofDue({ now, spec, report, proof }: ObservedArchive): boolean {
   const periodMs = proofPeriodMs(spec);
+  // A proof is due only if proofs are turned on, and the archiver reports that there is something to restore.
   if (periodMs === null || !report.known || report.value.restorableTo === null) return false;
   const provedAt = Date.parse(report.value.provedAt ?? "") || 0;
   switch (proof?.outcome.kind) {
@@ -253,7 +256,7 @@ function isProofDue({ now, spec, report, proof }: ObservedArchive): boolean {
     case "held":
       return false;
     case "failed":
-      return now - proof.failedAt >= RETRY_MS;
+      return now - proof.failedAt >= PROOF_RETRY_MS;
     default:
       // The previous proof has succeeded, or there is no Job.
       return now - Math.max(provedAt, proof?.beganAt ?? 0) >= periodMs;

@@ -1,4 +1,4 @@
-/** Files that are copied into the chart, because a chart cannot read files outside its folder. */
+/** The files that `npm run generate` copies into the operator's Helm chart, which cannot read files outside its folder. */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
@@ -14,9 +14,9 @@ import {
 
 export const CHART_FILES = "charts/quorate-operator/files";
 /** Folders below `manifests/` that are copied into the chart. */
-const COPIED: readonly string[] = ["crd", "monitoring"];
+const COPIED_FOLDERS: readonly string[] = ["crd", "monitoring"];
 
-/** The rules of each Role and ClusterRole, as templates/rbac.yaml reads them. */
+/** The rules of each Role and ClusterRole, as templates/rbac.yaml reads them. `own` is for the operator's own namespace. */
 export const RULE_SETS: Readonly<
   Record<"namespaced" | "cluster" | "own" | "view" | "edit", readonly PolicyRule[]>
 > = {
@@ -30,7 +30,7 @@ export const RULE_SETS: Readonly<
 /** The text of each file, by its path from the repository's root. */
 export function chartFiles(root: string): Map<string, string> {
   const files = new Map([[`${CHART_FILES}/rbac.yaml`, renderRules()]]);
-  for (const folder of COPIED) {
+  for (const folder of COPIED_FOLDERS) {
     const from = join(root, "manifests", folder);
     for (const name of existsSync(from) ? readdirSync(from) : [])
       files.set(`${CHART_FILES}/${folder}/${name}`, readFileSync(join(from, name), "utf8"));
@@ -43,7 +43,7 @@ function renderRules(): string {
   return `# Generated from operator/deploy/rbac.ts by \`npm run generate\`. Do not edit.\n${body}`;
 }
 
-/** Removes the reason, since a Role has no field for it. */
+/** A `Permission` is a rule plus the reason why it is needed. This drops the reason, since a Role has no field for it. */
 function toRule({ apiGroups, resources, verbs }: Permission): PolicyRule {
   return { apiGroups, resources, verbs };
 }

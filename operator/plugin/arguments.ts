@@ -59,6 +59,7 @@ export function helpText(): string {
   return `Manages Quorate clusters.\n\n${lines.join("")}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
 }
 
+/** The command line of a command that is passed on to `quorate ctl`, split by which program parses each word. */
 export interface Split {
   readonly command: PluginCommand;
   /** The plugin's global flags, with their values. */
@@ -71,7 +72,7 @@ export interface Split {
 export function splitPassed(args: readonly string[]): Split | null {
   const own: string[] = [];
   const rest: string[] = [];
-  const isOwn = (word: string): boolean =>
+  const isGlobalFlag = (word: string): boolean =>
     Object.entries<Flag>(GLOBAL_FLAGS).some(
       ([name, { short }]) =>
         word.split("=")[0] === `--${name}` || (short !== undefined && word.startsWith(`-${short}`)),
@@ -79,7 +80,7 @@ export function splitPassed(args: readonly string[]): Split | null {
   const words = [...args];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     if (word === "--") rest.push(word, ...words.splice(0));
-    else if (isOwn(word)) {
+    else if (isGlobalFlag(word)) {
       const valueWords = takesNext(GLOBAL_FLAGS, word) ? 1 : 0;
       own.push(word, ...words.splice(0, valueWords));
     } else rest.push(word);
@@ -88,14 +89,19 @@ export function splitPassed(args: readonly string[]): Split | null {
   return command?.isPassed === true ? { command, own, rest: rest.slice(1) } : null;
 }
 
-function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Arguments {
+function readPassedArguments({
+  command,
+  own,
+  rest: [cluster = "-", ...ctlArgs],
+}: Split): Arguments {
   // The cluster must come first, because only `quorate ctl` knows whether the word after one of its flags is a value.
   // A missing cluster defaults to "-", and so gets the same error as a flag in its place.
   if (cluster.startsWith("-"))
     throw usageError(`usage: kubectl quorate ${synopsis(command)} [FLAGS]`);
   const flags = parseFlags(GLOBAL_FLAGS, own, DIALECT).values;
+  // `quorate ctl` calls the plugin's --output flag --write-out.
   const format = flags.output === null ? [] : [`--write-out=${flags.output}`];
-  return { command, flags, operands: [cluster, ...format, ...rest], ignored: [] };
+  return { command, flags, operands: [cluster, ...format, ...ctlArgs], ignored: [] };
 }
 
 /** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
@@ -114,7 +120,7 @@ export async function passedHelp({ command: { words }, rest }: Split): Promise<s
 /** Parses the command line. Throws a `QuorateError` ("configuration") with a message for the user. */
 export function readArguments(args: readonly string[]): Arguments {
   const split = splitPassed(args);
-  if (split !== null) return readPassed(split);
+  if (split !== null) return readPassedArguments(split);
   const line = parseFlags(ALL_FLAGS, args, DIALECT);
   const [word = "", ...operands] = line.operands;
   const command = COMMANDS.find(({ words }) => words === word);
@@ -127,8 +133,10 @@ export function readArguments(args: readonly string[]): Arguments {
   const usage = `usage: kubectl quorate ${synopsis(command)}`;
   // If the command's usage has `--`, the words after `--` are for another program, and are not checked against the usage.
   const checkedEnd = usage.includes(" -- ") ? line.operandsBeforeDashes : null;
-  if (!fitsUsage(command, line.operands.slice(1, checkedEnd ?? undefined))) throw usageError(usage);
-  // Flags of other commands are ignored, except for those in `rejects`, which name something that this command would not act on.
+  const checkedOperands = line.operands.slice(1, checkedEnd ?? undefined);
+  if (!fitsUsage(command, checkedOperands)) throw usageError(usage);
+  // A flag of another command is normally ignored. Those in `rejects` are errors instead, because they name a target or data, and
+  // the command would act on something other than what the user has named.
   for (const name of command.rejects ?? []) {
     const value = line.given.get(name);
     // --to does no harm if it only repeats the last operand, as in `move-leader kv kv-0 --to=kv-0`.

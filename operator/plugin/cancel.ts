@@ -1,6 +1,6 @@
 /**
- * Implements `cancel`, which deletes a QuorateTask and reports what has become of the task's operation. The operator decides
- * whether that operation can still stop. The task is gone by then, so the outcome is read from the journal.
+ * Implements `kubectl quorate cancel`, which deletes a QuorateTask and reports what has become of the task's operation. The
+ * operator decides whether that operation can still stop. The task is gone by then, so the outcome is read from the journal.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import { sleep } from "../../src/process/time.ts";
@@ -19,15 +19,16 @@ const POLL_MS = 1_000;
  * How long to wait for an operation to appear. A reconcile that read the task before its deletion may still begin the operation.
  * Most reconciles end much sooner than this.
  */
-const RECONCILE_MS = 10_000;
+const OPERATION_BEGIN_MS = 10_000;
 
 export const CANCEL_COMMAND = command({
   words: "cancel",
   usage: "CLUSTER [TASK]",
   help: "cancels a QuorateTask (by default the running task), and reports whether its operation could be stopped",
-  async run(session, flags, [cluster, named]) {
+  async run(session, flags, [cluster, taskName]) {
+    // Throws a usage error if the cluster does not exist.
     await clusterOf(session, cluster);
-    const task = await chooseTask(session, cluster, named);
+    const task = await chooseTask(session, cluster, taskName);
     const { name, uid = "" } = task.metadata;
     if (isOver(task))
       throw new QuorateError(
@@ -64,12 +65,12 @@ export async function tasksOf(
 async function chooseTask(
   session: Session,
   cluster: string,
-  named: string | undefined,
+  taskName: string | undefined,
 ): Promise<QuorateTask> {
   const tasks = await tasksOf(session, cluster);
-  if (named !== undefined) {
-    const found = tasks.find(({ metadata }) => metadata.name === named);
-    if (found === undefined) throw usageError(`${cluster} has no QuorateTask ${named}`);
+  if (taskName !== undefined) {
+    const found = tasks.find(({ metadata }) => metadata.name === taskName);
+    if (found === undefined) throw usageError(`${cluster} has no QuorateTask ${taskName}`);
     return found;
   }
   const open = tasks.filter((task) => !isOver(task));
@@ -104,7 +105,7 @@ async function awaitEnd(
   const isOwn = ({ id, task }: Pick<FinishedOperation, "id" | "task">): boolean =>
     task === metadata.uid || id === status?.operationID;
   const start = time.now();
-  let hasBegun = false;
+  let wasSeenRunning = false;
   while (!signal.aborted) {
     const {
       operation = null,
@@ -115,15 +116,15 @@ async function awaitEnd(
     // A move to other volumes consists of several operations, so the journal has a separate record of it.
     const isMoving = volumeMove !== undefined && volumeMove.task === metadata.uid;
     if (isMoving || (operation !== null && isOwn(operation))) {
-      if (!hasBegun)
+      if (!wasSeenRunning)
         session.note(`waiting for the operation ${operation?.type ?? "MoveVolumes"} to end`);
-      hasBegun = true;
+      wasSeenRunning = true;
     } else {
       const ended = history.findLast(isOwn) ?? null;
       if (ended !== null) return ended;
-      const hasShownOperation = hasBegun || status?.operationID !== undefined;
-      const isTooLateToBegin = waitedMs >= Math.min(RECONCILE_MS, timeoutMs);
-      if (!hasShownOperation && isTooLateToBegin) return null;
+      const isKnownToHaveBegun = wasSeenRunning || status?.operationID !== undefined;
+      const isTooLateToBegin = waitedMs >= Math.min(OPERATION_BEGIN_MS, timeoutMs);
+      if (!isKnownToHaveBegun && isTooLateToBegin) return null;
     }
     if (waitedMs >= timeoutMs) break;
     await sleep(time, Math.min(POLL_MS, timeoutMs), signal);

@@ -22,7 +22,7 @@ import { chunksOf } from "./chunks.ts";
 import { syncDirectory } from "../process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
-/** The ending of temporary files. */
+/** The ending of a draft, which is the temporary file of an object that is being written. */
 const DRAFT_SUFFIX = ".part";
 
 export class ClaimStore implements ObjectStore {
@@ -40,7 +40,7 @@ export class ClaimStore implements ObjectStore {
   }
 
   async probe(): Promise<void> {
-    await wrap(this.#root, () => readdir(this.#root));
+    await withStoreErrors(this.#root, () => readdir(this.#root));
   }
 
   async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
@@ -51,20 +51,20 @@ export class ClaimStore implements ObjectStore {
     const isOwn = basename(folder).endsWith(owner);
     if (!isOwn && (await this.head(key)) !== null)
       throw new StoreError("conflict", `${this.uri(key)} exists and belongs to another backup`);
-    await wrap(folder, () => this.#prepare(folder));
+    await withStoreErrors(folder, () => this.#prepareFolder(folder));
     const draft = join(
       folder,
       `.${basename(path)}.${randomBytes(6).toString("hex")}${DRAFT_SUFFIX}`,
     );
-    let copied: Promise<number> | undefined;
+    let copying: Promise<number> | undefined;
     const write = (file: FileHandle): Promise<number> =>
-      (copied = writeAll(file, draft, body, signal));
+      (copying = writeAll(file, draft, body, signal));
     try {
-      return await wrap(path, () => replaceFile(path, write, { draft, mode: 0o640 }));
+      return await withStoreErrors(path, () => replaceFile(path, write, { draft, mode: 0o640 }));
     } catch (thrown) {
-      // `wrap` has turned every error into a `StoreError`, but an error of `body` must reach the caller unchanged. If the copy
-      // has failed, awaiting it again throws the original error.
-      await copied;
+      // Every error has become a `StoreError` by now, but an error of `body` must reach the caller unchanged. If the copy has
+      // failed, awaiting it again throws the original error.
+      await copying;
       throw thrown;
     }
   }
@@ -74,7 +74,7 @@ export class ClaimStore implements ObjectStore {
     const path = join(this.#root, key);
     yield* chunksOf(createReadStream(path, { highWaterMark: READ_BYTES }), async (next) => {
       throwIfAborted(path, signal);
-      return await wrap(path, next);
+      return await withStoreErrors(path, next);
     });
   }
 
@@ -82,7 +82,7 @@ export class ClaimStore implements ObjectStore {
     checkKey(key);
     const path = join(this.#root, key);
     try {
-      const { size, mtime } = await wrap(path, () => stat(path));
+      const { size, mtime } = await withStoreErrors(path, () => stat(path));
       return { key, bytes: size, owner: null, modifiedMs: mtime.getTime() };
     } catch (error) {
       return nullIfNotFound(error);
@@ -90,9 +90,9 @@ export class ClaimStore implements ObjectStore {
   }
 
   async *list(prefix: string, signal: AbortSignal): AsyncGenerator<ObjectInfo, void, undefined> {
-    for (const folders: string[] = [""]; ;) {
-      const folder = folders.pop();
-      if (folder === undefined) return;
+    // The folders that are still to be read, relative to the root, which is "".
+    const folders: string[] = [""];
+    for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
       for (const entry of await this.#entries(folder)) {
         throwIfAborted(this.#root, signal);
         const key = folder === "" ? entry.name : `${folder}/${entry.name}`;
@@ -110,11 +110,12 @@ export class ClaimStore implements ObjectStore {
   async delete(key: string): Promise<void> {
     checkKey(key);
     const path = join(this.#root, key);
-    await wrap(path, () => rm(path, { force: true }));
+    await withStoreErrors(path, () => rm(path, { force: true }));
     // Remove the folder with its last object, and with the temporary files of interrupted uploads.
     const folder = dirname(path);
-    if (folder === this.#root || (await wrap(folder, () => this.#isUsed(folder)))) return;
-    await wrap(folder, async () => {
+    if (folder === this.#root || (await withStoreErrors(folder, () => this.#hasContent(folder))))
+      return;
+    await withStoreErrors(folder, async () => {
       for (const { name } of await this.#entries(dirname(key)))
         if (name.endsWith(DRAFT_SUFFIX)) await rm(join(folder, name), { force: true });
       await rmdir(folder).catch((error: unknown) => {
@@ -126,12 +127,13 @@ export class ClaimStore implements ObjectStore {
   close(): void {}
 
   /** Creates the folders durably, and removes the temporary files of interrupted uploads. */
-  async #prepare(folder: string): Promise<void> {
-    const first = await mkdir(folder, { recursive: true, mode: 0o750 });
-    // `first` is the topmost folder that was created, if any. Sync the parent of each new folder.
-    for (let folderPath = folder; first !== undefined && folderPath.length >= first.length;) {
-      folderPath = dirname(folderPath);
-      await syncDirectory(folderPath);
+  async #prepareFolder(folder: string): Promise<void> {
+    const topmostCreated = await mkdir(folder, { recursive: true, mode: 0o750 });
+    // Sync the parent of each new folder, from the bottom up.
+    let path = folder;
+    while (topmostCreated !== undefined && path.length >= topmostCreated.length) {
+      path = dirname(path);
+      await syncDirectory(path);
     }
     if (this.#cleaned.has(folder)) return;
     this.#cleaned.add(folder);
@@ -140,7 +142,7 @@ export class ClaimStore implements ObjectStore {
   }
 
   /** Whether a folder has complete files, or folders. Reads no more of it than necessary. */
-  async #isUsed(folder: string): Promise<boolean> {
+  async #hasContent(folder: string): Promise<boolean> {
     try {
       for await (const { name } of await opendir(folder))
         if (!name.endsWith(DRAFT_SUFFIX)) return true;
@@ -154,7 +156,7 @@ export class ClaimStore implements ObjectStore {
   async #entries(folder: string): Promise<Dirent[]> {
     const path = join(this.#root, folder);
     try {
-      return await wrap(path, () => readdir(path, { withFileTypes: true }));
+      return await withStoreErrors(path, () => readdir(path, { withFileTypes: true }));
     } catch (error) {
       if (error instanceof StoreError && error.kind === "notFound" && folder !== "") return [];
       throw error;
@@ -171,7 +173,7 @@ async function writeAll(
   let bytes = 0;
   for await (const chunk of body) {
     throwIfAborted(path, signal);
-    await wrap(path, () => file.appendFile(chunk));
+    await withStoreErrors(path, () => file.appendFile(chunk));
     bytes += chunk.length;
   }
   throwIfAborted(path, signal);
@@ -182,7 +184,7 @@ function throwIfAborted(path: string, signal: AbortSignal): void {
   if (signal.aborted) throw new StoreError("aborted", `${path}: aborted`, signal.reason);
 }
 
-const KINDS: Readonly<Record<string, StoreErrorKind>> = {
+const ERROR_KINDS: Readonly<Record<string, StoreErrorKind>> = {
   EACCES: "denied",
   EPERM: "denied",
   EROFS: "denied",
@@ -196,12 +198,16 @@ const KINDS: Readonly<Record<string, StoreErrorKind>> = {
 };
 
 /** Runs `work`, and converts its error to a `StoreError` that names `path`. */
-async function wrap<T>(path: string, work: () => Promise<T>): Promise<T> {
+async function withStoreErrors<T>(path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (thrown) {
     if (thrown instanceof StoreError) throw thrown;
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new StoreError(KINDS[codeOf(thrown) ?? ""] ?? "failed", `${path}: ${reason}`, thrown);
+    throw new StoreError(
+      ERROR_KINDS[codeOf(thrown) ?? ""] ?? "failed",
+      `${path}: ${reason}`,
+      thrown,
+    );
   }
 }

@@ -22,11 +22,11 @@ export function parseTime(name: string, text: string): number {
   ] = TIME.exec(text.trim()) ?? [];
   const example =
     "write it as 2026-12-19T10:14:59Z, or with another offset as 2026-12-19T11:14:59+01:00";
-  const isTime = date !== "" && isDay(date);
-  if (isTime && utc === undefined && offsetHours === undefined)
+  const isWellFormed = date !== "" && isCalendarDay(date);
+  if (isWellFormed && utc === undefined && offsetHours === undefined)
     throw new QuorateError("configuration", `${name}=${text} has no time zone: ${example}`);
   const offset = offsetHours === undefined ? "Z" : `${offsetHours}:${offsetMinutes}`;
-  const unixMs = isTime
+  const unixMs = isWellFormed
     ? Date.parse(`${date}T${hourAndMinute}${seconds}${fraction}${offset}`)
     : Number.NaN;
   if (Number.isNaN(unixMs))
@@ -48,20 +48,23 @@ export function localTimeText(unixMs: number): string {
 export function durationText(ms: number): string {
   if (ms < 0) return `-${durationText(-ms)}`;
   const ns = Math.round(ms * 1e6);
-  const trim = (value: number, digits: number): string =>
+  const withoutTrailingZeros = (value: number, digits: number): string =>
     value.toFixed(digits).replace(/\.?0+$/, "");
   if (ns === 0) return "0s";
   if (ns < 1e3) return `${ns}ns`;
-  if (ns < 1e6) return `${trim(ns / 1e3, 3)}µs`;
-  if (ns < 1e9) return `${trim(ns / 1e6, 6)}ms`;
+  if (ns < 1e6) return `${withoutTrailingZeros(ns / 1e3, 3)}µs`;
+  if (ns < 1e9) return `${withoutTrailingZeros(ns / 1e6, 6)}ms`;
   const hours = Math.floor(ns / 3.6e12);
   const minutes = Math.floor(ns / 6e10) % 60;
-  const seconds = `${trim((ns % 6e10) / 1e9, 9)}s`;
+  const seconds = `${withoutTrailingZeros((ns % 6e10) / 1e9, 9)}s`;
   if (hours > 0) return `${hours}h${minutes}m${seconds}`;
   return minutes > 0 ? `${minutes}m${seconds}` : seconds;
 }
 
-/** Each entry has the shortest duration that uses the unit, the length of the unit, and its name. Durations are in ms. */
+/**
+ * Each entry has the shortest duration that uses the unit, the length of the unit, and its name. Durations are in ms. For
+ * example, hours are used from 2 h on. Whole seconds are used from 9.95 s on, which would otherwise round to 10.0 s.
+ */
 const UNITS = [
   [172_800_000, 86_400_000, "days"],
   [7_200_000, 3_600_000, "h"],
@@ -80,7 +83,7 @@ export function span(ms: number): string {
 }
 
 /** Whether the date exists. `Date.parse` alone would accept the 30th of February as a day of March. */
-function isDay(date: string): boolean {
+function isCalendarDay(date: string): boolean {
   const parsed = new Date(`${date}T00:00:00Z`);
   return !Number.isNaN(parsed.getTime()) && parsed.toISOString().startsWith(date);
 }

@@ -73,6 +73,7 @@ export class ClientStream
   readonly messages: Backlog = new Backlog();
   sendWindow: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
+  /** Whether the socket has so much queued that the stream must wait for it to drain. */
   congested = false;
   readonly #events: ClientStreamEvents;
   readonly #stream: Stream;
@@ -80,7 +81,7 @@ export class ClientStream
   readonly #messageReader: MessageReader = new MessageReader(defaultLimits.messageBytesMax);
   readonly #settings: PeerSettings = new PeerSettings();
   readonly #decoder: HpackDecoder = new HpackDecoder(defaultLimits.headerListBytesMax);
-  readonly #block: HeaderBlockReader = new HeaderBlockReader(
+  readonly #headerBlock: HeaderBlockReader = new HeaderBlockReader(
     this,
     defaultLimits.headerListBytesMax,
     defaultLimits.continuationFramesMax,
@@ -89,8 +90,9 @@ export class ClientStream
   #socket: Socket | null = null;
   /** DATA received since the last WINDOW_UPDATE for the connection. */
   #receivedBytes = 0;
-  #heardAtMs: number = performance.now();
+  #lastReceivedAtMs: number = performance.now();
   #ended = false;
+  /** Always 0. Only a server uses it, to decide how much more a client may send. */
   readonly missingBytes = 0;
 
   constructor(target: ClientTarget, events: ClientStreamEvents) {
@@ -114,18 +116,18 @@ export class ClientStream
   }
 
   /** Takes over a connected socket, and sends what was queued for it. */
-  attach(given: Socket): void {
+  attach(connected: Socket): void {
     if (this.#ended) {
-      given.destroy();
+      connected.destroy();
       return;
     }
     // Bytes that have already arrived are taken first, because `readInPlace` may replace the socket by one that reads into a
     // shared buffer. It returns null if it cannot, as with TLS.
-    const early = given.read() as Buffer | null;
-    const inPlace = readInPlace(given, (chunk) => this.#receive(chunk));
-    const socket = inPlace ?? given;
+    const earlyBytes = connected.read() as Buffer | null;
+    const inPlace = readInPlace(connected, (chunk) => this.#receive(chunk));
+    const socket = inPlace ?? connected;
     this.#socket = socket;
-    this.#heardAtMs = performance.now();
+    this.#lastReceivedAtMs = performance.now();
     if (inPlace === null) socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     socket.on("drain", () => {
       this.congested = false;
@@ -135,7 +137,7 @@ export class ClientStream
     socket.on("error", (error) => this.fail(error.message));
     socket.on("close", () => this.fail("the connection was closed"));
     this.flush();
-    if (early !== null) this.#receive(early);
+    if (earlyBytes !== null) this.#receive(earlyBytes);
   }
 
   get isAttached(): boolean {
@@ -144,7 +146,7 @@ export class ClientStream
 
   /** The `performance.now()` at which the last data arrived, or at which the connection was made. */
   get lastReceivedAtMs(): number {
-    return this.#heardAtMs;
+    return this.#lastReceivedAtMs;
   }
 
   /** Bytes that the socket has not taken yet. */
@@ -190,7 +192,7 @@ export class ClientStream
 
   #receive(chunk: Buffer): void {
     if (this.#ended) return;
-    this.#heardAtMs = performance.now();
+    this.#lastReceivedAtMs = performance.now();
     try {
       this.#frames.read(chunk);
     } catch (error) {
@@ -211,18 +213,18 @@ export class ClientStream
     end: number,
   ): void {
     if (this.#ended) return;
-    if (this.#block.openStream !== 0 && type !== FrameType.continuation) {
+    if (this.#headerBlock.openStream !== 0 && type !== FrameType.continuation) {
       throw new ConnectionError(ErrorCode.protocolError, "another frame within a header block");
     }
     if (type === FrameType.data) this.#onDataFrame(flags, streamId, bytes, from, end);
     else if (type === FrameType.headers) {
-      this.#block.onHeaders(flags, expectOurs(streamId), bytes, from, end);
+      this.#headerBlock.onHeaders(flags, expectOwnStream(streamId), bytes, from, end);
     } else if (type === FrameType.continuation) {
-      this.#block.onContinuation(flags, streamId, bytes, from, end);
-    } else this.#onControl(type, flags, streamId, bytes, from, end);
+      this.#headerBlock.onContinuation(flags, streamId, bytes, from, end);
+    } else this.#onControlFrame(type, flags, streamId, bytes, from, end);
   }
 
-  #onControl(
+  #onControlFrame(
     type: number,
     flags: number,
     streamId: number,
@@ -234,7 +236,7 @@ export class ClientStream
     switch (type) {
       case FrameType.windowUpdate:
         expectLength(end - from, 4);
-        this.#widen(streamId, readUint32(bytes, from) & WINDOW_MAX);
+        this.#widenSendWindow(streamId, readUint32(bytes, from) & WINDOW_MAX);
         break;
       case FrameType.settings:
         if (!ack) this.#onSettings(bytes, from, end);
@@ -245,7 +247,7 @@ export class ClientStream
         break;
       case FrameType.rstStream:
         expectLength(end - from, 4);
-        expectOurs(streamId);
+        expectOwnStream(streamId);
         this.fail(`the peer reset the stream (${readUint32(bytes, from)})`);
         break;
       case FrameType.goaway: {
@@ -260,25 +262,25 @@ export class ClientStream
       }
       case FrameType.pushPromise:
         throw new ConnectionError(ErrorCode.protocolError, "PUSH_PROMISE is not allowed");
-      default: // Unknown types are ignored (section 4.1).
+      default: // Unknown types are ignored (RFC 9113, section 4.1).
     }
   }
 
   #onSettings(bytes: Buffer, from: number, end: number): void {
     const windowChange = this.#settings.apply(bytes, from, end);
     this.frameBytesMax = this.#settings.frameBytesMax;
-    if (this.#stream.sendWindow + windowChange > WINDOW_MAX) throw tooWide();
+    if (this.#stream.sendWindow + windowChange > WINDOW_MAX) throw windowOverflowError();
     this.#stream.sendWindow += windowChange;
     writeSettingsAck(this.output);
     this.#resume();
   }
 
   /** Applies a WINDOW_UPDATE to the send window of the stream, or to that of the connection if `streamId` is 0. */
-  #widen(streamId: number, increment: number): void {
+  #widenSendWindow(streamId: number, increment: number): void {
     if (increment === 0)
       throw new ConnectionError(ErrorCode.protocolError, "WINDOW_UPDATE with an increment of 0");
     const windowOwner = streamId === 0 ? this : this.#stream;
-    if (windowOwner.sendWindow + increment > WINDOW_MAX) throw tooWide();
+    if (windowOwner.sendWindow + increment > WINDOW_MAX) throw windowOverflowError();
     windowOwner.sendWindow += increment;
     this.#resume();
   }
@@ -289,12 +291,12 @@ export class ClientStream
   }
 
   #onDataFrame(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
-    expectOurs(streamId);
+    expectOwnStream(streamId);
     const isPadded = (flags & Flag.padded) !== 0;
-    const at = isPadded ? from + 1 : from;
-    const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
+    const dataFrom = isPadded ? from + 1 : from;
+    const dataEnd = isPadded ? unpaddedEnd(bytes, from, end) : end;
     this.#countReceived(end - from);
-    this.onData(bytes, at, stop);
+    this.onData(bytes, dataFrom, dataEnd);
     if ((flags & Flag.endStream) !== 0) this.onRemoteEnd();
   }
 
@@ -319,7 +321,7 @@ export class ClientStream
     }
   }
 
-  /** Nothing more to check: there is only one stream, and `HeaderBlockReader` limits its headers. */
+  /** Always grants memory for an unfinished header block: there is only one stream, and `HeaderBlockReader` limits its size. */
   onBlockKept(): boolean {
     return true;
   }
@@ -333,17 +335,18 @@ export class ClientStream
   ): void {
     const decoder = this.#decoder;
     decoder.decode(bytes, from, end);
-    const status = this.#field(":status");
+    const status = this.#decodedHeader(":status");
     if (endStream) {
-      const code = this.#field("grpc-status") ?? `HTTP ${status}`;
-      const text = this.#field("grpc-message") ?? "";
+      const code = this.#decodedHeader("grpc-status") ?? `HTTP ${status}`;
+      const text = this.#decodedHeader("grpc-message") ?? "";
       this.fail(`the peer ended the stream: ${code} ${text}`.trimEnd());
     } else if (status !== "200") {
       this.fail(`the peer answered with HTTP ${status}`);
     }
   }
 
-  #field(name: string): string | undefined {
+  /** Looks up a header of the last block. The decoder reuses its arrays, so only their first `count` entries are valid. */
+  #decodedHeader(name: string): string | undefined {
     const { names, values, count } = this.#decoder;
     const at = names.indexOf(name);
     return at >= 0 && at < count ? values[at] : undefined;
@@ -363,6 +366,7 @@ export class ClientStream
 
   onQueueShrunk(): void {}
 
+  /** Returns whether the `MessageReader` should go on reading. */
   onMessage(compressed: boolean, body: Buffer): boolean {
     if (this.#ended) return false;
     if (compressed) this.fail("the peer sent a compressed message");
@@ -374,6 +378,7 @@ export class ClientStream
     this.fail(`the peer sent a message of ${length} bytes, which is too large`);
   }
 
+  /** Always grants memory for an unfinished message: there is only one stream, and `MessageReader` limits its size. */
   onHold(): boolean {
     return true;
   }
@@ -395,12 +400,12 @@ export class ClientStream
   }
 }
 
-function expectOurs(streamId: number): number {
+function expectOwnStream(streamId: number): number {
   if (streamId !== STREAM_ID)
     throw new ConnectionError(ErrorCode.protocolError, "a frame on a stream that is not open");
   return streamId;
 }
 
-function tooWide(): ConnectionError {
+function windowOverflowError(): ConnectionError {
   return new ConnectionError(ErrorCode.flowControlError, "a window over 2^31-1");
 }

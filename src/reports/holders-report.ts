@@ -1,4 +1,9 @@
-/** The reports on leases, locks and watchers. Null stands for what is not known, or what the user may not see. */
+/**
+ * The types of the reports on leases, locks, and watchers, which `quorate ctl` and the console show. `leases.ts`, `locks.ts`, and
+ * `watchers.ts` build them.
+ *
+ * Null stands for what is not known, or what the user may not see. "The limit" is the most rows that the caller has asked for.
+ */
 import type { EndReason } from "../api/lease-ends.ts";
 import type { Report, ShownKey } from "./report.ts";
 
@@ -40,8 +45,9 @@ export interface EndedLease extends ShownLease {
   readonly reason: EndReason;
   /** Whether the lease ended because the cluster did not let the client renew it. */
   readonly isClusterFault: boolean;
-  /** If `isClusterFault`: the member that could not serve the client, and for how much of the lease's time it could not. */
+  /** If `isClusterFault`: the member that could not serve the client. */
   readonly faultyMember: string | null;
+  /** If `isClusterFault`: how much of the TTL passed while that member could not serve the client. */
   readonly outageMs: number | null;
   /** Null if the lease has expired. */
   readonly revoker: ShownClient | null;

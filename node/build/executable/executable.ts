@@ -1,7 +1,9 @@
 /**
- * Turns Node's executable into a single executable application. It also adds a prologue, which is machine code that runs before
- * Node's own entry point. Node's procedure for such applications is not used, because it must run the target version of Node on
- * this machine, and its tool postject cannot add an entry point.
+ * Builds the standalone `quorate` program, by turning Node's executable into a single executable application. It also adds a
+ * prologue, which is machine code that runs before Node's own entry point, mainly to prepare the loading of native addons.
+ *
+ * Node's procedure for such applications is not used, because it must run the target version of Node on this machine, and its
+ * tool postject cannot add an entry point.
  */
 import { type Processor, buildPrologue } from "./prologue.ts";
 
@@ -20,9 +22,18 @@ const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2:";
  */
 const BLOB_HEADER = Buffer.from("20da4301" + "19000000" + "01", "hex");
 
-/** The places of fields in the header of a 64-bit ELF file, and in the header of a segment. */
-const FILE = { type: 16, entry: 24, segments: 32, sections: 40, count: 56, sectionCount: 60 };
-const SEGMENT = { type: 0, flags: 4, offset: 8, address: 16, size: 32, memorySize: 40, bytes: 56 };
+/** The offsets of fields in the header of a 64-bit ELF file. */
+const FILE = {
+  type: 16,
+  entry: 24,
+  segments: 32,
+  sections: 40,
+  segmentCount: 56,
+  sectionCount: 60,
+};
+/** The offsets of fields in the header of a segment (a program header). */
+const SEGMENT = { type: 0, flags: 4, offset: 8, address: 16, fileSize: 32, memorySize: 40 };
+const SEGMENT_HEADER_BYTES = 56;
 const [ET_EXEC, PT_LOAD, PT_NOTE, PT_PHDR] = [2, 1, 4, 6];
 const [READ, READ_EXECUTE] = [4, 5];
 /** The largest size of a page on arm64. */
@@ -39,29 +50,32 @@ const typeOf = (segment: Buffer): number => segment.readUInt32LE(SEGMENT.type);
 
 /** Returns an ELF note that holds the blob that `node --experimental-sea-config` writes in Node 24. */
 function noteOf({ main, assets, nodeFlags }: Application): Buffer {
-  const sized = (value: string | Uint8Array): Uint8Array[] => {
+  const withLength = (value: string | Uint8Array): Uint8Array[] => {
     const bytes = typeof value === "string" ? Buffer.from(value) : value;
     return [words64(bytes.length), bytes];
   };
   const blob = Buffer.concat([
     BLOB_HEADER,
-    ...["main.js", main].flatMap(sized),
+    ...["main.js", main].flatMap(withLength),
     words64(assets.size),
-    ...[...assets].flat().flatMap(sized),
+    ...[...assets].flat().flatMap(withLength),
     words64(nodeFlags.length),
-    ...nodeFlags.flatMap(sized),
+    ...nodeFlags.flatMap(withLength),
   ]);
   const name = Buffer.from("NODE_SEA_BLOB\0");
+  // A note begins with the length of its name, the length of its content, and its type.
   return Buffer.concat([words32(name.length, blob.length, 0), padded(name, 4), padded(blob, 4)]);
 }
 
 /** Returns the executable: Node's segments without its symbols, then a new segment table, the prologue, and the application. */
 export function buildExecutable(node: Buffer, cpu: Processor, application: Application): Buffer {
-  const fuse = node.indexOf(`${FUSE}0`);
-  if (node.readUInt16LE(FILE.type) !== ET_EXEC || fuse < 0)
+  const fuseAt = node.indexOf(`${FUSE}0`);
+  if (node.readUInt16LE(FILE.type) !== ET_EXEC || fuseAt < 0)
     throw new Error("this Node has no fixed addresses, or cannot hold an application");
-  const nodeSegments = Array.from({ length: node.readUInt16LE(FILE.count) }, (_, index) =>
-    node.subarray(read64(node, FILE.segments) + index * SEGMENT.bytes).subarray(0, SEGMENT.bytes),
+  const nodeSegments = Array.from({ length: node.readUInt16LE(FILE.segmentCount) }, (_, index) =>
+    node
+      .subarray(read64(node, FILE.segments) + index * SEGMENT_HEADER_BYTES)
+      .subarray(0, SEGMENT_HEADER_BYTES),
   );
   const loaded = nodeSegments.filter((each) => typeOf(each) === PT_LOAD);
   // Returns where the loaded segments end, either in memory or in the file, depending on the two fields.
@@ -76,10 +90,11 @@ export function buildExecutable(node: Buffer, cpu: Processor, application: Appli
       words64(offset, base + offset, base + offset, size, size, type === PT_LOAD ? PAGE : 4),
     ]);
 
-  // The new parts begin after all memory that Node's segments use. The table gets the three headers that are appended below.
+  // The new parts begin after all memory that Node's segments use. The table grows by three headers: one loads the table
+  // and the prologue, one loads the note, and one lets Node find the note.
   const tableAt = roundUp(endOf(SEGMENT.address, SEGMENT.memorySize), PAGE) - base;
   const count = nodeSegments.length + 3;
-  const tableBytes = count * SEGMENT.bytes;
+  const tableBytes = count * SEGMENT_HEADER_BYTES;
   const nodeEntry = read64(node, FILE.entry);
   const prologue = buildPrologue(cpu, base + tableAt + tableBytes, nodeEntry);
   const codeBytes = tableBytes + prologue.bytes.length;
@@ -95,14 +110,15 @@ export function buildExecutable(node: Buffer, cpu: Processor, application: Appli
   ];
 
   const file = Buffer.alloc(noteAt + note.length);
-  node.copy(file, 0, 0, endOf(SEGMENT.offset, SEGMENT.size));
+  node.copy(file, 0, 0, endOf(SEGMENT.offset, SEGMENT.fileSize));
   Buffer.concat([...table, prologue.bytes]).copy(file, tableAt);
   note.copy(file, noteAt);
-  file.write(`${FUSE}1`, fuse);
+  file.write(`${FUSE}1`, fuseAt);
   words64(prologue.entry).copy(file, FILE.entry);
   words64(tableAt).copy(file, FILE.segments);
-  file.writeUInt16LE(count, FILE.count);
-  // The section headers were not copied, so their offset and their count are cleared.
+  file.writeUInt16LE(count, FILE.segmentCount);
+  // The section headers were not copied, so their offset and their count are cleared. The 32 bits at the count also
+  // cover the next field, which is the index of the section with the section names.
   words64(0).copy(file, FILE.sections);
   words32(0).copy(file, FILE.sectionCount);
   return file;

@@ -115,13 +115,14 @@ async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined):
   if (ctl.format !== "simple") return;
   if (report.nextBeforeRevision !== null)
     ctl.warn(`Older versions: --before-revision=${report.nextBeforeRevision}`);
+  // The remaining hints apply only to a list that begins with the key's latest version.
   if (flags["before-revision"] !== null) return;
   const [latest] = report.versions;
-  // For a deleted key, undo is suggested only if the previous version is still in the cluster, and not just in an archive.
+  // undo reads only the cluster's store, so it cannot bring back a version that is only in an archive.
+  const canUndo = latest?.kind === "deleted" && report.versions[1]?.source === "store";
   if (latest === undefined)
     ctl.warn("history takes one whole key. For deletions under a prefix, use undo with --prefix.");
-  else if (latest.kind === "deleted" && report.versions[1]?.source === "store")
-    ctl.warn("The command undo brings this key back.");
+  else if (canUndo) ctl.warn("The command undo brings this key back.");
 }
 
 async function printVersion(
@@ -201,6 +202,7 @@ function headline({
   // The time is rounded up to a whole second, so that --at with this time finds this version.
   const time = unixMs === null ? "" : `${isTimeVague ? "before " : ""}${timeText(unixMs + 999)}  `;
   let author = ", user unknown";
+  // `by` has the user and the cause as text, such as "alice" or "its lease expired".
   if (user !== null) author = cause === "leaseExpired" ? `: ${by}` : ` by ${by}`;
   const manager = value?.manager ? ` (latest field manager: ${value.manager})` : "";
   return `${time}revision ${revision} ${kind}${author}${manager}`;
@@ -225,7 +227,10 @@ function details({ value, diff }: KeyVersion): readonly string[] {
   return lines[0]?.startsWith("@@ -1,") ? lines.slice(1) : lines;
 }
 
-/** Indents a line of a diff, and wraps it at the terminal's width. It breaks at any character, because spaces are content. */
+/**
+ * Indents a line of a diff, and wraps it at the terminal's width. It breaks at any character, because spaces are content. The
+ * first column is for the diff's marker, such as `+` or `-`, and stays blank on continuation lines.
+ */
 function indented(line: string, width: number | null): readonly string[] {
   if (width === null) return [INDENT + line];
   const room = Math.max(1, width - INDENT.length - 1);

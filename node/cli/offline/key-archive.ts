@@ -1,10 +1,11 @@
 /**
- * Reads the past changes of a key from an archive, by restoring parts of the archive into a temporary folder.
+ * Reads the past changes of a key from an archive, for `quorate ctl history`. To find them, it restores parts of the archive into
+ * a temporary folder.
  *
  * The archive is kept in an object store, and has these levels:
  * - A history is the log of one cluster. One cluster ID can have several histories, in which the same revision may mean different
  *   data.
- * - A span is a period of a history that can be restored without a gap. Its `run` lists its snapshots, which are called bases.
+ * - A span is a period of a history that can be restored without a gap. Its snapshots are called bases (`span.run.bases`).
  * - A stretch is one of those snapshots with the log up to the next snapshot. It is the unit that is restored.
  */
 import { mkdtemp, rm } from "node:fs/promises";
@@ -55,13 +56,14 @@ export class RestoringArchive implements KeyArchive, Disposable {
   /** Yields the stretches of the cluster's newest history, the newest first. */
   async *stretches(clusterId: string): AsyncGenerator<Stretch, void, undefined> {
     const [archive, { signal }] = [this.#archive, this.#io];
-    const all = await archive.inventory(signal);
+    const histories = await archive.inventory(signal);
     // Only the newest history leads to the cluster's present data.
-    const own = all.filter((history) => history.clusterId === clusterId);
-    const newest = own.toSorted((a, b) => a.number - b.number).slice(-1);
+    const ofCluster = histories.filter((history) => history.clusterId === clusterId);
+    const newest = ofCluster.toSorted((a, b) => a.number - b.number).slice(-1);
     const spans = await restorableSpans(archive, newest, signal);
-    if (spans.length === 0) throw this.#notArchived(clusterId, all);
+    if (spans.length === 0) throw this.#notArchivedError(clusterId, histories);
     for (const span of spans.toReversed()) {
+      // The newest stretch ends where the span ends. Each older one ends at the snapshot of the stretch after it.
       let end = { lastRevision: span.revision, endUnixMs: span.toMs };
       for (const base of span.run.bases.toReversed()) {
         const manifest = await readManifest(archive.objects, base.folder, signal).catch(
@@ -71,7 +73,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
         // it then covers its period.
         if (manifest === null || manifest.revision > end.lastRevision) continue;
         const read = (query: ChangeQuery): Promise<Changes | string> =>
-          this.#read({ span, base, manifest }, query);
+          this.#readStretch({ span, base, manifest }, query);
         const isFirst = base === span.run.bases[0];
         yield { ...end, snapshotRevision: manifest.revision, isFirst, read };
         end = { lastRevision: manifest.revision, endUnixMs: Date.parse(manifest.created) };
@@ -84,19 +86,21 @@ export class RestoringArchive implements KeyArchive, Disposable {
     if (point.kind === "time") {
       // A time is unambiguous, so it is looked up in all histories of the cluster. A revision is looked up only in the newest
       // one.
-      const found = await findRestore({ ...this.#fetchOptions(point), clusterId });
+      const restoreSource = await findRestore({ ...this.#fetchOptions(point), clusterId });
       const query = { key, before: Number.POSITIVE_INFINITY, count: 1 };
-      return (await this.#replay(found, point, query)).changes[0] ?? null;
+      return (await this.#replay(restoreSource, point, query)).changes[0] ?? null;
     }
     const { revision } = point;
     for await (const stretch of this.stretches(clusterId)) {
+      // The remaining stretches end even earlier, so the archive does not have this revision.
       if (revision > stretch.lastRevision) break;
       // An earlier revision belongs to an older stretch. But the first snapshot of a span has no log before it, so the revision
       // is looked up in the old versions that the snapshot itself contains.
       if (revision < stretch.snapshotRevision && !stretch.isFirst) continue;
-      const read = await stretch.read({ key, before: revision + 1, count: 1 });
-      if (typeof read === "string") throw new TransferError("SnapshotDamaged", read);
-      if (revision >= read.completeFrom) return read.changes[0] ?? null;
+      const result = await stretch.read({ key, before: revision + 1, count: 1 });
+      if (typeof result === "string") throw new TransferError("SnapshotDamaged", result);
+      // Before `completeFrom`, changes may be missing, so the newest change that was found might not be the right one.
+      if (revision >= result.completeFrom) return result.changes[0] ?? null;
     }
     throw new TransferError(
       "NotFound",
@@ -113,10 +117,11 @@ export class RestoringArchive implements KeyArchive, Disposable {
   }
 
   /** Reads the key's changes in one stretch. Resolves with a message instead if the stretch is damaged. */
-  async #read(found: Found, query: ChangeQuery): Promise<Changes | string> {
-    const revision = Math.max(query.before - 1, found.manifest.revision);
+  async #readStretch(restoreSource: Found, query: ChangeQuery): Promise<Changes | string> {
+    // Restore up to the last revision that the query asks for. A restore cannot end before its snapshot.
+    const revision = Math.max(query.before - 1, restoreSource.manifest.revision);
     try {
-      return await this.#replay(found, { kind: "revision", revision }, query);
+      return await this.#replay(restoreSource, { kind: "revision", revision }, query);
     } catch (thrown) {
       const { reason, message } = toFailure(thrown);
       if (reason !== "SnapshotDamaged") throw thrown;
@@ -127,11 +132,11 @@ export class RestoringArchive implements KeyArchive, Disposable {
   /**
    * Downloads a snapshot and its log, restores them up to `target`, and returns the changes of the key that were seen on the way.
    */
-  async #replay(found: Found, target: HistoryPoint, query: ChangeQuery): Promise<Changes> {
+  async #replay(restoreSource: Found, target: HistoryPoint, query: ChangeQuery): Promise<Changes> {
     const folder = await mkdtemp(join(tmpdir(), "quorate-history-"));
     try {
       const { base, log } = await fetchFound(
-        found,
+        restoreSource,
         this.#fetchOptions(target),
         join(folder, "archive"),
       );
@@ -144,9 +149,10 @@ export class RestoringArchive implements KeyArchive, Disposable {
         io: this.#io,
         observer,
       });
-      // A store needs a member, so the temporary store gets a placeholder with the ID 1. The 0 leaves the revision as it is.
+      // A store needs a member, so the temporary store gets a placeholder with the ID 1.
+      const bumpRevision = 0;
       await source
-        .fill(join(folder, "store"), [storedMember({ id: 1n })], 0)
+        .fill(join(folder, "store"), [storedMember({ id: 1n })], bumpRevision)
         .finally(() => source.close());
       return observer.result;
     } finally {
@@ -160,7 +166,10 @@ export class RestoringArchive implements KeyArchive, Disposable {
     return { archive: this.#archive, target, signal, log };
   }
 
-  #notArchived(clusterId: string, all: readonly { readonly clusterId: string }[]): TransferError {
+  #notArchivedError(
+    clusterId: string,
+    all: readonly { readonly clusterId: string }[],
+  ): TransferError {
     const others = new Set(all.map((history) => history.clusterId));
     others.delete(clusterId);
     const hint =

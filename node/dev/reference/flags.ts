@@ -1,4 +1,7 @@
-/** docs/reference/flags.md, with every flag of a member, and the list of those that the operator owns. */
+/**
+ * Renders two files for `npm run generate`: docs/reference/flags.md, with every flag of a member, and the operator's list of the
+ * flags that its users may not set.
+ */
 import { namesOf } from "../../../src/process/flag-parser.ts";
 import type { Flag } from "../../../src/process/flag.ts";
 import { UNUSED_FLAGS } from "../../config/etcd-flags.ts";
@@ -14,7 +17,7 @@ counts, and what happens when a limit is reached.`;
 const UNITS = ["KiB", "MiB", "GiB"] as const;
 
 export function flagsPage(): string {
-  const former = Object.entries(ACCEPTED_FLAGS).flatMap(([name, { formerNames = [] }]) =>
+  const formerNameRows = Object.entries(ACCEPTED_FLAGS).flatMap(([name, { formerNames = [] }]) =>
     formerNames.map((each) => [code(`--${each}`), code(`--${name}`)]),
   );
   return page(
@@ -40,7 +43,7 @@ export function flagsPage(): string {
     "Flags that etcd has renamed. The former name still works.",
     table(
       ["former name", "name"],
-      former.toSorted(([a = ""], [b = ""]) => a.localeCompare(b)),
+      formerNameRows.toSorted(([a = ""], [b = ""]) => a.localeCompare(b)),
     ),
     "## Flags without effect",
     "A Quorate member accepts these flags of etcd, checks their values, and logs a warning for each.",
@@ -64,14 +67,14 @@ ${owned.map(([name]) => `  "${name}",\n`).join("")}];
 `;
 }
 
-function row([name, { default: initial, help }]: [string, Flag]): string[] {
-  const fallback = initial ?? "";
-  return [code(`--${name}`), code(fallback) + sizeNote(name, fallback), prose(help)];
+function row([name, { default: defaultValue, help }]: [string, Flag]): string[] {
+  const defaultText = defaultValue ?? "";
+  return [code(`--${name}`), code(defaultText) + sizeNote(name, defaultText), prose(help)];
 }
 
 /** Returns a note such as ` (64 MiB)` for a round number of bytes. */
-function sizeNote(name: string, fallback: string): string {
-  let size = Number(fallback);
+function sizeNote(name: string, defaultText: string): string {
+  let size = Number(defaultText);
   if (!name.endsWith("-bytes") || size === 0) return "";
   let unit = "";
   for (const next of UNITS) {

@@ -1,6 +1,9 @@
 /**
- * Carries out one action. A destructive action first reads the cluster, the journal, and the StatefulSet again. If any of them
- * has changed since the plan was made, the action fails with a "conflict".
+ * Carries out an action that a cluster's reconcile has planned from the observed state. `model/action.ts` describes each action
+ * and its fields. Names such as operator-4 refer to the rules in operator/DESIGN.md.
+ *
+ * A destructive action first reads the cluster, the journal, and the StatefulSet again. If any of them has changed since the plan
+ * was made, the action fails with a "conflict".
  *
  * Many writes have preconditions because two operators can overlap. A delayed operator may still act on an old plan after it has
  * lost the leader election.
@@ -92,8 +95,8 @@ const HANDLERS: Handlers = {
   async rotateCa({ kube, observed }, { stage }) {
     const { object } = rotatedCa(observed, stage);
     const live = await kube.get<Secret>(SECRET, refTo(observed, object.metadata.name));
-    const read = observed.secrets.get(object.metadata.name);
-    if (live === null || live.metadata.resourceVersion !== read?.metadata.resourceVersion)
+    const observedSecret = observed.secrets.get(object.metadata.name);
+    if (live === null || live.metadata.resourceVersion !== observedSecret?.metadata.resourceVersion)
       throw conflict("the Secret of the CA");
     object.metadata.resourceVersion = live.metadata.resourceVersion ?? "";
     await kube.update(SECRET, object);
@@ -108,13 +111,15 @@ const HANDLERS: Handlers = {
   async choosePassword(actor) {
     const { admin, observed } = actor;
     const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
-    // The bytes in the user's Secret can mean several passwords, for example with and without a line ending. Of those candidates,
-    // only one stays saved: the one that root has, or else the most likely one. Passwords from earlier Secrets stay too.
+    // The operator saves each password that root may have. The user's Secret can yield several candidates, for example its text
+    // with and without a line ending. Keep only one of them: the one that root has, or else the first, which is the most likely.
+    // Saved passwords that came from earlier Secrets are kept too.
     const candidates = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
     const chosen = (await admin.rootPasswordAmong(candidates)) ?? candidates[0];
     const kept = saved.filter((each) => each === chosen || !candidates.includes(each));
     await savePasswords(actor, kept);
   },
+  // The cluster does not show whether `enableAuth`, `compact`, or `defragment` was done, so they write the journal `afterwards`.
   async enableAuth(actor, { afterwards }) {
     const { password } = rootPasswordIn(actor.observed, rootSecretName(actor.observed));
     if (password === null) return;
@@ -143,16 +148,17 @@ const HANDLERS: Handlers = {
   },
 
   deletePod: destructive(async ({ kube, admin, observed }, action) => {
-    const { name, uid, resourceVersion, vacated } = action;
-    // `vacated` is the peer URL of a removed member. It is set to force the deletion, which is safe only after the removal.
-    if (vacated !== undefined) await assertVacated(admin, vacated);
+    const { name, uid, resourceVersion, vacated: removedPeerUrl } = action;
+    // With a peer URL, the deletion is forced. The member might then go on running, so it must have left the member list.
+    if (removedPeerUrl !== undefined) await assertMemberRemoved(admin, removedPeerUrl);
     await kube.delete(POD, refTo(observed, name), {
       preconditions: { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) },
-      ...(vacated === undefined ? {} : { gracePeriodSeconds: 0 }),
+      ...(removedPeerUrl === undefined ? {} : { gracePeriodSeconds: 0 }),
     });
   }),
-  deleteClaim: destructive(async ({ kube, admin, observed }, { name, uid, vacated }) => {
-    if (vacated !== null) await assertVacated(admin, vacated);
+  deleteClaim: destructive(async ({ kube, admin, observed }, action) => {
+    const { name, uid, vacated: removedPeerUrl } = action;
+    if (removedPeerUrl !== null) await assertMemberRemoved(admin, removedPeerUrl);
     await kube.delete(PERSISTENT_VOLUME_CLAIM, refTo(observed, name), { preconditions: { uid } });
   }),
   orphanStatefulSet: destructive((actor, { uid }) => deleteStatefulSet(actor, uid, "Orphan")),
@@ -167,6 +173,7 @@ const HANDLERS: Handlers = {
   ...RESTORE_HANDLERS,
 };
 
+/** Wraps a handler so that it runs only if what the plan was based on has not changed. */
 function destructive<One>(handle: Handler<One>): Handler<One> {
   return async (actor, action) => {
     await assertUnchanged(actor);
@@ -184,8 +191,9 @@ async function deleteStatefulSet(
 }
 
 /**
- * Creates a claim with the storage settings of the newest spec, which the operator may not have accepted yet. The access mode
- * comes from the accepted spec, as does the StorageClass if the newest spec names none.
+ * Creates the claim of a surge member during a move to another kind of volume. The StatefulSet's claim template still has the old
+ * settings, so the claim gets those of the newest spec, which the operator may not have accepted yet. The access mode comes from
+ * the accepted spec, as does the StorageClass if the newest spec names none.
  */
 async function createNewVolume(
   { kube, observed: { cluster, journal } }: Actor,
@@ -216,7 +224,7 @@ function rootSecretName({ journal }: ObservedState): string {
  * Throws if the member list has a member at this URL, or cannot be read (operator-5). Such a member could still use
  * the disk, or vote.
  */
-async function assertVacated(admin: Admin, peerUrl: string): Promise<void> {
+async function assertMemberRemoved(admin: Admin, peerUrl: string): Promise<void> {
   const members = await admin.members();
   if (members.some(({ peerUrls }) => peerUrls.some((url) => isSameAddress(url, peerUrl))))
     throw new KubeError(
@@ -252,11 +260,11 @@ function conflict(what: string): KubeError {
 async function savePasswords(actor: Actor, passwords: readonly string[]): Promise<void> {
   const { kube, observed } = actor;
   const { object } = passwordSecret(observed, passwords);
-  const read = observed.secrets.get(object.metadata.name);
+  const observedSecret = observed.secrets.get(object.metadata.name);
   await assertOwned(actor, SECRET, object);
-  if (read === undefined) await kube.create(SECRET, object);
+  if (observedSecret === undefined) await kube.create(SECRET, object);
   else {
-    object.metadata.resourceVersion = read.metadata.resourceVersion ?? "";
+    object.metadata.resourceVersion = observedSecret.metadata.resourceVersion ?? "";
     await kube.update(SECRET, object);
   }
 }
@@ -291,8 +299,10 @@ async function writeJournal({ kube, observed }: Actor, document: Journal): Promi
 }
 
 /**
- * Writes the boot ConfigMap, which delivers the journal's boot tickets to the members. The write fails if the ConfigMap has
- * changed since it was read. The ConfigMap was read before the journal, so a delayed operator cannot bring back a revoked ticket.
+ * Writes the boot ConfigMap, which delivers the journal's boot tickets to the members.
+ *
+ * A delayed operator must not bring back a ticket that its successor has revoked. Two things prevent that. The write fails if the
+ * ConfigMap has changed since it was read. And the journal was read after the ConfigMap, so it is at least as new.
  */
 async function writeBootFiles({ kube, observed }: Actor): Promise<void> {
   const { cluster, journal, bootFiles } = observed;
@@ -316,11 +326,13 @@ async function writeBootFiles({ kube, observed }: Actor): Promise<void> {
     await kube.create(CONFIG_MAP, object);
     return;
   }
+  // Never replace boot files that were written from a newer journal than this one.
   if (bootFiles.journalRevision > revision) throw conflict("the journal");
   object.metadata.resourceVersion = bootFiles.resourceVersion;
   await kube.update(CONFIG_MAP, object);
 }
 
+/** Throws if an object with this name exists, and does not belong to the cluster. */
 async function assertOwned(
   { kube, observed }: Actor,
   resource: Parameters<KubeApi["get"]>[0],

@@ -28,33 +28,33 @@ interface Entrance {
   readonly ordinal: number | null;
 }
 
-/** Builds the Services and TLSRoutes of all listeners. `routes` says whether the API server knows TLSRoute. */
+/** Builds the Services and TLSRoutes of all listeners. `servesTlsRoutes` says whether the API server knows that kind. */
 export function buildListeners(
   cluster: QuorateCluster,
   { listeners = [] }: Pick<DefaultedClusterSpec, "listeners">,
-  members: number,
-  routes: boolean,
+  memberCount: number,
+  servesTlsRoutes: boolean,
 ): AppliedObject[] {
   return listeners.flatMap((listener) =>
-    entrancesOf(cluster.metadata.name, listener, members).flatMap((entrance) => [
-      buildService(cluster, listener, entrance),
-      ...(routes && (listener.gateways ?? []).length > 0 && routeNames(entrance.hosts).length > 0
-        ? [buildRoute(cluster, listener, entrance)]
-        : []),
-    ]),
+    entrancesOf(cluster.metadata.name, listener, memberCount).flatMap((entrance) => {
+      const service = buildService(cluster, listener, entrance);
+      const hasGateways = (listener.gateways ?? []).length > 0;
+      const getsRoute = servesTlsRoutes && hasGateways && routableHosts(entrance.hosts).length > 0;
+      return getsRoute ? [service, buildRoute(cluster, listener, entrance)] : [service];
+    }),
   );
 }
 
-/** Why listeners with gateways get no route; empty if all do. */
+/** Returns a message for each listener that has gateways, but cannot get a TLSRoute. */
 export function routeProblems(
   { listeners = [] }: Pick<DefaultedClusterSpec, "listeners">,
-  routes: boolean,
+  servesTlsRoutes: boolean,
 ): string[] {
   return listeners.flatMap(({ name, gateways = [], hostNames = [] }) => {
     const what = `the listener ${name} has gateways, but no TLSRoute`;
     if (gateways.length === 0) return [];
-    if (!routes) return [`${what}: ${REMEDIES.installGatewayApi()}`];
-    return routeNames(hostNames).length === 0
+    if (!servesTlsRoutes) return [`${what}: ${REMEDIES.installGatewayApi()}`];
+    return routableHosts(hostNames).length === 0
       ? [`${what}: a gateway cannot route by IP address, so ${REMEDIES.addHostName()}`]
       : [];
   });
@@ -64,22 +64,22 @@ export function routeProblems(
  * Returns the host names for a route, since the Gateway API accepts neither IP addresses nor capital letters. If none is left,
  * there must be no route: it would take all connections.
  */
-function routeNames(hosts: readonly string[]): string[] {
+function routableHosts(hosts: readonly string[]): string[] {
   return [...new Set(hosts.filter((host) => isIP(host) === 0).map((host) => host.toLowerCase()))];
 }
 
 function entrancesOf(
   cluster: string,
   listener: DefaultedListenerSpec,
-  members: number,
+  memberCount: number,
 ): readonly Entrance[] {
   const service = `${cluster}-${listener.name}`;
   const shared = { service, hosts: listener.hostNames ?? [], ordinal: null };
-  const own = ordinals(members).flatMap((ordinal) => {
+  const perMember = ordinals(memberCount).flatMap((ordinal) => {
     const host = memberHost(listener, ordinal);
     return host === null ? [] : [{ service: `${service}-${ordinal}`, hosts: [host], ordinal }];
   });
-  return [shared, ...own];
+  return [shared, ...perMember];
 }
 
 function buildService(
@@ -88,7 +88,7 @@ function buildService(
   { service, hosts, ordinal }: Entrance,
 ): AppliedObject {
   const { name } = cluster.metadata;
-  const own = {
+  const operatorSpec = {
     type: listener.type,
     selector: {
       ...selectorOf(name),
@@ -96,12 +96,16 @@ function buildService(
     },
     ports: [port("client", CLIENT_PORT)],
   };
-  const fill = (value: string): string =>
+  const fillPlaceholders = (value: string): string =>
     value.replaceAll("{ordinal}", String(ordinal ?? "")).replaceAll("{host}", hosts.join(","));
   const annotations = Object.fromEntries(
-    Object.entries(listener.annotations ?? {}).map(([key, value]) => [key, fill(value)]),
+    Object.entries(listener.annotations ?? {}).map(([key, value]) => [
+      key,
+      fillPlaceholders(value),
+    ]),
   );
-  const spec = overlayService(own, listener.spec, ["type", "selector"]);
+  const protectedFields = ["type", "selector"];
+  const spec = overlayService(operatorSpec, listener.spec, protectedFields);
   return owned(cluster, SERVICE, service, { spec }, { ...listener, annotations });
 }
 
@@ -114,7 +118,7 @@ function buildRoute(
   return owned(cluster, TLS_ROUTE, service, {
     spec: {
       parentRefs: gateways,
-      hostnames: routeNames(hosts),
+      hostnames: routableHosts(hosts),
       rules: [{ backendRefs: [{ name: service, port: CLIENT_PORT }] }],
     },
   });

@@ -1,7 +1,8 @@
 /**
  * Finds the pods that can get the CPU and memory of the newest template without a restart, and builds the change for each.
  *
- * Such a resize is part of a rollout. While a pod is being resized, `RESIZING_ANNOTATION` has the revision that the pod will get.
+ * Such a resize is part of a rollout. A revision in this file is that of the StatefulSet, which identifies one pod template.
+ * While a pod is being resized, `RESIZING_ANNOTATION` has the revision that the pod will get.
  */
 import type { Actions } from "../model/action.ts";
 import {
@@ -25,40 +26,38 @@ import { isAskedToRestart } from "../model/restart-request.ts";
 import { buildTemplate } from "./stateful-set.ts";
 
 /**
- * Returns the revision whose pods differ from the newest template only in CPU and memory, or null if there is none. Only the last
- * good template qualifies, which is the last one with which a majority was healthy. That template changes during a rollout, so
- * the rollout stores the revision when it begins.
+ * Returns the revision whose pods differ from the newest template only in CPU and memory, or null if there is none.
+ *
+ * The only candidate is the last good template, which is the last one with which a majority was healthy. During a rollout, the
+ * new template becomes the last good one. So the rollout stores the result in `resizeFrom` when it begins.
  */
 export function resizableRevision({ journal, observed }: ClusterView): string | null {
-  const { operation, lastGood, failed } = journal;
+  const { operation, lastGood, failed: failedRollout } = journal;
   if (operation !== null) return operation.type === "Roll" ? (operation.resizeFrom ?? null) : null;
-  if (lastGood === null || failed !== null) return null;
+  if (lastGood === null || failedRollout !== null) return null;
   const { cluster } = observed;
   const { spec, pinned, revision } = lastGood;
-  const before = buildTemplate({ cluster, spec, pinned });
-  const after = buildTemplate({ cluster, ...templateSource(journal) });
-  return isResizable(before, after) ? revision : null;
+  const lastGoodTemplate = buildTemplate({ cluster, spec, pinned });
+  const newestTemplate = buildTemplate({ cluster, ...templateSource(journal) });
+  return isResizable(lastGoodTemplate, newestTemplate) ? revision : null;
 }
 
-/** Outdated pods that need no restart, unhealthy members first. */
+/** Returns the members whose outdated pods can be resized instead of restarted, unhealthy members first. */
 export function resizableSlots(view: ClusterView): MemberSlot[] {
   const { now, refusedResizes } = view.observed;
   const outdated = view.slots.filter((slot) => isOutdated(view, slot));
   if (outdated.length === 0 || view.spec.update.strategy === "Manual") return [];
   const revision = resizableRevision(view);
-  const found = outdated.filter(
-    (slot) =>
-      slot.pod !== null &&
-      revision !== null &&
-      hasOrAwaitsRevision(slot.pod, revision) &&
-      !isTerminating(slot.pod) &&
-      !isDown(slot) &&
-      !isAskedToRestart(view.observed, slot.pod) &&
-      !keepsEarlierResize(view, slot.pod) &&
-      !refusedResizes.has(slot.name) &&
-      mayResize(slot.pod, now),
-  );
-  return found.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
+  if (revision === null) return [];
+  const resizable = outdated.filter((slot) => {
+    const { pod } = slot;
+    if (pod === null || !hasOrAwaitsRevision(pod, revision)) return false;
+    // A resize is pointless for a pod that is about to be replaced, or in which nothing runs.
+    if (isTerminating(pod) || isDown(slot) || isAskedToRestart(view.observed, pod)) return false;
+    if (hasLeftoverResources(view, pod)) return false;
+    return !refusedResizes.has(slot.name) && mayResize(pod, now);
+  });
+  return resizable.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
 }
 
 /** Whether the pod has this revision, or an earlier rollout was resizing the pod to it. */
@@ -66,21 +65,24 @@ function hasOrAwaitsRevision(pod: Pod, revision: string): boolean {
   return [revisionOf(pod), pod.metadata.annotations?.[RESIZING_ANNOTATION]].includes(revision);
 }
 
-/** Whether an unfinished change for an earlier spec may have added a request or a limit, which Kubernetes cannot remove. */
-function keepsEarlierResize(view: ClusterView, pod: Pod): boolean {
+/**
+ * Whether the pod was being resized for an earlier spec, and now has a request or a limit that the newest template lacks.
+ * Kubernetes cannot remove those from a running pod.
+ */
+function hasLeftoverResources(view: ClusterView, pod: Pod): boolean {
   const target = pod.metadata.annotations?.[RESIZING_ANNOTATION];
   if (target === undefined || target === updateRevision(view)) return false;
-  return hasOtherResources(pod, templateOf(view));
+  return hasOtherResources(pod, buildNewestTemplate(view));
 }
 
-function templateOf({ observed, journal }: ClusterView): object {
+function buildNewestTemplate({ observed, journal }: ClusterView): object {
   return buildTemplate({ cluster: observed.cluster, ...templateSource(journal) });
 }
 
 /** Returns the action that resizes this pod, or null if the pod has the new resources already. */
 export function resizeOf(view: ClusterView, { pod }: MemberSlot): Actions["resizePod"] | null {
   if (pod === null) return null;
-  const containers = resizedContainers(pod, templateOf(view));
+  const containers = resizedContainers(pod, buildNewestTemplate(view));
   if (containers === null) return null;
   const { name, uid = "" } = pod.metadata;
   return { kind: "resizePod", name, uid, containers };

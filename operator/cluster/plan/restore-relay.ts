@@ -13,15 +13,17 @@ import { restoreImagesOf } from "../objects/restore-images.ts";
 import { startAgain } from "./restore-cancel.ts";
 
 /**
- * How long a Job may be unable to mount the claim. A pod is also unschedulable for a moment while its new claim is being bound.
+ * How long a Job may be unable to mount the backup claim before the restore switches to the relay. The switch is not immediate,
+ * because a pod is also unschedulable for a moment while its new claim is being bound.
  */
-const PLACEMENT_MS = 10_000;
+const RELAY_AFTER_MS = 10_000;
 /** The time between attempts of a restore that needs the relay and has no image for it. */
 const RETRY_MS = 300_000;
 
 /**
- * Switches to the relay if a Job cannot mount the backup claim where it has to run, and then deletes that Job. Returns null for
- * any other Job.
+ * Switches to the relay if the running Job cannot mount the backup claim. That takes two reconciles: the first records
+ * `isRelayed` in the journal, and the second deletes the Job with the action `kind`, so that a new Job reads through the relay.
+ * Returns null unless the Job has been unable to mount the claim for `RELAY_AFTER_MS`.
  */
 export function planDetour(
   view: ClusterView,
@@ -29,7 +31,7 @@ export function planDetour(
   { cannotMountBackups = false, idleMs = 0 }: RunningJob,
   kind: "deleteCheckJob" | "deleteRestoreJob",
 ): Action | null {
-  if (!cannotMountBackups || idleMs < PLACEMENT_MS) return null;
+  if (!cannotMountBackups || idleMs < RELAY_AFTER_MS) return null;
   return operation.isRelayed === true
     ? { kind }
     : proceed(view, operation, { step: operation.step, isRelayed: true });
@@ -42,6 +44,7 @@ export function planRelay(
   origin: SnapshotLocation,
 ): Action | null {
   const { relay, cluster } = view.observed;
+  // `relay` is absent unless the restore has switched to the relay. An origin with `followed` is a running cluster, not a claim.
   if (relay === undefined || "followed" in origin) return null;
   if (relay.kind === "absent") return { kind: "relayJob", place: origin.place };
   if (relay.kind === "unsupported") return planWithoutRelay(view, operation);
@@ -54,16 +57,18 @@ export function planRelay(
 }
 
 /**
- * Handles an image that is too old for the relay. A restore that can still be canceled ends, because each new attempt would
- * restart the time limit for stopped members. Any other restore starts over from time to time, since the operator's image or a
- * suitable node may have become available.
+ * Handles a relay Job whose image is too old to have the `relay` command. What happens depends on how far the restore is:
+ * - The members have not stopped yet: the restore is rejected.
+ * - The members are stopped, but their old data is untouched (the stage `Build`): the restore fails, and they start again. It is
+ *   not retried, because each attempt would reset the limit on how long the members may stay stopped.
+ * - Otherwise the restore cannot be canceled. Every five minutes, it tries again with the operator's image and without the relay,
+ *   since that image or a suitable node may have become available.
  */
 function planWithoutRelay(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed, journal } = view;
   const { step, stage } = operation;
   const { image } = restoreImagesOf(observed, journal);
   const refusal = `the Job that relays the backup to another node needs the image ${observed.defaults.image}, because ${image} is too old`;
-  // The restore can be canceled before the members stop, and in the stage `Build`, which leaves the old data untouched.
   if (isBeforeStop(journal, operation))
     return proceed(view, operation, { step, verdict: { refusal } });
   if (stage === "Build") return startAgain(view, operation, refusal);

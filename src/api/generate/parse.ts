@@ -1,6 +1,7 @@
 /**
  * Parses the part of proto3 that the files in src/api/proto use: messages, enums, oneofs, services, options and line comments.
- * Anything else, such as maps, groups and `optional`, is an error with file and line.
+ * Anything else, such as maps, groups and `optional`, is an error with file and line. `npm run generate` writes the codecs in
+ * src/api/gen from the result.
  */
 import type { EnumType, Field, MessageType, ProtoFile, Rpc, Service } from "./model.ts";
 
@@ -16,19 +17,19 @@ const TOKEN = /\/\/[^\n]*|"[^"\n]*"|[A-Za-z0-9_.]+|[{}()[\]=;,<>]|\n|[ \t\r]+|./
 /** Returns the tokens, and as `doc` the comment lines before the first token, which describe the whole file. */
 function tokenize(source: string): { tokens: Token[]; doc: string[] } {
   const tokens: Token[] = [];
-  const head: string[] = [];
+  const fileDoc: string[] = [];
   let doc: string[] = [];
   let line = 1;
   for (const [text] of source.matchAll(TOKEN)) {
     if (text === "\n") line++;
     else if (text.startsWith("//")) doc.push(text.slice(2).trim());
     else if (text.trim() !== "") {
-      if (tokens.length === 0) head.push(...doc.splice(0));
+      if (tokens.length === 0) fileDoc.push(...doc.splice(0));
       tokens.push({ text, line, doc });
       doc = [];
     }
   }
-  return { tokens, doc: head };
+  return { tokens, doc: fileDoc };
 }
 
 class Parser {
@@ -68,7 +69,8 @@ class Parser {
       this.#package = this.#next().text;
       this.#expect(";");
     } else if (text === `import`) {
-      // Imports are ignored, because all files are read together.
+      // Imports are ignored, because all files are read together. The keyword is in backticks so that the layering test, which
+      // reads sources as text, does not take it for an import of this file.
       this.#next();
       this.#expect(";");
     } else throw this.#unexpected(text);
@@ -106,6 +108,7 @@ class Parser {
     const name = this.#next().text;
     this.#expect("=");
     const number = this.#number();
+    // The only field option is `[(id) = true]`, which marks an integer that needs all 64 bits and so becomes a bigint.
     let id = false;
     if (this.#accept("[")) {
       for (const part of ["(", "id", ")", "=", "true", "]"]) this.#expect(part);
@@ -163,7 +166,7 @@ class Parser {
     return { name, request, requestStream, response, responseStream, rest };
   }
 
-  #rpcType(): [string, boolean] {
+  #rpcType(): [type: string, isStream: boolean] {
     this.#expect("(");
     const stream = this.#accept("stream");
     const type = this.#next().text;

@@ -40,9 +40,11 @@ import { Spool } from "./spool.ts";
 import { type Outcome, writeSteps } from "./write.ts";
 
 /**
- * The revision to go back to, and how it was chosen. `onlyDeletion` is the revision that the user has named with --deletion. If
- * the user has named no deletion, revision, or time, `deletion` is the latest deletion, which is then undone, and `deletions`
- * lists those that the user could name instead. `UndoPlan` describes each field.
+ * The revision to go back to, and how it was chosen. There are three cases:
+ * - With --revision or --at, only `revision` is set.
+ * - With --deletion, `onlyDeletion` is the revision of that deletion, and `revision` is the one before it.
+ * - Without those flags, the latest deletion is undone, and is in `deletion`. Under a prefix, the remaining fields describe the
+ *   other deletions, which the user may have meant instead.
  */
 type Target = Pick<
   UndoPlan,
@@ -56,7 +58,7 @@ type Target = Pick<
 >;
 
 /** The fields of a `Target` that has no other deletions to report. */
-const NO_OTHERS = {
+const NO_OTHER_DELETIONS = {
   onlyDeletion: null,
   deletions: [],
   largerDeletion: null,
@@ -92,7 +94,7 @@ export async function undo(
     if (count === 0) ctl.warn("Nothing to write.");
     else {
       await confirm(ctl, plan, count);
-      await write(ctl, scope, plan, spool, (known) => (result = known));
+      await write(ctl, scope, plan, spool, (written) => (result = written));
     }
     return isComplete(plan, result) ? Exit.success : Exit.incomplete;
   } finally {
@@ -106,20 +108,21 @@ async function findTarget(
   onlyDeletion: number | null,
 ): Promise<Target> {
   if (onlyDeletion !== null)
-    return { ...NO_OTHERS, revision: onlyDeletion - 1, deletion: null, onlyDeletion };
+    return { ...NO_OTHER_DELETIONS, revision: onlyDeletion - 1, deletion: null, onlyDeletion };
   if (point !== null) {
     const revision = point.kind === "time" ? await revisionAt(scope, point.unixMs) : point.revision;
-    return { revision, deletion: null, ...NO_OTHERS };
+    return { revision, deletion: null, ...NO_OTHER_DELETIONS };
   }
   const found = await findDeletions(scope);
   if (found === null) throw new CtlError(Exit.error, await whyNoDeletion(scope));
-  const { first, largest, latest, recent, count, keys, searchedFrom } = found;
+  const { first, largest, latest, recent, searchedFrom } = found;
+  const { count: deletionCount, keys: deletedKeyCount } = found;
   const target = { revision: latest.revision - 1, deletion: await showDeletion(scope, latest) };
-  if (!("prefix" in scope.range)) return { ...target, ...NO_OTHERS };
+  if (!("prefix" in scope.range)) return { ...target, ...NO_OTHER_DELETIONS };
   // If there are several deletions, offer the recent ones and the largest one, latest first.
   const isLargestRecent = recent.some(({ revision }) => revision === largest.revision);
   const recentAndLargest = isLargestRecent ? recent : [largest, ...recent];
-  const choices = count === 1 ? [] : recentAndLargest.toReversed();
+  const choices = deletionCount === 1 ? [] : recentAndLargest.toReversed();
   return {
     ...target,
     onlyDeletion: null,
@@ -127,9 +130,13 @@ async function findTarget(
     searchedFrom,
     // Report the earlier deletions too, because one kubectl command deletes each of its objects at a separate revision.
     earlierDeletions:
-      count === 1
+      deletionCount === 1
         ? null
-        : { count: count - 1, keys: keys - latest.count, first: await showDeletion(scope, first) },
+        : {
+            count: deletionCount - 1,
+            keys: deletedKeyCount - latest.count,
+            first: await showDeletion(scope, first),
+          },
     largerDeletion: largest.count > latest.count ? await showDeletion(scope, largest) : null,
   };
 }
@@ -170,7 +177,7 @@ async function makePlan(
   const tally = new Tally<Decision["action"]>(flags["show-keys"]);
   // Kubernetes would again delete the objects that come back marked for deletion, so the plan reports them.
   const marked = new MarkedObjectFinder();
-  using progress = progressOf(ctl, "Compared");
+  using progress = startProgressLine(ctl, "Compared");
   for await (const decision of planner.decisions()) {
     tally.add(decision.action, decision.key);
     progress.count();
@@ -209,11 +216,9 @@ async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise
   const { deletion, deletions } = plan;
   // Without a target, undo picks the latest deletion. If an earlier deletion is at least as large, the user may have meant that
   // one instead, so --yes is not enough.
-  const alternative =
-    plan.largerDeletion ??
-    deletions.find(
-      ({ revision, count: keys }) => revision !== deletion?.revision && keys === deletion?.count,
-    );
+  const isEquallyLarge = (other: ShownDeletion): boolean =>
+    other.revision !== deletion?.revision && other.count === deletion?.count;
+  const alternative = plan.largerDeletion ?? deletions.find(isEquallyLarge);
   if (flags.yes && deletion !== null && alternative !== undefined)
     throw badArgs(
       `nothing was written, because an earlier deletion is at least as large as the latest one. Choose one with --deletion=${alternative.revision} or --deletion=${deletion.revision}, or go back further with --revision`,
@@ -221,6 +226,7 @@ async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise
   if (flags.yes) return;
   if (!io.isTerminal || columnsOf(io.stdin) === null)
     throw badArgs("nothing was written: without a terminal, confirm the plan with --yes");
+  // Show the plan on the terminal if it has not been printed there yet.
   if (ctl.format !== "simple" || columnsOf(io.stdout) === null) io.stderr.write(planText(plan));
   io.stderr.write(`Change ${keysText(count)}? [y/N] `);
   if (!/^y(es)?$/i.test(await ctl.input.word()))
@@ -237,8 +243,9 @@ async function write(
 ): Promise<void> {
   const tally = new Tally<Outcome>(ctl.flags["show-keys"]);
   const leftovers = new Leftovers();
-  const progress = progressOf(ctl, "Processed");
+  const progress = startProgressLine(ctl, "Processed");
   const failures: unknown[] = [];
+  // The revision with which the user can undo this undo. If it cannot be read, nothing is written, but the values are saved.
   const revisionBefore = await readRevision(client, range, signal).catch((thrown: unknown) => {
     failures.push(thrown);
     return revision;
@@ -288,22 +295,23 @@ function adviceAfter(failure: unknown, plan: UndoPlan): string {
 
 /** Returns whether the undo has brought everything back. Under a prefix, new keys that were kept do not make it incomplete. */
 function isComplete(
-  { plan, isPrefix, cutAfter, deletion, onlyDeletion }: UndoPlan,
+  { plan: keysByAction, isPrefix, cutAfter, deletion, onlyDeletion }: UndoPlan,
   result: UndoResult | null,
 ): boolean {
-  const kept =
-    countOf(plan, "keepChanged", "leaseEnded") + (isPrefix ? 0 : countOf(plan, "keepNew"));
+  const keptNewCount = isPrefix ? 0 : countOf(keysByAction, "keepNew");
+  const skippedCount = countOf(keysByAction, "keepChanged", "leaseEnded") + keptNewCount;
   const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
-  // If a deletion was to be undone, and nothing was written because its keys were locks, the user must have meant a different
-  // deletion.
+  // The keys of locks are skipped without --retake-locks. If a deletion had such keys and there was nothing else to write (so
+  // `result` is null), the user must have meant a different deletion.
   const undoesDeletion = (deletion ?? onlyDeletion) !== null;
-  const isWrongDeletion = undoesDeletion && result === null && plan.lock !== undefined;
+  const isWrongDeletion = undoesDeletion && result === null && keysByAction.lock !== undefined;
   // If a compaction interrupted the planning, the plan lacks the keys after `cutAfter`.
   const coversAllKeys = cutAfter === null;
-  return kept === 0 && isAllDone && coversAllKeys && !isWrongDeletion;
+  return skippedCount === 0 && isAllDone && coversAllKeys && !isWrongDeletion;
 }
 
-function progressOf({ io }: UndoContext, verb: string): Disposable & { count(): void } {
+/** Shows a line such as "Compared 1500 keys" on the terminal. `count` adds one key, and disposing clears the line. */
+function startProgressLine({ io }: UndoContext, verb: string): Disposable & { count(): void } {
   let keys = 0;
   const show = (text: string): void => {
     if (io.isTerminal && keys >= PROGRESS_KEYS) io.stderr.write(CLEAR_LINE + text);
