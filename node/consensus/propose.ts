@@ -1,4 +1,7 @@
-/** Proposes commands, and ends calls with the applied reply or with an error that etcd's clients know. */
+/**
+ * Proposes commands to Raft, and ends calls with the applied reply or with an error that etcd's clients know. A command is the
+ * content of a log entry: `field` says which kind of request it has, and `body` is that request, encoded.
+ */
 import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { decodeCommand } from "../../src/api/gen/command.ts";
@@ -73,8 +76,11 @@ export class ProposalCall<Context> implements Proposal, Trace {
   readonly sequence: number;
   readonly kind: EntryKind;
   readonly data: Uint8Array;
+  /** -1 until the proposal is submitted to Raft. */
   sentAtMs = -1;
+  /** The index of its entry; 0 until that is applied. */
   index = 0;
+  /** Unlike the member's own proposals, a client's may be held back while too many bytes of proposals are in flight. */
   readonly mayWait = true;
   readonly #context: Context;
   readonly #call: UnaryCall;
@@ -213,8 +219,8 @@ export function proposeInternal(
 ): Promise<Reply> {
   const sequence = context.requestIds.next();
   const data = encodeCommand(context.requestIds.prefix, sequence, field, body, origin);
-  const times = context.stats.requests.ofCommand(field);
-  const began = performance.now();
+  const durations = context.stats.requests.ofCommand(field);
+  const beganMs = performance.now();
   return new Promise((resolve, reject) => {
     context.loop.propose({
       sequence,
@@ -226,11 +232,11 @@ export function proposeInternal(
         return isAbandoned();
       },
       onReply: (reply) => {
-        times.succeeded.observe((performance.now() - began) / 1000);
+        durations.succeeded.observe((performance.now() - beganMs) / 1000);
         resolve(reply);
       },
       onFailure: (failure) => {
-        times.failed.observe((performance.now() - began) / 1000);
+        durations.failed.observe((performance.now() - beganMs) / 1000);
         reject(toError(PROPOSAL_ERRORS[failure]));
       },
     });

@@ -31,7 +31,7 @@ interface MemberPlan {
   readonly peer: string;
 }
 
-function plan(count: number, port: number, scheme: "http" | "https"): MemberPlan[] {
+function planMembers(count: number, port: number, scheme: "http" | "https"): MemberPlan[] {
   return Array.from({ length: count }, (_, at) => ({
     name: `member-${at + 1}`,
     client: `${scheme}://127.0.0.1:${port + at * PORT_STEP}`,
@@ -68,13 +68,13 @@ function startMember(
 }
 
 /**
- * Starts the web console. `printed` resolves with the line that has its address, or with a line that says that it has not
+ * Starts the web console. `firstOutput` resolves with the line that has its address, or with a line that says that it has not
  * started.
  */
 function startConsole(
   members: readonly MemberPlan[],
   flags: readonly string[],
-): { readonly child: ChildProcess; readonly printed: Promise<string> } {
+): { readonly child: ChildProcess; readonly firstOutput: Promise<string> } {
   const endpoints = `--endpoints=${members.map(({ client }) => client).join(",")}`;
   // Leave out the environment variables of ctl, because they may be meant for another cluster.
   const env = Object.fromEntries(
@@ -82,11 +82,11 @@ function startConsole(
   );
   const args = [...process.execArgv, MAIN, "console", endpoints, ...flags];
   const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "inherit"] });
-  const printed = new Promise<string>((resolve) => {
+  const firstOutput = new Promise<string>((resolve) => {
     child.stdout.setEncoding("utf8").once("data", resolve);
     child.once("close", () => resolve("The console has not started.\n"));
   });
-  return { child, printed };
+  return { child, firstOutput };
 }
 
 async function isHealthy(member: MemberPlan, pki: DevPki | null): Promise<boolean> {
@@ -106,10 +106,10 @@ async function waitForAll(
   pki: DevPki | null,
 ): Promise<number | null> {
   for (;;) {
-    const ended = children.findIndex(
+    const endedIndex = children.findIndex(
       ({ exitCode, signalCode }) => exitCode !== null || signalCode !== null,
     );
-    if (ended >= 0) return ended;
+    if (endedIndex >= 0) return endedIndex;
     const healthy = await Promise.all(members.map((member) => isHealthy(member, pki)));
     if (healthy.every(Boolean)) return null;
     await new Promise((resolve) => setTimeout(resolve, 50));
@@ -123,7 +123,7 @@ function lastLine(log: string): string {
 }
 
 async function stopAll(children: readonly ChildProcess[]): Promise<void> {
-  const ended = children.map((child) =>
+  const exits = children.map((child) =>
     child.exitCode === null && child.signalCode === null
       ? new Promise((resolve) => child.once("exit", resolve))
       : Promise.resolve(),
@@ -132,7 +132,7 @@ async function stopAll(children: readonly ChildProcess[]): Promise<void> {
   const killTimer = setTimeout(() => {
     for (const child of children) child.kill("SIGKILL");
   }, STOP_WITHIN_MS);
-  await Promise.all(ended);
+  await Promise.all(exits);
   clearTimeout(killTimer);
 }
 
@@ -148,8 +148,9 @@ function readOptions(args: readonly string[]): StartOptions {
   const { values } = parseFlags(FLAGS, args);
   const { members: count, port, tls } = values;
   // The highest port in use is the last member's peer port.
-  const most = PORT_MAX - 1 - (count - 1) * PORT_STEP;
-  if (port < 1 || port > most) throw new Error(`--port=${port} must be a number from 1 to ${most}`);
+  const firstPortMax = PORT_MAX - 1 - (count - 1) * PORT_STEP;
+  if (port < 1 || port > firstPortMax)
+    throw new Error(`--port=${port} must be a number from 1 to ${firstPortMax}`);
   return { count, port, directory: values["data-dir"] ?? defaultDirectory(count, port, tls), tls };
 }
 
@@ -175,7 +176,7 @@ async function main(): Promise<void> {
   const { count, port, directory, tls } = options;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const pki = tls ? openDevPki(join(directory, "pki")) : null;
-  const members = plan(count, port, pki === null ? "http" : "https");
+  const members = planMembers(count, port, pki === null ? "http" : "https");
   const [membersText, pronoun] = count === 1 ? ["1 member", "it"] : [`${count} members`, "them"];
   // If the terminal is closed, writing fails, but the members must still be stopped.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
@@ -192,10 +193,10 @@ async function main(): Promise<void> {
     void stopAll([...children, webConsole.child]).then(() => process.exit(code));
   };
   onEndSignal(() => stop(0));
-  const ended = await waitForAll(members, children, pki);
+  const endedIndex = await waitForAll(members, children, pki);
   if (stopping) return;
-  if (ended !== null) {
-    const name = members[ended]?.name ?? "";
+  if (endedIndex !== null) {
+    const name = members[endedIndex]?.name ?? "";
     const reason = lastLine(join(directory, `${name}.log`));
     process.stderr.write(`npm start: ${name} cannot start: ${reason}\n`);
     stop(1);
@@ -214,8 +215,8 @@ async function main(): Promise<void> {
     dataDir: directory,
     stop: `Ctrl-C stops ${pronoun}, and the data stays.`,
   });
-  const address = await webConsole.printed;
-  if (!stopping) process.stdout.write(`\n${address}${greeting}`);
+  const consoleLine = await webConsole.firstOutput;
+  if (!stopping) process.stdout.write(`\n${consoleLine}${greeting}`);
 }
 
 await main();

@@ -1,6 +1,7 @@
 /**
  * Builds the role that a cluster reports to another cluster with the same history: whether it takes writes, and from which
  * cluster it has taken over. Also compares two roles, to find out whether both clusters take writes, and which one should.
+ * `successor-watch.ts` uses that to keep a primary and its former standby from both taking writes.
  *
  * A `StoredFollow` is a cluster's record of the cluster that it follows or last followed. After a takeover, `clusterId` names
  * that predecessor, `index` is the last entry read from the predecessor's log, and `endedIndex` is the entry of the takeover in
@@ -14,6 +15,7 @@ export function roleOf(
   follow: Readonly<StoredFollow>,
   isFrozen: boolean,
 ): FollowRoleResponse {
+  // A cluster that still follows another one takes no writes, and reports no predecessor.
   if (follow.state !== FollowState.off) return followRoleResponse({ clusterId });
   return {
     clusterId,
@@ -25,9 +27,11 @@ export function roleOf(
 }
 
 /**
- * Whether `other` has taken over from this cluster (`clusterId`), and this cluster has not taken over again since. After a
- * takeover in each direction, both clusters name each other as their predecessor. `other` took over last if it has read this
- * cluster's log up to the entry of this cluster's own takeover.
+ * Whether `other` has taken over from this cluster (`clusterId`), and this cluster has not taken over again since.
+ *
+ * After a takeover in each direction, both clusters name each other as their predecessor, and the indexes tell which came last.
+ * Suppose that this cluster took over at entry 100 of its own log. If `other` has read that log up to entry 100 or further, it
+ * took over later. If it has read only up to entry 80, it took over earlier.
  */
 export function isSuccessor(
   other: FollowRoleResponse,
@@ -45,6 +49,8 @@ export function isRival(
   clusterId: bigint,
   own: Readonly<StoredFollow>,
 ): boolean {
-  if (!other.takesWrites || own.clusterId === 0n || other.clusterId === clusterId) return false;
-  return other.clusterId === own.clusterId || other.predecessorId === own.clusterId;
+  const ownPredecessorId = own.clusterId;
+  const hasPredecessor = ownPredecessorId !== 0n;
+  if (!other.takesWrites || !hasPredecessor || other.clusterId === clusterId) return false;
+  return other.clusterId === ownPredecessorId || other.predecessorId === ownPredecessorId;
 }

@@ -31,8 +31,9 @@ export class Profiles {
   /** A handler that answers below /debug/pprof, and passes other requests on to `next`. */
   around(next: HttpHandler, access: Access): HttpHandler {
     return (request, respond) => {
-      const isOwn = /^\/debug\/pprof($|[/?])/.test(request.target);
-      if (!isOwn || access.findError(request) !== null) next(request, respond);
+      const isProfilePath = /^\/debug\/pprof($|[/?])/.test(request.target);
+      // If `access` objects to the request, `next` makes the same check and sends the response.
+      if (!isProfilePath || access.findError(request) !== null) next(request, respond);
       else {
         this.#answer(request).then(respond, (error: unknown) => {
           this.#context.logger.error({ reason: String(error) }, "a profile failed");
@@ -52,14 +53,14 @@ export class Profiles {
     if (request.method !== "GET")
       return { status: 405, headers: { ...TEXT, allow: "GET" }, body: "Method Not Allowed\n" };
     const [path, query] = splitTarget(request.target);
-    const given = new URLSearchParams(query).get("seconds");
+    const secondsParameter = new URLSearchParams(query).get("seconds");
     if (path === HEAP.path) {
-      if (given !== null)
+      if (secondsParameter !== null)
         return text(400, "a heap profile has no duration: remove the seconds parameter");
       return await this.#take(request, "heap", () => this.#profiler.heap());
     }
     if (path === CPU.path) {
-      const seconds = Number(given ?? SECONDS_DEFAULT);
+      const seconds = Number(secondsParameter ?? SECONDS_DEFAULT);
       if (!(seconds > 0 && seconds <= SECONDS_MAX))
         return text(400, `seconds must be more than 0 and at most ${SECONDS_MAX}`);
       return await this.#take(request, "cpu", () => this.#profiler.cpu(seconds * 1000));
@@ -95,6 +96,7 @@ export class Profiles {
   ): Promise<HttpResponse> {
     if (this.#isBusy) return text(429, "another profile is being taken: try again later");
     const { config, logger } = this.#context;
+    // Taking a profile pauses the event loop, and a long pause could cause an election.
     const pauseMs = this.#profiler.pauseMs(kind);
     if (pauseMs > config.electionMs / 2) {
       const effect = `a profile of this heap would pause the member for about ${pauseMs} ms`;

@@ -1,9 +1,9 @@
 /**
- * Runs periodic tasks. A task runs together with a heartbeat if its period allows that, because waking an idle member costs more
- * than most tasks do. The messages of such tasks are also sent together.
+ * Runs a member's periodic tasks. A task runs together with a Raft heartbeat if its period allows that, because waking an idle
+ * member costs more than most tasks do. The messages that these tasks send then also leave together.
  */
 
-interface SharingTask {
+interface HeartbeatTask {
   readonly periodMs: number;
   readonly run: () => void;
   ranAtMs: number;
@@ -11,7 +11,7 @@ interface SharingTask {
 
 export class HeartbeatClock {
   readonly #heartbeatMs: number;
-  readonly #sharing = new Set<SharingTask>();
+  readonly #heartbeatTasks = new Set<HeartbeatTask>();
   readonly #timers = new Set<NodeJS.Timeout>();
 
   constructor(heartbeatMs: number) {
@@ -23,7 +23,7 @@ export class HeartbeatClock {
     this.#setInterval(this.#heartbeatMs, () => {
       onHeartbeat();
       const nowMs = performance.now();
-      for (const task of this.#sharing) {
+      for (const task of this.#heartbeatTasks) {
         // Allow half a heartbeat of jitter. Otherwise a slightly early timer would delay the task by a whole heartbeat.
         if (nowMs - task.ranAtMs < task.periodMs - this.#heartbeatMs / 2) continue;
         task.ranAtMs = nowMs;
@@ -39,13 +39,13 @@ export class HeartbeatClock {
   every(periodMs: number, run: () => void): () => void {
     if (periodMs % this.#heartbeatMs !== 0) return this.#setInterval(periodMs, run);
     const task = { periodMs, run, ranAtMs: performance.now() };
-    this.#sharing.add(task);
-    return () => void this.#sharing.delete(task);
+    this.#heartbeatTasks.add(task);
+    return () => void this.#heartbeatTasks.delete(task);
   }
 
   stop(): void {
     for (const timer of this.#timers) clearInterval(timer);
-    this.#sharing.clear();
+    this.#heartbeatTasks.clear();
   }
 
   #setInterval(periodMs: number, run: () => void): () => void {

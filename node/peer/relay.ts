@@ -36,7 +36,7 @@ export class Relay {
   #isClosed = false;
   #isPaused = false;
   /** Delivers the response that arrived during a pause. grpc-js reads no further response until then. */
-  #held: (() => void) | null = null;
+  #deliverHeld: (() => void) | null = null;
 
   constructor(pool: RelayPool, peer: MemberId, client: Client, listener: RelayListener) {
     this.peer = peer;
@@ -61,9 +61,9 @@ export class Relay {
     // The messages are copied first, because a service's message is in the buffer that all encoders share.
     const messages = (fields.messages ?? []).map((message) => Buffer.from(message));
     const bytes = Buffer.from(encodeForwardRequest(forwardRequest({ ...fields, messages })));
-    this.#count(bytes.length);
+    this.#addUnsentBytes(bytes.length);
     this.#stream.write(bytes, () => {
-      if (!this.#isClosed) this.#count(-bytes.length);
+      if (!this.#isClosed) this.#addUnsentBytes(-bytes.length);
     });
   }
 
@@ -72,11 +72,11 @@ export class Relay {
   }
 
   resume(): void {
-    const held = this.#held;
+    const deliverHeld = this.#deliverHeld;
     this.#isPaused = false;
-    this.#held = null;
+    this.#deliverHeld = null;
     // The caller may be in the middle of sending, so the response is not delivered before this returns.
-    if (held !== null) queueMicrotask(held);
+    if (deliverHeld !== null) queueMicrotask(deliverHeld);
   }
 
   /**
@@ -88,7 +88,7 @@ export class Relay {
     this.#stream.end();
   }
 
-  /** Gives up a peer that does not answer. */
+  /** Gives up on a peer that does not answer. Unlike `close`, this resets the stream and calls the listener's `onLost`. */
   abort(): void {
     this.#onEnd();
     this.#stream.cancel();
@@ -100,7 +100,7 @@ export class Relay {
    */
   readonly #holdWhilePaused: Interceptor = (options, nextCall) => {
     const onReceiveMessage = (response: unknown, deliver: (response: unknown) => void): void => {
-      if (this.#isPaused) this.#held = () => deliver(response);
+      if (this.#isPaused) this.#deliverHeld = () => deliver(response);
       else deliver(response);
     };
     return new (grpcJs().InterceptingCall)(nextCall(options), {
@@ -116,13 +116,13 @@ export class Relay {
   #release(): boolean {
     if (this.#isClosed) return false;
     this.#isClosed = true;
-    this.#count(-this.#unsentBytes);
+    this.#addUnsentBytes(-this.#unsentBytes);
     this.#pool.relays.delete(this);
     this.resume();
     return true;
   }
 
-  #count(bytes: number): void {
+  #addUnsentBytes(bytes: number): void {
     this.#unsentBytes += bytes;
     this.#pool.unsentBytes += bytes;
   }

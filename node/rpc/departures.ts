@@ -13,7 +13,10 @@ import type { MovingStream } from "./forward/moving-stream.ts";
 import { hasToken } from "./principal.ts";
 import type { Repeats } from "./repeats.ts";
 
-/** A connection or stream may stay for this share of the time since the member began to ask, and at least an election timeout. */
+/**
+ * A connection or stream may stay for this share of the time since the member began to ask, and at least an election timeout. For
+ * example, after 30 s of asking, a client is sent away once it has been here for 10 s.
+ */
 const STAY_SHARE = 1 / 3;
 /** Each new connection costs a member up to 3 ms for its TLS handshake. */
 const GOAWAYS_PER_SECOND = 200;
@@ -34,14 +37,15 @@ const ANY_AGE_MS = 0;
  * - "withhold": it rejects all calls.
  */
 export class Departures {
+  /** The number of streams that were ended. */
   endedCount = 0;
   readonly #context: Replica;
   readonly #repeats: Repeats;
-  /** When each stream was opened, or last could not be ended. The oldest come first. */
+  /** The queue of streams to end, oldest first, with the time when each was opened or put back because it could not be ended. */
   readonly #streams = new Map<MovingStream, number>();
   /** When the member began to ask clients to reconnect; null while it is not asking. */
-  #sinceMs: number | null = null;
-  #ledAtMs = Number.NEGATIVE_INFINITY;
+  #askingSinceMs: number | null = null;
+  #lastLedAtMs = Number.NEGATIVE_INFINITY;
   /** How many more connections may get a GOAWAY before the next heartbeat. */
   #goawaysLeft = 0;
 
@@ -50,7 +54,10 @@ export class Departures {
     this.#repeats = repeats;
   }
 
-  /** Whether streams get nothing from this member, or get it after more than an election timeout. */
+  /**
+   * Whether streams get nothing from this member, or get it late. While the member still serves calls ("steer"), that is only so
+   * if it is behind, or if its delay exceeds an election timeout (`isStalled`).
+   */
   get areStreamsStuck(): boolean {
     const { health, states } = this.#context;
     return states.calls !== "steer" || states.own === "behind" || health.isStalled;
@@ -67,48 +74,48 @@ export class Departures {
   }
 
   onCall(call: ServerCall): void {
-    if (this.#sinceMs !== null && this.#goawaysLeft > 0 && !namesMember(call))
-      this.#askToReconnect(call, this.#stayMs(performance.now(), this.#sinceMs));
+    if (this.#askingSinceMs !== null && this.#goawaysLeft > 0 && !namesMember(call))
+      this.#askToReconnect(call, this.#allowedStayMs(performance.now(), this.#askingSinceMs));
   }
 
   /** Called at each heartbeat. Starts or stops asking clients to reconnect, and ends the streams that are due. */
   tick(nowMs: number): void {
     const { config, states } = this.#context;
-    if (this.#context.isLeader()) this.#ledAtMs = nowMs;
+    if (this.#context.isLeader()) this.#lastLedAtMs = nowMs;
     const { calls } = states;
     const isAsking = calls === "steer" || calls === "reject" || calls === "withhold";
-    this.#sinceMs = isAsking ? (this.#sinceMs ?? nowMs) : null;
-    if (this.#sinceMs === null) return;
+    this.#askingSinceMs = isAsking ? (this.#askingSinceMs ?? nowMs) : null;
+    if (this.#askingSinceMs === null) return;
     this.#goawaysLeft = Math.ceil((GOAWAYS_PER_SECOND * config.heartbeatMs) / 1000);
-    const hasSettled = nowMs - this.#ledAtMs > SETTLING_HEARTBEATS * config.heartbeatMs;
-    if (hasSettled && this.areStreamsStuck) this.#endStreams(nowMs, this.#sinceMs);
+    const hasSettled = nowMs - this.#lastLedAtMs > SETTLING_HEARTBEATS * config.heartbeatMs;
+    if (hasSettled && this.areStreamsStuck) this.#endStreams(nowMs, this.#askingSinceMs);
   }
 
-  #stayMs(nowMs: number, sinceMs: number): number {
-    return Math.max(this.#context.config.electionMs, STAY_SHARE * (nowMs - sinceMs));
+  #allowedStayMs(nowMs: number, askingSinceMs: number): number {
+    return Math.max(this.#context.config.electionMs, STAY_SHARE * (nowMs - askingSinceMs));
   }
 
   /**
-   * Sends a GOAWAY if the connection is at least `ageMsLeast` old. A member that is short of CPU time sends none, because the new
+   * Sends a GOAWAY if the connection is at least `ageMsMin` old. A member that is short of CPU time sends none, because the new
    * TLS handshakes would take what little time it has.
    */
-  #askToReconnect(call: ServerCall, ageMsLeast: number): void {
+  #askToReconnect(call: ServerCall, ageMsMin: number): void {
     if (this.#context.health.impairment === "process") return;
-    if (call.reconnect?.(ageMsLeast) === true) this.#goawaysLeft--;
+    if (call.reconnect?.(ageMsMin) === true) this.#goawaysLeft--;
   }
 
   /** Ends the streams that have stayed long enough, oldest first, until this heartbeat's GOAWAYs are used up. */
-  #endStreams(nowMs: number, sinceMs: number): void {
-    const dueMs = nowMs - this.#stayMs(nowMs, sinceMs);
+  #endStreams(nowMs: number, askingSinceMs: number): void {
+    const dueIfQueuedByMs = nowMs - this.#allowedStayMs(nowMs, askingSinceMs);
     const { config, states } = this.#context;
     const isHopeless =
-      states.calls !== "steer" && nowMs - sinceMs > HOPELESS_ELECTIONS * config.electionMs;
-    for (const [stream, openedMs] of this.#streams) {
-      if (openedMs > dueMs || this.#goawaysLeft <= 0) return;
+      states.calls !== "steer" && nowMs - askingSinceMs > HOPELESS_ELECTIONS * config.electionMs;
+    for (const [stream, queuedAtMs] of this.#streams) {
+      if (queuedAtMs > dueIfQueuedByMs || this.#goawaysLeft <= 0) return;
       const { call } = stream;
       this.#streams.delete(stream);
       if (call.ended) continue;
-      const isFirstTime = openedMs < sinceMs;
+      const isFirstTime = queuedAtMs < askingSinceMs;
       // `prepareToResume` sends what the client needs to resume, and returns false if the client could still lose its place.
       const endsNow = this.#mayEnd(call, isFirstTime) && (stream.prepareToResume() || isHopeless);
       if (!endsNow) {
@@ -119,8 +126,9 @@ export class Departures {
       this.endedCount++;
       // The GOAWAY comes first, so that the client opens the next stream on a new connection.
       this.#askToReconnect(call, ANY_AGE_MS);
-      // Quorate's client library gets the status OK, and opens the stream again. It uses grpc-js, which after an error would drop
-      // the messages that it has not delivered yet, such as the progress notification that tells a watch where to resume.
+      // Only Quorate's client library sends a consent to be redirected. It gets the status OK, and opens the stream again. It
+      // uses grpc-js, which after an error would drop the messages that it has not delivered yet, such as the progress
+      // notification that tells a watch where to resume.
       if (consentOf(call) !== null) call.end(Status.ok, "");
       else call.end(Status.unavailable, states.reason);
     }

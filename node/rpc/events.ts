@@ -1,4 +1,7 @@
-/** Events.List: this member's record of events, and its vitals. */
+/**
+ * Serves the RPC Events.List: the events that this member has recorded, and its vitals, which are figures about its current
+ * state.
+ */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   decodeEventsRequest,
@@ -70,24 +73,26 @@ async function answer(
 ): Promise<void> {
   const { events, recorder } = context;
   await events.load();
+  // Include what the recorder would otherwise record only at its next tick.
   recorder.flush();
   const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
   const newest = limit === 0 ? found : found.slice(-limit);
-  // Encode the events in batches. Concatenated protobuf messages of one type decode as a single message.
+  // Encode the events in batches, so that other work can run in between. The parts can simply be joined, because concatenated
+  // protobuf messages of one type decode as a single message.
   const parts: Uint8Array[] = [];
   for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_TURN) {
     if (at > 0) await nextTurn();
-    const some = newest.slice(at, at + EVENTS_PER_TURN);
-    parts.push(encode({ events: some.map(isRedacted ? redacted : withoutDetail) }));
+    const batch = newest.slice(at, at + EVENTS_PER_TURN);
+    parts.push(encode({ events: batch.map(isRedacted ? redacted : withoutDetail) }));
   }
-  const rest = encode({
+  const otherFields = encode({
     header: headerOf(context, context.machine.store.revision),
     more: newest.length < found.length,
     isRedacted,
     oldestUnixMs: events.oldestUnixMs,
     vitals: isRedacted ? redactedVitals(recorder.vitals()) : recorder.vitals(),
   });
-  call.replyWhole([...parts, rest]);
+  call.replyWhole([...parts, otherFields]);
 }
 
 function encode(fields: Partial<EventsResponse>): Uint8Array {

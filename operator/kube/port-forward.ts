@@ -1,6 +1,7 @@
 /**
- * A connection to a port of a pod, through the API server and the kubelet. One WebSocket carries one connection, with the
- * subprotocol that every supported Kubernetes knows: channel 0 has the data, channel 1 the kubelet's error.
+ * Connects to a port of a pod through the API server and the kubelet, as `kubectl port-forward` does. The kubectl plugin reaches
+ * members and archivers this way. One WebSocket carries one connection, with the subprotocol that every supported Kubernetes
+ * knows: channel 0 has the data, channel 1 the kubelet's error.
  */
 import { Duplex } from "node:stream";
 import { WebSocket } from "undici";
@@ -8,8 +9,8 @@ import { KubeError } from "./api.ts";
 import type { Access } from "./credentials.ts";
 
 const PROTOCOL = "v4.channel.k8s.io";
-const DATA = 0;
-const FAILURE = 1;
+const DATA_CHANNEL = 0;
+const ERROR_CHANNEL = 1;
 /** The kubelet starts each channel with a header of this length, which has the number of the port. */
 const PORT_BYTES = 2;
 
@@ -39,9 +40,9 @@ export async function openPort(access: Access, path: string, userAgent: string):
 class PodConnection extends Duplex {
   readonly #socket: WebSocket;
   /** For each channel, the bytes of its header that are still to be skipped. */
-  readonly #headerLeft = new Map([
-    [DATA, PORT_BYTES],
-    [FAILURE, PORT_BYTES],
+  readonly #headerBytesLeft = new Map([
+    [DATA_CHANNEL, PORT_BYTES],
+    [ERROR_CHANNEL, PORT_BYTES],
   ]);
   #failure = "";
 
@@ -57,7 +58,7 @@ class PodConnection extends Duplex {
   override _read(): void {}
 
   override _write(chunk: Buffer, _encoding: string, done: (error?: Error) => void): void {
-    this.#socket.send(Buffer.concat([Buffer.of(DATA), chunk]));
+    this.#socket.send(Buffer.concat([Buffer.of(DATA_CHANNEL), chunk]));
     done();
   }
 
@@ -74,12 +75,12 @@ class PodConnection extends Duplex {
 
   /** Handles one WebSocket message, whose first byte is the number of its channel. */
   #receive(frame: Buffer): void {
-    const [channel = DATA] = frame;
-    const left = this.#headerLeft.get(channel) ?? 0;
-    const body = frame.subarray(1 + left);
-    this.#headerLeft.set(channel, Math.max(0, left - (frame.length - 1)));
+    const [channel = DATA_CHANNEL] = frame;
+    const headerBytes = this.#headerBytesLeft.get(channel) ?? 0;
+    const body = frame.subarray(1 + headerBytes);
+    this.#headerBytesLeft.set(channel, Math.max(0, headerBytes - (frame.length - 1)));
     if (body.length === 0) return;
-    if (channel === FAILURE) this.#failure += body.toString();
+    if (channel === ERROR_CHANNEL) this.#failure += body.toString();
     else this.push(body);
   }
 

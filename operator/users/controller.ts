@@ -1,4 +1,4 @@
-/** The controller of QuorateUser. */
+/** Defines the controller of QuorateUser: which changes start a reconcile, and what `reconcileUser` gets to work with. */
 import { QUORATE_CLUSTER, QUORATE_USER } from "../kube/resources.ts";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster, QuorateUser } from "../api/gen/types.ts";
@@ -10,8 +10,9 @@ import { MemberAdminPool } from "../members/client.ts";
 import { reconcileUser } from "./reconcile-user.ts";
 
 /**
- * Reconciles the users of a cluster when the cluster changes. A user's certificate depends on the cluster's Secrets, which the
- * operator may not watch. But the cluster's condition `TLSReady` changes whenever a certificate or a CA does.
+ * Reconciles the users of a cluster when one of the cluster's fields in `digest` changes. A user's certificate depends on the
+ * cluster's Secrets, which the operator is not allowed to watch. But the cluster's condition `TLSReady` changes whenever a
+ * certificate or a CA does.
  */
 const CLUSTERS: Source = {
   resource: QUORATE_CLUSTER,

@@ -1,4 +1,6 @@
-/** Status, alarms, defragmentation, hashes and snapshots. Set `endpoint` to call a certain member. */
+/**
+ * The client library's calls for status, alarms, defragmentation, hashes, and snapshots. Set `endpoint` to call a certain member.
+ */
 import {
   AlarmAction,
   type AlarmMember,
@@ -83,26 +85,26 @@ export class Maintenance {
   /** Returns free space to the file system. Has no timeout unless `timeoutMs` is set. */
   async defragment(options: MemberCallOptions = {}): Promise<void> {
     check("options", options, WRITE_OPTIONS);
-    const long = withoutDefaultTimeout(options);
-    await this.#calls.unary(MaintenanceService.defragment, {}, "local", long);
+    const untimedOptions = withoutDefaultTimeout(options);
+    await this.#calls.unary(MaintenanceService.defragment, {}, "local", untimedOptions);
   }
 
   /** Returns the hash of the history up to `revision`, by default the latest. Members with the same data return the same hash. */
   async hashKv(options: HashOptions = {}): Promise<HashKVResponse> {
     check("options", options, HASH_OPTIONS);
     const request = { revision: options.revision ?? 0 };
-    const long = withoutDefaultTimeout(options);
-    return await this.#calls.unary(MaintenanceService.hashKv, request, "local", long);
+    const untimedOptions = withoutDefaultTimeout(options);
+    return await this.#calls.unary(MaintenanceService.hashKv, request, "local", untimedOptions);
   }
 
-  /** Transfers the leadership to this member. Sends the request to the leader, unless `endpoint` is set. */
+  /** Transfers the leadership to the member `targetId`. Sends the request to the leader, unless `endpoint` is set. */
   async moveLeader(targetId: bigint, options: MemberCallOptions = {}): Promise<void> {
     check("targetId", targetId, ID);
     check("options", options, WRITE_OPTIONS);
     const endpoint = options.endpoint ?? (await this.leader(options));
     const request = { targetId };
-    const there = { ...options, endpoint };
-    await this.#calls.unary(MaintenanceService.moveLeader, request, "write", there);
+    const leaderOptions = { ...options, endpoint };
+    await this.#calls.unary(MaintenanceService.moveLeader, request, "write", leaderOptions);
   }
 
   /** Returns the endpoint of the leader. Fails with "unavailable" if it is not among the client's endpoints. */

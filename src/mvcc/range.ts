@@ -3,6 +3,8 @@
  *
  * The walk keeps three numbers apart. It *counts* the keys that exist in the interval. Those that pass the revision filters
  * *match*. It *selects* as many of the matches as the limit requires. A slot is the place of one key in a leaf of the index.
+ *
+ * A walk reads at a position (`main`, `sub`): it sees all changes up to the change number `sub` of the write at revision `main`.
  */
 import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
@@ -126,14 +128,17 @@ export class RangeWalk {
   readonly #query: RangeQuery;
   readonly #main: number;
   readonly #sub: number;
-  readonly #filtered: boolean;
-  /** Whether `more` follows from the number of matching rows instead of the number of keys. */
+  readonly #isFiltered: boolean;
+  /**
+   * Whether `more` compares the limit with the number of matches. Otherwise it uses the count of keys, which is possible only if
+   * the keys are counted and no filter excludes any.
+   */
   readonly #isMoreByMatches: boolean;
   /** Number of rows to select. Further ones are only counted. */
   readonly #selectMax: number;
   /**
-   * The walk can stop after this many matches, provided that it need not count keys. If `more` depends on matches, this is one
-   * more than `#selectMax`.
+   * After this many matches, the walk only counts keys, or stops if it need not count. It is `#selectMax`, plus one if `more`
+   * depends on matches: the extra match shows that there are more rows.
    */
   readonly #matchesNeeded: number;
   /** Whether the walk need not count keys, because no count is wanted or the index has it. */
@@ -147,33 +152,32 @@ export class RangeWalk {
   #matched = 0;
   readonly #target: RowTarget;
 
-  /** Without `counted`, `count` stays 0, and the walk stops as soon as it knows whether there are more rows than the limit. */
+  /** Without `wantsCount`, `count` stays 0, and the walk stops as soon as it knows whether there are more rows than the limit. */
   constructor(
     core: Core,
     query: RangeQuery,
     position: Position,
     target: RowTarget,
-    counted: boolean,
+    wantsCount: boolean,
   ) {
     this.#target = target;
     this.#core = core;
     this.#query = query;
     this.#main = position.main;
     this.#sub = position.sub;
-    this.#wantsCount = counted;
+    this.#wantsCount = wantsCount;
     this.#revision = core.revision;
     this.#from = query.key;
     this.#end = query.end ?? successor(query.key);
-    this.#filtered = isFiltered(query);
-    this.#selectMax = query.countOnly ? 0 : selectMax(query, this.#filtered);
-    this.#isMoreByMatches = this.#filtered || !counted;
+    this.#isFiltered = isFiltered(query);
+    this.#selectMax = query.countOnly ? 0 : selectMax(query, this.#isFiltered);
+    this.#isMoreByMatches = this.#isFiltered || !wantsCount;
     this.#matchesNeeded =
       this.#isMoreByMatches && !query.countOnly ? this.#selectMax + 1 : this.#selectMax;
     // For the newest position, the index knows how many keys an interval has.
-    this.#skipsCounting = !counted || (query.end !== null && core.isHead(position));
-    if (counted && this.#skipsCounting) {
-      this.#count = core.index.countLive(query.key, this.#end);
-    }
+    const takesCountFromIndex = wantsCount && query.end !== null && core.isHead(position);
+    this.#skipsCounting = !wantsCount || takesCountFromIndex;
+    if (takesCountFromIndex) this.#count = core.index.countLive(query.key, this.#end);
   }
 
   /** The result without its rows. Valid only after the walk has ended. */
@@ -195,7 +199,7 @@ export class RangeWalk {
       for (; slot < to && this.#matched < this.#matchesNeeded; slot++) this.#visit(leaf, slot);
       if (this.#canStopEarly()) return false;
       visited += slot - from;
-      if (slot < to) visited += this.#countRest(leaf, slot, to);
+      if (slot < to) visited += this.#countWithoutSelecting(leaf, slot, to);
       if (visited < slotsMax) return true;
       this.#from = successor(leaf.keyAt(to - 1));
       this.isDone = false;
@@ -213,7 +217,7 @@ export class RangeWalk {
    * of a list counts all keys after it. So it starts from the leaf's own count, and corrects that only for keys that were changed
    * after the position.
    */
-  #countRest(leaf: Leaf, from: number, to: number): number {
+  #countWithoutSelecting(leaf: Leaf, from: number, to: number): number {
     const { mains } = leaf;
     const main = this.#main;
     let count = to - from === leaf.count ? leaf.live : leaf.countLive(from, to);
@@ -255,15 +259,15 @@ export class RangeWalk {
   /** Counts a key that exists at the position. Returns whether the key is selected as a row. */
   #countKey(leaf: Leaf, slot: number, mod: number, create: number): boolean {
     if (!this.#skipsCounting) this.#count++;
-    if (!this.#passes(mod, create)) return false;
+    if (!this.#passesFilters(mod, create)) return false;
     if (this.#matched++ < this.#selectMax) return true;
     // This is the first match after the limit.
     if (!this.#wantsCount) this.#next = leaf.keyAt(slot);
     return false;
   }
 
-  #passes(mod: number, create: number): boolean {
-    if (!this.#filtered) return true;
+  #passesFilters(mod: number, create: number): boolean {
+    if (!this.#isFiltered) return true;
     const { minMod, maxMod, minCreate, maxCreate } = this.#query;
     if (maxMod !== 0 && mod > maxMod) return false;
     if (minMod !== 0 && mod < minMod) return false;
@@ -273,9 +277,12 @@ export class RangeWalk {
 }
 
 /**
- * The number of rows that are selected before sorting and limiting. For a result in ascending key order, that is the limit. Any
- * other order needs all rows. The exception, as in etcd, is a sort target without a sort order or a filter: then only one row
- * more than the limit is selected and sorted.
+ * Returns the number of rows that are selected before they are sorted and limited:
+ * - Without a limit, all rows.
+ * - For a result in ascending key order, the limit, because the walk finds the rows in that order.
+ * - For any other order, all rows, because any of them may sort first.
+ * - As an exception that etcd makes too, `limit + 1` for a sort target other than the key, if there is no sort order and no
+ *   filter.
  */
 function selectMax(query: RangeQuery, filtered: boolean): number {
   const { limit, sortOrder, sortTarget } = query;

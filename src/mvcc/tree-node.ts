@@ -1,6 +1,10 @@
 /**
  * Nodes of the index, which is a B+tree of all keys. A leaf keeps its keys in parallel arrays, with one slot for each key. An
  * inner node counts the live (not deleted) keys below each child.
+ *
+ * A revision has two parts: `main` numbers the write, and `sub` the change within that write. A key's history is a list of
+ * `Generation` objects, newest first, each with the revisions from a creation of the key to its deletion. A key whose only
+ * revision is a put has no history, because its slot says all about it.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -29,8 +33,9 @@ export class Leaf implements RecordPlace {
   /** The retained revisions of each key; null for a key whose only revision is a put. The array is null if no key needs it. */
   histories: (Generation | null)[] | null = null;
   /**
-   * Two numbers for each key without a history: its create revision and its version. They are needed if a compaction has removed
-   * the put that created the key, and are both 0 otherwise. The array is null if no key needs it.
+   * The create revision (at `2 * slot`) and the version (at `2 * slot + 1`) of each key without a history. Both are 0 if the
+   * key's only put created it, since the create revision is then in `mains` and the version is 1. They are set if a compaction
+   * has removed earlier puts. The array is null if no key needs it.
    */
   #origins: Float64Array | null = null;
   /** The cached record of each key, or null. The array is null if no key needs it. */
@@ -42,13 +47,13 @@ export class Leaf implements RecordPlace {
     // The arrays share one buffer, since each buffer has an overhead of hundreds of bytes. A slot takes 24 bytes: 8 in `mains`,
     // and 4 in each of the four columns after it.
     const memory = new ArrayBuffer(LEAF_MAX * 24);
-    const numbers = (column: number): Uint32Array =>
+    const uint32Column = (column: number): Uint32Array =>
       new Uint32Array(memory, LEAF_MAX * (8 + 4 * column), LEAF_MAX);
     this.mains = new Float64Array(memory, 0, LEAF_MAX);
-    this.subs = numbers(0);
-    this.sizes = numbers(3);
-    const keyHeads = numbers(1);
-    const keyEnds = numbers(2);
+    this.subs = uint32Column(0);
+    this.sizes = uint32Column(3);
+    const keyHeads = uint32Column(1);
+    const keyEnds = uint32Column(2);
     this.keys = new LeafKeys(keyHeads, keyEnds);
   }
 
@@ -61,6 +66,7 @@ export class Leaf implements RecordPlace {
     return count === LEAF_MAX || (count > 1 && size > LEAF_BYTES_MAX);
   }
 
+  /** The memory that `#origins` takes. */
   get originBytes(): number {
     return this.#origins?.byteLength ?? 0;
   }
@@ -102,14 +108,14 @@ export class Leaf implements RecordPlace {
     return version === 0 ? 1 : version;
   }
 
-  /** Makes the newest revision of the key, which is a put, its only one. */
+  /** Drops the history of a key whose newest revision is a put. `create` and `version` are those of that put. */
   setOnly(slot: number, create: number, version: number): void {
     this.setHistory(slot, null);
-    const isFirst = create === this.mains[slot] && version === 1;
-    if (isFirst && this.#origins === null) return;
+    const isCreatingPut = create === this.mains[slot] && version === 1;
+    if (isCreatingPut && this.#origins === null) return;
     this.#origins ??= new Float64Array(2 * LEAF_MAX);
-    this.#origins[2 * slot] = isFirst ? 0 : create;
-    this.#origins[2 * slot + 1] = isFirst ? 0 : version;
+    this.#origins[2 * slot] = isCreatingPut ? 0 : create;
+    this.#origins[2 * slot + 1] = isCreatingPut ? 0 : version;
   }
 
   /** Frees the array of histories if no key has a history. */
@@ -225,6 +231,7 @@ export class Inner {
   readonly children: Node[] = [];
   /** Number of live keys below each child. */
   readonly liveCounts: number[] = [];
+  /** Speeds up the search in `separators`, and must be told of every change to them. */
   readonly #heads = new KeyHeads(INNER_MAX);
 
   /** The child to which `key` belongs. */
@@ -292,22 +299,26 @@ export type LeafVisitor = (leaf: Leaf, from: number, end: number) => boolean;
 /** Visits the keys [from, end) below `node` in order. Returns false if the visitor has stopped. */
 export function visitNode(node: Node, from: Key, end: Key, visitor: LeafVisitor): boolean {
   if (node instanceof Leaf) {
-    const first = from === "" ? 0 : node.lowerBound(from);
-    const last = end === OPEN_END ? node.count : node.lowerBound(end);
-    return first >= last || visitor(node, first, last);
+    const fromSlot = from === "" ? 0 : node.lowerBound(from);
+    const endSlot = end === OPEN_END ? node.count : node.lowerBound(end);
+    return fromSlot >= endSlot || visitor(node, fromSlot, endSlot);
   }
   const first = from === "" ? 0 : node.childFor(from);
   const last = end === OPEN_END ? node.children.length - 1 : node.childFor(end);
   for (let at = first; at <= last; at++) {
-    const below = node.children[at] as Node;
+    const child = node.children[at] as Node;
+    // Only the first and the last child can have keys outside of the interval.
     const low = at === first ? from : ("" as Key);
     const high = at === last ? end : OPEN_END;
-    if (!visitNode(below, low, high, visitor)) return false;
+    if (!visitNode(child, low, high, visitor)) return false;
   }
   return true;
 }
 
-/** Merges the leaves at `at` and `at + 1` if together they fill at most three quarters of a leaf. */
+/**
+ * Merges the children at `at` and `at + 1` if both are leaves, and together need at most three quarters of a leaf's slots and
+ * half of its bytes for keys. Returns whether it did.
+ */
 export function maybeMerge(parent: Inner, at: number): boolean {
   const left = parent.children[at];
   const right = parent.children[at + 1];

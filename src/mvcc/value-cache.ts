@@ -3,7 +3,15 @@
  * and leaves no gap in the heap when it is evicted. A new record replaces the oldest ones. If one of those was used since it was
  * written, it is written again as the newest record instead of being evicted ("second chance").
  *
- * The index refers to each entry from the slot of its key, so a cache hit needs no lookup.
+ * An entry (`CachedRecord`) describes one record in the ring. The index of keys refers to it from the slot of its key, so a cache
+ * hit needs no lookup. A removed entry (`live` is false) keeps its bytes until it is the oldest and they are freed (`isGone`).
+ *
+ * The free space is [`#head`, `#freeEnd`), and the ring has one of two layouts:
+ *
+ * ```
+ * | newer records | free | older records | unused |     `#freeEnd` is the offset of the oldest record
+ * | unused | records, oldest first | free         |     `#freeEnd` is the end of the ring
+ * ```
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -36,7 +44,7 @@ export class CachedRecord {
   next: CachedRecord | null = null;
   /** Null until a slot refers to the entry. */
   place: RecordPlace | null = null;
-  /** Whether the record was overwritten in the ring. */
+  /** Whether its bytes in the ring were freed for other records. */
   isGone = false;
 
   constructor(cache: ValueCache, key: Key, size: number, used: boolean) {
@@ -69,7 +77,7 @@ export class CachedRecord {
 export class ValueCache {
   readonly #bytesMax: number;
   /** Removes an evicted entry from the slot of its key. */
-  readonly #evicted: (entry: CachedRecord) => void;
+  readonly #onEvicted: (entry: CachedRecord) => void;
   /** Allocated with the first record. It takes three quarters of `bytesMax`; the rest is reserved for the entry objects. */
   #ring: Buffer | null = null;
   readonly #ringBytes: number;
@@ -83,13 +91,13 @@ export class ValueCache {
   readonly #slabs = new SlabAllocator(COPY_SLAB_BYTES);
   #bytes = 0;
   /** Number of entries, including removed ones. */
-  #entries = 0;
-  #count = 0;
+  #allEntries = 0;
+  #liveEntries = 0;
 
-  constructor(bytesMax: number, evicted: (entry: CachedRecord) => void) {
+  constructor(bytesMax: number, onEvicted: (entry: CachedRecord) => void) {
     assert(bytesMax >= 0, "the size of a cache is not negative");
     this.#bytesMax = bytesMax;
-    this.#evicted = evicted;
+    this.#onEvicted = onEvicted;
     this.#ringBytes = bytesMax - Math.ceil(bytesMax / 4);
     this.#entriesMax = Math.floor(bytesMax / 4 / OVERHEAD_BYTES);
     this.#freeEnd = this.#ringBytes;
@@ -102,7 +110,7 @@ export class ValueCache {
 
   /** Number of entries that were not removed. */
   get count(): number {
-    return this.#count;
+    return this.#liveEntries;
   }
 
   /** Adds a record. Returns its entry, or null if the record needs more than an eighth of the cache and is not kept. */
@@ -122,7 +130,7 @@ export class ValueCache {
   remove(entry: CachedRecord): void {
     assert(entry.live, "an entry is removed once");
     entry.live = false;
-    this.#count--;
+    this.#liveEntries--;
   }
 
   copy(entry: CachedRecord): Buffer {
@@ -149,28 +157,28 @@ export class ValueCache {
     this.#makeRoom(length);
     const entry = new CachedRecord(this, key, length, used);
     this.#ring.set(record, this.#head);
-    this.#put(entry);
-    this.#count++;
+    this.#linkAsNewest(entry);
+    this.#liveEntries++;
     return entry;
   }
 
   /** Adds an entry as the newest, after its record was written at `#head`. */
-  #put(entry: CachedRecord): void {
+  #linkAsNewest(entry: CachedRecord): void {
     entry.at = this.#head;
     if (this.#newest === null) this.#oldest = entry;
     else this.#newest.next = entry;
     this.#newest = entry;
     this.#head += entry.size;
     this.#bytes += entry.size + OVERHEAD_BYTES;
-    this.#entries++;
+    this.#allEntries++;
   }
 
   /** Evicts entries until there is room for `size` bytes at `#head` and for one more entry. */
   #makeRoom(size: number): void {
-    while (this.#entries >= this.#entriesMax) this.#dropOldest();
+    while (this.#allEntries >= this.#entriesMax) this.#evictOrRenewOldest();
     while (this.#freeEnd - this.#head < size) {
       // The free space ends either at the oldest entry or at the end of the ring.
-      if (this.#freeEnd < this.#ringBytes) this.#dropOldest();
+      if (this.#freeEnd < this.#ringBytes) this.#evictOrRenewOldest();
       else this.#wrapAround();
     }
   }
@@ -185,11 +193,12 @@ export class ValueCache {
    * Evicts the oldest entry or, if the entry was used, copies it to `#head`. If the entry was next to the free space, the free
    * space grows by its size.
    */
-  #dropOldest(): void {
+  #evictOrRenewOldest(): void {
     const entry = this.#oldest;
     assert(entry !== null, "an empty cache has room");
     const { at, size, next } = entry;
     const hasSecondChance = entry.live && entry.used;
+    // A copy can lack room only in the second layout. In the first, it can overlap the bytes that the entry itself frees.
     const copyPassesRingEnd = at < this.#head && this.#ringBytes - this.#head < size;
     if (hasSecondChance && copyPassesRingEnd) this.#wrapAround();
     // If the entry directly follows the free space, that space now extends to the next entry, or to the end of the ring if the
@@ -200,16 +209,16 @@ export class ValueCache {
     if (next === null) this.#newest = null;
     entry.next = null;
     this.#bytes -= size + OVERHEAD_BYTES;
-    this.#entries--;
+    this.#allEntries--;
     if (hasSecondChance) {
       entry.used = false;
       this.#ring?.copyWithin(this.#head, at, at + size);
-      this.#put(entry);
+      this.#linkAsNewest(entry);
       return;
     }
     entry.isGone = true;
     if (!entry.live) return;
     this.remove(entry);
-    this.#evicted(entry);
+    this.#onEvicted(entry);
   }
 }

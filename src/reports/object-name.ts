@@ -1,4 +1,7 @@
-/** Finds the key of a Kubernetes object that is named like `deployments/prod/web`. The object need not exist any more. */
+/**
+ * Finds the key of a Kubernetes object that is named like `deployments/prod/web`, so that a user can pass such a name to commands
+ * such as `history` and `undo`. The object need not exist any more.
+ */
 import { QuorateError } from "../base/errors.ts";
 import type { KeyRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
@@ -10,12 +13,12 @@ import { resourcePrefix } from "./resource-key.ts";
 
 /** Matches `PLURAL[.GROUP]/[NAMESPACE/]NAME`. */
 const OBJECT_NAME = /^([a-z][\da-z-]*)(?:\.([\da-z.-]+))?\/([^/]+(?:\/[^/]+)?)$/;
-/** The built-in resources that are stored under their group, like custom ones. */
-const GROUPS: ReadonlyMap<string, string> = new Map([
+/** The few built-in resources whose keys contain their API group, as those of custom resources do. */
+const GROUP_BY_PLURAL: ReadonlyMap<string, string> = new Map([
   ["customresourcedefinitions", "apiextensions.k8s.io"],
   ["apiservices", "apiregistration.k8s.io"],
 ]);
-const DEFINITIONS = resourcePrefix("customresourcedefinitions.apiextensions.k8s.io");
+const CRD_PREFIX = resourcePrefix("customresourcedefinitions.apiextensions.k8s.io");
 
 /**
  * Returns the key of the object that `text` names. Returns `text` itself if it names no object, or if the store has a version of
@@ -24,11 +27,12 @@ const DEFINITIONS = resourcePrefix("customresourcedefinitions.apiextensions.k8s.
 export async function resolveKey(client: Client, text: string): Promise<string> {
   const [, plural, group, path] = OBJECT_NAME.exec(text) ?? [];
   if (plural === undefined || path === undefined) return text;
-  const [key, ...others] = await keysOf(client, plural, group ?? GROUPS.get(plural), path);
+  const knownGroup = group ?? GROUP_BY_PLURAL.get(plural);
+  const [key, ...others] = await findCandidateKeys(client, plural, knownGroup, path);
   if (key === undefined) return text;
   const query = { key: Buffer.from(text), before: Number.POSITIVE_INFINITY, count: 1 };
-  const asLiteralKey = await readStored(client, query).catch(nullIfDenied);
-  if (asLiteralKey !== null && asLiteralKey.changes.length > 0) return text;
+  const literalKeyHistory = await readStored(client, query).catch(nullIfDenied);
+  if (literalKeyHistory !== null && literalKeyHistory.changes.length > 0) return text;
   if (others.length === 0) return key;
   const all = [key, ...others].map((each) => printable(each)).join(", ");
   throw new QuorateError("invalidArgument", `${printable(text)} is ambiguous: name one of ${all}`);
@@ -38,38 +42,43 @@ export async function resolveKey(client: Client, text: string): Promise<string> 
  * Returns the keys that the object could have: one for each resource with this plural name. `path` is `[NAMESPACE/]NAME`. Without
  * a `group`, the stored CustomResourceDefinitions tell which groups have such a resource.
  */
-async function keysOf(
+async function findCandidateKeys(
   client: Client,
   plural: string,
   group: string | undefined,
   path: string,
 ): Promise<readonly string[]> {
   const isBuiltIn = isBuiltInResource(plural, group);
-  // The group of a custom resource has a dot.
+  // The group of a custom resource always has a dot, so this is neither a built-in resource nor a custom one.
   if (!isBuiltIn && group?.includes(".") === false) return [];
   const resource = isBuiltIn || group === undefined ? plural : `${plural}.${group}`;
-  const exists = async (range: KeyRange): Promise<boolean> => {
-    const found = await client.kv
-      .range(range, { countOnly: true, serializable: true })
-      .catch(nullIfDenied);
-    return (found?.count ?? 0) > 0;
-  };
+  // A CustomResourceDefinition is named PLURAL.GROUP, so this finds the custom resources with this plural in all groups.
   const definitions = await client.kv
-    .range({ prefix: `${DEFINITIONS}${plural}.` }, { keysOnly: true, serializable: true })
+    .range({ prefix: `${CRD_PREFIX}${plural}.` }, { keysOnly: true, serializable: true })
     .catch(nullIfDenied);
   const candidateDefinitions = group === undefined ? (definitions?.rows ?? []) : [];
   const customKeys = candidateDefinitions.map(
-    ({ keyText }) => resourcePrefix(keyText.slice(DEFINITIONS.length)) + path,
+    ({ keyText }) => resourcePrefix(keyText.slice(CRD_PREFIX.length)) + path,
   );
   const prefix = resourcePrefix(resource);
-  const hasKeys = (await exists(prefix + path)) || (await exists({ prefix }));
-  if (hasKeys) return [prefix + path, ...customKeys];
+  const resourceHasKeys =
+    (await hasAnyKey(client, prefix + path)) || (await hasAnyKey(client, { prefix }));
+  if (resourceHasKeys) return [prefix + path, ...customKeys];
   if (customKeys.length > 0) return customKeys;
-  // A resource may have no keys, because its last object and its definition were deleted. It still counts if its name is built
-  // in or has a group, and if the store belongs to Kubernetes.
+  // No key was found, but the resource's last object and its definition may have been deleted. To avoid mistaking an ordinary key
+  // like `app/config` for an object, assume that only if the resource is built in or was named with its group, and only in a
+  // store that has Kubernetes' namespaces.
   if (!isBuiltIn && group === undefined) return [];
-  const isKubernetesStore = await exists({ prefix: resourcePrefix("namespaces") });
+  const isKubernetesStore = await hasAnyKey(client, { prefix: resourcePrefix("namespaces") });
   return isKubernetesStore ? [prefix + path] : [];
+}
+
+/** Whether the range has a key. False if the user may not read the range. */
+async function hasAnyKey(client: Client, range: KeyRange): Promise<boolean> {
+  const found = await client.kv
+    .range(range, { countOnly: true, serializable: true })
+    .catch(nullIfDenied);
+  return (found?.count ?? 0) > 0;
 }
 
 /**

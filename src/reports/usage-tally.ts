@@ -1,7 +1,12 @@
 /**
- * Adds up the sizes of keys by prefix, resource, or namespace, for a member, a snapshot file, or a scan of etcd. Each group of
- * keys is a row of the report. Keys arrive in order, so a group is complete when the next group begins. The largest groups are
- * therefore exact, and the other groups need no memory.
+ * Adds up the sizes of keys by prefix, resource, or namespace, for the report of what fills a store. The keys come from a member,
+ * a snapshot file, or a scan of etcd. Each group of keys is a row of the report.
+ *
+ * Keys arrive in order, so the group of a prefix or a resource is complete when the next group begins. It is then kept only if it
+ * is among the largest. So the reported rows are exact, and the other groups need no memory.
+ *
+ * `liveBytes` is the size of current versions, `historyBytes` that of older versions and deletions, and `writes` counts puts and
+ * deletes.
  */
 import {
   type UsageCount,
@@ -44,8 +49,11 @@ export function rootOf(prefix: Key): string {
 }
 
 /**
- * Returns the prefix that all keys in this key's row share; null if the key is a row of its own. Do not call this for a grouping
- * by namespace, whose rows have no common prefix.
+ * Returns the prefix that all keys in this key's row share; null if the key is a row of its own. For example, with the prefix
+ * `/app/` and a depth of 1, `/app/jobs/7` is in the row `/app/jobs/`, and `/app/config` is a row of its own. A row's name is cut
+ * off `NAME_BYTES_MAX` bytes after the grouping's prefix, and the row then has all keys that begin with that name.
+ *
+ * Do not call this for a grouping by namespace, whose rows have no common prefix.
  */
 export function rowPrefix(grouping: Grouping, key: string): string | null {
   const lengthMax = grouping.prefix.length + NAME_BYTES_MAX;
@@ -60,8 +68,10 @@ function groupPrefixLength({ prefix, by, depth }: Grouping, key: string): number
     const resource = parseResourceKey(key, rootOf(prefix));
     return resource === null ? 0 : Math.max(prefix.length, resource.prefix.length);
   }
+  // In a grouping by resource, keys outside of kube-apiserver's root are grouped by their first segment.
+  const segments = by === UsageGrouping.prefix ? depth : 1;
   let end = prefix.length;
-  for (let segments = by === UsageGrouping.prefix ? depth : 1; segments > 0; segments--) {
+  for (let segmentsLeft = segments; segmentsLeft > 0; segmentsLeft--) {
     // A segment has at least one byte, so the leading slash of `/app/` does not end a segment.
     const slash = key.indexOf("/", end + 1);
     if (slash < 0) return 0;
@@ -72,25 +82,25 @@ function groupPrefixLength({ prefix, by, depth }: Grouping, key: string): number
 
 /** Whether the grouping can produce this row. A namespace's row fits only a grouping that covers all of /registry/. */
 export function isRowOf(grouping: Grouping, { kind, name }: UsageGroup): boolean {
-  const isNamespace = kind === UsageKind.keysOfNamespace;
-  if (isNamespace || grouping.by === UsageGrouping.namespace)
-    return (
-      isNamespace && grouping.by === UsageGrouping.namespace && REGISTRY.startsWith(grouping.prefix)
-    );
+  const isNamespaceRow = kind === UsageKind.keysOfNamespace;
+  if (grouping.by === UsageGrouping.namespace)
+    return isNamespaceRow && REGISTRY.startsWith(grouping.prefix);
+  if (isNamespaceRow) return false;
   const key = toKey(name);
   if (!key.startsWith(grouping.prefix)) return false;
-  return rowPrefix(grouping, key) === (kind === UsageKind.singleKey ? null : key);
+  const prefix = rowPrefix(grouping, key);
+  return kind === UsageKind.singleKey ? prefix === null : prefix === key;
 }
 
 /** Counts keys in one or more groupings at once. */
 export class Tally {
   readonly #total = usageGroup();
-  readonly #rows: readonly (PrefixRows | NamespaceRows)[];
-  readonly #largest = new Largest(LARGEST_KEYS);
+  readonly #groupers: readonly (PrefixRows | NamespaceRows)[];
+  readonly #largestKeys = new LargestGroups(LARGEST_KEYS);
 
   constructor(groupings: readonly (Grouping & { readonly limit: number })[]) {
-    this.#rows = groupings.map((grouping) => {
-      const largest = new Largest(grouping.limit);
+    this.#groupers = groupings.map((grouping) => {
+      const largest = new LargestGroups(grouping.limit);
       return grouping.by === UsageGrouping.namespace
         ? new NamespaceRows(rootOf(grouping.prefix), largest)
         : new PrefixRows(grouping, largest);
@@ -100,26 +110,27 @@ export class Tally {
   /** Counts a key. Keys must ascend. `liveBytes` is 0 for a deleted key. */
   readonly add = (key: Key, liveBytes: number, historyBytes: number, writes: number): void => {
     addKey(this.#total, liveBytes, historyBytes, writes);
-    for (const rows of this.#rows) {
-      const group = rows.groupOf(key);
+    for (const grouper of this.#groupers) {
+      const group = grouper.groupOf(key);
       if (group !== null) addKey(group, liveBytes, historyBytes, writes);
     }
-    if (liveBytes <= this.#largest.floorBytes) return;
+    if (liveBytes <= this.#largestKeys.floorBytes) return;
     const name = fromKey(key.slice(0, PREFIX_BYTES_MAX) as Key);
-    this.#largest.add(usageGroup({ kind: UsageKind.singleKey, name, keys: 1, liveBytes }));
+    this.#largestKeys.add(usageGroup({ kind: UsageKind.singleKey, name, keys: 1, liveBytes }));
   };
 
   /** Returns the result. Call this only once. */
   finish(): UsageCount {
-    const all = this.#rows.flatMap((rows) => rows.finish().take());
+    const all = this.#groupers.flatMap((grouper) => grouper.finish().trim());
     // Several groupings may produce the same row, which is listed only once.
     const rows = [...new Map(all.map((row) => [idOf(row), row])).values()].toSorted(bySize);
-    return usageCount({ total: this.#total, rows, largest: this.#largest.take() });
+    return usageCount({ total: this.#total, rows, largest: this.#largestKeys.trim() });
   }
 }
 
 /**
- * Returns what is in `total`, but in none of the rows. `earlierBytes` is the size at an earlier count, or -1 if that is unknown.
+ * Returns what is in `total`, but in none of the rows. Its `earlierBytes`, the size at an earlier count, is -1 (unknown) unless
+ * it is known for the total and for every row.
  */
 export function restOf(total: UsageGroup, rows: readonly UsageGroup[]): UsageGroup {
   const rest = (field: Exclude<keyof UsageGroup, "name">): number =>
@@ -142,16 +153,17 @@ export function idOf({ kind, name }: Pick<UsageGroup, "kind" | "name">): string 
 /** Groups keys by prefix or by resource. The keys of such a group are adjacent, so only the current group is being counted. */
 class PrefixRows {
   readonly #grouping: Grouping;
-  readonly #largest: Largest;
+  readonly #largest: LargestGroups;
   /** The group that is being counted. It is reused, since there may be one for each key. */
   readonly #group = usageGroup();
   #name: string | null = null;
 
-  constructor(grouping: Grouping, largest: Largest) {
+  constructor(grouping: Grouping, largest: LargestGroups) {
     this.#grouping = grouping;
     this.#largest = largest;
   }
 
+  /** Returns the group in which to count `key`. If the key begins a new group, finishes the current one first. */
   groupOf(key: Key): UsageGroup {
     const group = this.#group;
     // Only a prefix's group takes further keys. A single key's group does not, even if the next key begins with that key.
@@ -165,7 +177,7 @@ class PrefixRows {
     return group;
   }
 
-  finish(): Largest {
+  finish(): LargestGroups {
     if (this.#name !== null && bytesOf(this.#group) > this.#largest.floorBytes)
       this.#largest.add({ ...this.#group, name: fromKey(this.#name as Key) });
     return this.#largest;
@@ -175,10 +187,10 @@ class PrefixRows {
 /** Groups keys by namespace. A namespace's keys are spread over all resources, so all groups stay in memory until the end. */
 class NamespaceRows {
   readonly #root: string;
-  readonly #largest: Largest;
+  readonly #largest: LargestGroups;
   readonly #groups = new Map<string, UsageGroup>();
 
-  constructor(root: string, largest: Largest) {
+  constructor(root: string, largest: LargestGroups) {
     this.#root = root;
     this.#largest = largest;
   }
@@ -195,14 +207,14 @@ class NamespaceRows {
     return group;
   }
 
-  finish(): Largest {
+  finish(): LargestGroups {
     for (const group of this.#groups.values()) this.#largest.add(group);
     return this.#largest;
   }
 }
 
 /** Keeps the `limit` largest groups; of equal ones, the first. */
-class Largest {
+class LargestGroups {
   readonly #limit: number;
   readonly #groups: UsageGroup[] = [];
   /** The size of the largest group that was dropped. A group of at most this size need not be added. */
@@ -212,12 +224,13 @@ class Largest {
     this.#limit = limit;
   }
 
+  /** Collects up to twice the limit before it trims, so that it sorts only rarely. */
   add(group: UsageGroup): void {
-    if (this.#groups.push(group) > 2 * this.#limit) this.take();
+    if (this.#groups.push(group) > 2 * this.#limit) this.trim();
   }
 
   /** Drops all but the `limit` largest groups, and returns those, the largest first. */
-  take(): UsageGroup[] {
+  trim(): UsageGroup[] {
     const [dropped] = this.#groups.sort(bySize).splice(this.#limit);
     if (dropped !== undefined) this.floorBytes = Math.max(this.floorBytes, bytesOf(dropped));
     return this.#groups;

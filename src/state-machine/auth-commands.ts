@@ -1,4 +1,7 @@
-/** Applies entries that change users, roles and permissions, or announce a token. */
+/**
+ * Applies the log entries that change users, roles, and permissions. Also applies the entry of a login, which announces the
+ * digest of a new token to all members.
+ */
 import type { Auth, AuthErrorName } from "../auth/auth.ts";
 import { hasNoPassword } from "../auth/users.ts";
 import { API_ERRORS, type ApiError } from "../api/api-errors.ts";
@@ -14,11 +17,11 @@ export const AUTH_CODECS: { readonly user: UserCodec; readonly role: RoleCodec }
   role: { encode: encodeRole, decode: (bytes) => decodeRole(bytes) },
 };
 
-const HASH = /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/;
+const BCRYPT_HASH = /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/;
 
 /** Returns whether the text is a bcrypt hash in base64, the form in which requests and log entries have it. */
 export function isHashedPassword(text: string): boolean {
-  return HASH.test(Buffer.from(text, "base64").toString("latin1"));
+  return BCRYPT_HASH.test(Buffer.from(text, "base64").toString("latin1"));
 }
 
 export type AuthOutcome =
@@ -42,15 +45,15 @@ export function applyAuth(
     auth.tokens.grant(digest, name, index, nowMs);
     return { kind: "granted" };
   }
-  const changeError = change(auth, kind);
+  const changeError = applyChange(auth, kind);
   if (changeError === "other") return null;
   const error = toApiError(changeError);
   return error === null ? { kind: "changed" } : { kind: "error", error };
 }
 
 /**
- * Returns why no token may be granted, or null. The password was checked at the auth store's `revision`. If users have changed
- * since, that check may no longer be valid.
+ * Returns why no token may be granted, or null. The password was checked before the entry was proposed, when the auth store had
+ * this `revision`. If users have changed since, that check may no longer be valid.
  */
 function tokenError(auth: Auth, name: string, revision: number): ApiError | null {
   if (!auth.enabled) return API_ERRORS.authNotEnabled;
@@ -59,7 +62,8 @@ function tokenError(auth: Auth, name: string, revision: number): ApiError | null
   return user === null || hasNoPassword(user) ? API_ERRORS.authFailed : null;
 }
 
-function change(auth: Auth, kind: CommandKind): AuthErrorName | null | "other" {
+/** Returns null on success, the name of an error on failure, and "other" if the command is not a change of the auth store. */
+function applyChange(auth: Auth, kind: CommandKind): AuthErrorName | null | "other" {
   switch (kind.kind) {
     case "authEnable":
       return auth.enable();

@@ -16,6 +16,10 @@ const CTRL_Z = 0x1a;
 const CTRL_BACKSLASH = 0x1c;
 const DELETE = 0x7f;
 
+const LAST_CHARACTER = /.$/su;
+const LAST_WORD = /\S*\s*$/u;
+const WHOLE_LINE = /.*$/su;
+
 export class PasswordEntry {
   readonly #bytes: number[] = [];
   /**
@@ -28,6 +32,7 @@ export class PasswordEntry {
     return Buffer.from(this.#bytes).toString();
   }
 
+  /** Handles one typed byte. Ctrl-Z is ignored. */
   type(byte: number): EntryState {
     switch (byte) {
       case CTRL_C:
@@ -42,13 +47,13 @@ export class PasswordEntry {
         return "open";
       case BACKSPACE:
       case DELETE:
-        this.#erase(/.$/su);
+        this.#erase(LAST_CHARACTER);
         return "open";
       case CTRL_W:
-        this.#erase(/\S*\s*$/u);
+        this.#erase(LAST_WORD);
         return "open";
       case CTRL_U:
-        this.#erase(/.*$/su);
+        this.#erase(WHOLE_LINE);
         return "open";
       case CTRL_Z:
         return "open";
@@ -58,9 +63,9 @@ export class PasswordEntry {
     }
   }
 
-  #erase(what: RegExp): void {
+  #erase(pattern: RegExp): void {
     const editable = Buffer.from(this.#bytes.slice(this.#committed)).toString();
-    const kept = Buffer.from(editable.replace(what, ""));
+    const kept = Buffer.from(editable.replace(pattern, ""));
     this.#bytes.length = this.#committed;
     this.#bytes.push(...kept);
   }

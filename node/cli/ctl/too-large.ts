@@ -11,8 +11,8 @@ const UNCHECKED_BYTES_MAX = 16 * 1024 * 1024;
  */
 export function isTooLarge(thrown: unknown): boolean {
   if (!(thrown instanceof ClientError)) return false;
-  const isOfGrpc = thrown.code === "resourceExhausted" && /larger than max/.test(thrown.message);
-  return isOfGrpc || thrown.is("requestTooLarge");
+  const isFromGrpc = thrown.code === "resourceExhausted" && /larger than max/.test(thrown.message);
+  return isFromGrpc || thrown.is("requestTooLarge");
 }
 
 /**
@@ -24,21 +24,23 @@ export async function readValue(
   connect: () => Promise<Client>,
 ): Promise<Buffer> {
   const parts: Buffer[] = [];
-  let [bytes, checkedAbove] = [0, UNCHECKED_BYTES_MAX];
+  let bytes = 0;
+  let nextCheckBytes = UNCHECKED_BYTES_MAX;
   for await (const piece of pieces) {
     parts.push(piece);
     bytes += piece.length;
-    if (bytes <= checkedAbove) continue;
-    if (!(await accepts(await connect(), checkedAbove)))
+    if (bytes <= nextCheckBytes) continue;
+    if (!(await accepts(await connect(), nextCheckBytes)))
       throw new CtlError(
         Exit.error,
-        `the value is too large: standard input has more than ${checkedAbove / 1024 ** 2} MiB, which exceeds the member's --max-request-bytes`,
+        `the value is too large: standard input has more than ${nextCheckBytes / 1024 ** 2} MiB, which exceeds the member's --max-request-bytes`,
       );
-    checkedAbove *= 2;
+    nextCheckBytes *= 2;
   }
   return Buffer.concat(parts);
 }
 
+/** Whether the member accepts a request of this size. The probe is a transaction that only compares, and so changes nothing. */
 async function accepts(client: Client, bytes: number): Promise<boolean> {
   try {
     await client.kv

@@ -1,4 +1,9 @@
-/** A client's call that a peer has forwarded. The services use it like any other call, and its responses go back to that peer. */
+/**
+ * A client's call that a peer has forwarded to this member, because the peer is impaired or behind. The services use it like any
+ * other call, and its responses go back to that peer.
+ *
+ * A watch or a stream of lease renewals can also move between the two members while it is open (`moving-stream.ts`).
+ */
 import type { PeerCertificate } from "node:tls";
 import {
   encodeForwardResponse,
@@ -29,8 +34,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   /** The peer's stream of `Peer.Forward`, which carries the requests and responses of this one call. */
   readonly #carrier: StreamCall;
   readonly #isUnary: boolean;
-  /** Continues a reply in parts; null unless one waits for the peer. */
-  #wake: (() => void) | null = null;
+  /** Resumes a reply that is sent in parts and waits for the queue to the peer to shrink; null if none is waiting. */
+  #resumeReply: (() => void) | null = null;
 
   constructor(carrier: StreamCall, head: ForwardHead, isUnary: boolean) {
     this.#carrier = carrier;
@@ -81,8 +86,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return name === "user-agent" ? userAgent : undefined;
   }
 
-  onDrained(below: number, callback: () => void): void {
-    this.#carrier.onDrained(below, callback);
+  onDrained(limitBytes: number, callback: () => void): void {
+    this.#carrier.onDrained(limitBytes, callback);
   }
 
   onConnectionDrained(callback: () => void): void {
@@ -118,6 +123,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     this.finish({ messages: [Buffer.concat(parts)] });
   }
 
+  /** Announces a reply of `size` bytes, and then sends its parts as fast as the peer receives them. */
   replyParts(size: number, source: ReplySource): void {
     this.isAnswered = true;
     this.#respond({ size });
@@ -140,7 +146,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
 
   /** Called when the peer's stream has closed. */
   onClosed(): void {
-    this.#wake?.();
+    this.#resumeReply?.();
   }
 
   #respond(fields: Partial<ForwardResponse>): void {
@@ -165,9 +171,9 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   async #drained(): Promise<void> {
     if (this.ended) return;
     await new Promise<void>((resolve) => {
-      this.#wake = resolve;
+      this.#resumeReply = resolve;
       this.#carrier.onDrained(QUEUED_BYTES_MAX, resolve);
     });
-    this.#wake = null;
+    this.#resumeReply = null;
   }
 }

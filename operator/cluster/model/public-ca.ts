@@ -1,23 +1,29 @@
-/** Finds the public CA of a certificate, since issuers that use ACME return no CA. */
+/**
+ * Finds the public CA that signed a certificate, among the CAs that Node trusts. The operator gives clients the CA of a
+ * certificate that a user or cert-manager supplies, but issuers that use ACME return a certificate without its CA.
+ */
 import { X509Certificate } from "node:crypto";
 import { getCACertificates } from "node:tls";
 
 /** Caches the results, since every reconcile asks about the same certificates. */
-const answers = new Map<string, string | null>();
-const ANSWERS_MAX = 1_000;
+const publicCaCache = new Map<string, string | null>();
+const CACHE_ENTRIES_MAX = 1_000;
 
 /**
- * Returns the public CA (as PEM) to which a certificate leads, or null if there is none. `others` are possible intermediate CAs.
- * CAs that the administrator has added to the operator's trusted ones do not count as public.
+ * Returns the public CA (as PEM) that signed a certificate, directly or through some of the CAs in `intermediates`, or null if
+ * there is none. CAs that the administrator has added to the operator's trusted ones do not count as public.
  */
-export function publicCaOf(certificate: string, others: readonly string[] = []): string | null {
-  const question = [certificate, ...others].join("");
-  const known = answers.get(question);
+export function publicCaOf(
+  certificate: string,
+  intermediates: readonly string[] = [],
+): string | null {
+  const cacheKey = [certificate, ...intermediates].join("");
+  const known = publicCaCache.get(cacheKey);
   if (known !== undefined) return known;
-  const answer = directSignerOf(certificate) ?? signerThrough(certificate, others);
-  if (answers.size >= ANSWERS_MAX) answers.clear();
-  answers.set(question, answer);
-  return answer;
+  const publicCa = directSignerOf(certificate) ?? signerThrough(certificate, intermediates);
+  if (publicCaCache.size >= CACHE_ENTRIES_MAX) publicCaCache.clear();
+  publicCaCache.set(cacheKey, publicCa);
+  return publicCa;
 }
 
 function directSignerOf(certificate: string): string | null {
@@ -28,11 +34,11 @@ function directSignerOf(certificate: string): string | null {
   return found === undefined ? null : `${found.trim()}\n`;
 }
 
-/** Returns the public CA to which the certificate leads through the intermediate CAs in `others`, or null if there is none. */
-function signerThrough(certificate: string, others: readonly string[]): string | null {
-  for (const [index, other] of others.entries()) {
-    if (!isSignedBy(certificate, other)) continue;
-    const found = publicCaOf(other, others.toSpliced(index, 1));
+/** Returns the public CA behind one of the `intermediates` that signed the certificate, or null if there is none. */
+function signerThrough(certificate: string, intermediates: readonly string[]): string | null {
+  for (const [index, intermediate] of intermediates.entries()) {
+    if (!isSignedBy(certificate, intermediate)) continue;
+    const found = publicCaOf(intermediate, intermediates.toSpliced(index, 1));
     if (found !== null) return found;
   }
   return null;
@@ -40,8 +46,8 @@ function signerThrough(certificate: string, others: readonly string[]): string |
 
 function isSignedBy(pem: string, signer: string): boolean {
   try {
-    const [certificate, by] = [new X509Certificate(pem), new X509Certificate(signer)];
-    return certificate.checkIssued(by) && certificate.verify(by.publicKey);
+    const [certificate, issuer] = [new X509Certificate(pem), new X509Certificate(signer)];
+    return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
   } catch {
     return false;
   }

@@ -1,4 +1,11 @@
-/** Reads everything that a reconcile needs, from the API server and from the members. */
+/**
+ * The first step of each reconcile of a QuorateCluster: reads everything that the operator needs to decide on an action, from the
+ * API server and from the members. If a member does not answer, that is no error: its part of the result is `unknown`, with the
+ * reason.
+ *
+ * A boot file tells one member whether it may start, and may hold its boot ticket. One ConfigMap has the boot files of all
+ * members.
+ */
 import { type BootFile, isSidelined } from "../../../src/api/boot.ts";
 import type { Admin, AdminPool, HistoryHash, MemberAddress } from "../../members/port.ts";
 import {
@@ -59,6 +66,7 @@ import { parseJournal, JournalError } from "../model/stored-journal.ts";
 export interface Observer {
   readonly kube: KubeApi;
   readonly admins: AdminPool;
+  /** Gives access to backups, archives, and restores. */
   readonly restores: BackupPorts;
   readonly defaults: OperatorDefaults;
   /** Milliseconds since 1970. */
@@ -72,12 +80,14 @@ export const JOURNAL_KEY = "journal";
 /** Annotation of the boot ConfigMap: the revision of the journal that it was rendered from. */
 export const JOURNAL_REVISION = "quorate.io/journal-revision";
 
+/** Kinds of objects that the operator creates for a cluster, and that every API server has. */
 const OWNED: readonly Resource[] = [
   SERVICE,
   SERVICE_ACCOUNT,
   NETWORK_POLICY,
   POD_DISRUPTION_BUDGET,
 ];
+/** Further such kinds, which exist only if another project has installed them. */
 const OPTIONAL: readonly Resource[] = [POD_MONITOR, PROMETHEUS_RULE, CERTIFICATE, TLS_ROUTE];
 
 export interface Observation {
@@ -109,8 +119,8 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const document = journal?.document;
   const spec = document?.accepted.spec ?? specOf(cluster);
   const secrets = await readAll<Secret>(kube, SECRET, namespace, secretNames(name, spec));
-  const ownPods = byName(pods.items, (pod) => ordinalOf(name, pod) !== null);
-  const ownClaims = byName(claims.items, (claim) => claimOrdinalOf(name, claim) !== null);
+  const ownPods = ownByName(pods.items, (pod) => ordinalOf(name, pod) !== null);
+  const ownClaims = ownByName(claims.items, (claim) => claimOrdinalOf(name, claim) !== null);
   const rejectedPods = await readRejectedPods(kube, statefulSet, ownPods);
   const access = accessOf(cluster, journal, statefulSet, ownPods, secrets);
   const admin = observer.admins.connect(`${namespace}/${name}`, access);
@@ -140,7 +150,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     ...nodes,
     ...(await readRestore(observer, admin, cluster, journal)),
     heldJobs: heldJobs(pods.items, ownClaims),
-    refusedResizes: new Set(),
+    refusedResizes: new Set(), // Replaced below, because finding them needs the rest of the state.
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet, document),
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
     hashes: await askHashes(admin, journal, access.members),
@@ -163,7 +173,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   return { observed: { ...observed, refusedResizes, orphanedUsers }, admin };
 }
 
-function byName<T extends KubeObject>(
+function ownByName<T extends KubeObject>(
   items: readonly T[],
   isOwn: (name: string) => boolean,
 ): Map<string, T> {
@@ -240,6 +250,7 @@ async function servedKinds(
   return new Set(asked.flat());
 }
 
+/** Reads the objects that have the cluster's label, and adds its StatefulSet. The keys of the result are `KIND/NAME`. */
 async function readOwned(
   kube: KubeApi,
   labeled: { readonly namespace: string; readonly labelSelector: string },
@@ -278,7 +289,7 @@ async function readNodes(
   const readyNodes = new Set<string>();
   const cordonedNodes = new Set<string>();
   for (const name of names) {
-    const node = await readOrNull(kube.get<Node>(NODE, { namespace: null, name }));
+    const node = await nullIfForbidden(kube.get<Node>(NODE, { namespace: null, name }));
     const zone = node?.metadata.labels?.["topology.kubernetes.io/zone"];
     if (zone !== undefined) zones.set(name, zone);
     if (node?.spec?.unschedulable === true) cordonedNodes.add(name);
@@ -289,7 +300,7 @@ async function readNodes(
   return { zones, readyNodes, cordonedNodes };
 }
 
-async function readOrNull<T>(reading: Promise<T | null>): Promise<T | null> {
+async function nullIfForbidden<T>(reading: Promise<T | null>): Promise<T | null> {
   try {
     return await reading;
   } catch (thrown) {
@@ -316,23 +327,27 @@ async function readBackupHealth(
   const { history = [], operation = null, wakeSize = null } = journal?.document ?? {};
   const wake = [...history, operation].findLast((each) => each?.type === "Wake");
   const wokeAt = wake == null ? 0 : Date.parse(wake.startedAt);
+  // The journal has a `wakeSize`, the number of pods to bring back, for as long as the cluster hibernates.
+  const isHibernating = spec.replicas === 0 || wakeSize !== null;
   // A hibernating cluster cannot be backed up, so backups are expected only from the time when it woke. 0 means that the journal
   // has no wake-up.
-  const awakeSince = spec.replicas === 0 || wakeSize !== null ? now() : wokeAt;
+  const awakeSince = isHibernating ? now() : wokeAt;
   return await restores(kube).health({ namespace, name }, backups, now(), awakeSince);
 }
 
+/** Reads the cluster's tasks, the oldest first. */
 async function readTasks(
   kube: KubeApi,
   namespace: string,
   name: string,
 ): Promise<readonly QuorateTask[]> {
   const { items } = await kube.list<QuorateTask>(QUORATE_TASK, { namespace, managedFields: true });
-  const when = ({ metadata }: QuorateTask): string => metadata.creationTimestamp ?? "";
+  const createdAt = ({ metadata }: QuorateTask): string => metadata.creationTimestamp ?? "";
   return items
     .filter(({ spec }) => spec.clusterRef.name === name)
     .toSorted(
-      (a, b) => when(a).localeCompare(when(b)) || (a.metadata.name < b.metadata.name ? -1 : 1),
+      (a, b) =>
+        createdAt(a).localeCompare(createdAt(b)) || (a.metadata.name < b.metadata.name ? -1 : 1),
     );
 }
 
@@ -362,9 +377,9 @@ async function askMembers(
     return [name, { boot, state, linearizableRead }];
   });
   const members = new Map(await Promise.all(asked));
-  const running = [...members.values()].some(({ state }) => state.known);
-  if (!running) {
-    const why = whyNone(members);
+  const hasAnyState = [...members.values()].some(({ state }) => state.known);
+  if (!hasAnyState) {
+    const why = whyNoState(members);
     return { members, memberList: unknown(why), alarms: unknown(why) };
   }
   const [memberList, alarms] = await Promise.all([
@@ -403,23 +418,28 @@ async function askFollowing(
   if (spec.follow === undefined && journal?.document.pinned.follow === undefined) return null;
   return [...members.values()].some(({ state }) => state.known)
     ? await attempt(admin.following())
-    : unknown(whyNone(members));
+    : unknown(whyNoState(members));
 }
 
-/** Returns the largest prefix if space is low, and otherwise null. To find the prefix, a member has to look at every key. */
+/**
+ * Returns the prefix whose keys take the most space, or null unless space is low. To find the prefix, a member has to look at
+ * every key.
+ */
 function findLargestPrefix(
   admin: Admin,
   { members, alarms }: MemberAnswers,
 ): ObservedState["largestPrefix"] {
   const isFull = valueOf(alarms)?.some(({ alarm }) => alarm === "NOSPACE") === true;
-  const low = [...members].find(
+  const lowMember = [...members].find(
     ([, { state }]) => state.known && (isFull || shareOf(state.value) >= SPACE_LOW),
   );
-  return low === undefined ? null : admin.largestPrefix(low[0]);
+  if (lowMember === undefined) return null;
+  const [name] = lowMember;
+  return admin.largestPrefix(name);
 }
 
 /** Returns why no member reported its state. This is the error of the first running member, if any member runs. */
-function whyNone(members: ReadonlyMap<string, ObservedMember>): string {
+function whyNoState(members: ReadonlyMap<string, ObservedMember>): string {
   for (const [name, { boot, state }] of members)
     if (boot.known && boot.value.phase === "Running" && !state.known)
       return `${name}: ${state.why}`;

@@ -1,6 +1,9 @@
 /**
  * Reads records from LevelDB's table files without LevelDB. A member reads very many records when it starts and when it compacts
  * old revisions. LevelDB's iterator would allocate two Buffers for each, which costs more than the rest of the work.
+ *
+ * A run is a list of tables whose keys ascend and do not overlap. A key can have records in several runs, of which only the
+ * newest is valid. LevelDB keeps merging tables in the background, so a table may be deleted before the scan reaches it.
  */
 import { codeOf } from "../../base/errors.ts";
 import type { RecordVisitor } from "../backend.ts";
@@ -20,18 +23,15 @@ export async function scanTables(
   visit: RecordVisitor,
 ): Promise<Uint8Array | null> {
   const scan = new TableScan(directory, from, Uint8Array.of(bucket + 1), visit);
-  const isEnough = (): boolean => false;
+  const neverPause = (): boolean => false;
   try {
-    return (await scan.run(isEnough)) === "replaced" ? scan.rest : null;
+    return (await scan.run(neverPause)) === "replaced" ? scan.rest : null;
   } finally {
     await scan.close();
   }
 }
 
-/**
- * Visits [from, end) in key order by merging the sorted runs, which are lists of tables that do not overlap. Of several records
- * with the same key, only the newest is valid.
- */
+/** Visits the valid records with keys in [from, end), in key order, by reading all runs side by side. */
 export class TableScan {
   readonly #directory: string;
   readonly #from: Uint8Array;
@@ -44,12 +44,13 @@ export class TableScan {
   /** The key of the last record, visited or deleted. Further records with this key are older. */
   #lastKey = Buffer.alloc(256);
   #lastKeyLength = 0;
-  /** Views of `#lastKey`, indexed by length. */
+  /** Views of `#lastKey`, indexed by length, so that `visit` needs no new view for each key. */
   #keyViews: Uint8Array[] = [];
   /** The run with the newest record of `#lastKey`. */
   #lastRun: RunReader | null = null;
   /**
-   * Called with each key for which LevelDB's `Get` would find an outdated record first. The key is valid only during the call.
+   * Called with each key for which LevelDB's `Get` would find an outdated record first. That is a fault in stores of an earlier
+   * release, which `heal.ts` repairs. The key is valid only during the call.
    */
   onShadowed: ((key: Uint8Array) => void) | null = null;
 
@@ -61,11 +62,12 @@ export class TableScan {
     this.#visit = visit;
   }
 
+  /** Whether the scan has passed at least one key. */
   get hasMoved(): boolean {
     return this.#lastKeyLength > 0;
   }
 
-  /** The lowest key that was not visited yet. */
+  /** The key from which another scan can continue this one: the lowest key that was not visited yet. */
   get rest(): Uint8Array {
     if (!this.hasMoved) return this.#from;
     return Buffer.concat([this.#lastKey.subarray(0, this.#lastKeyLength), Uint8Array.of(0)]);
@@ -103,7 +105,10 @@ export class TableScan {
       if (await this.#advanceInRange(run)) this.#activeRuns.push(run);
   }
 
-  /** Visits the records of `run` that come before the current one of `other`. Returns false at the end of the run. */
+  /**
+   * Visits the records of `run` until `other` has the lower key or `isEnough` returns true. Also stops when it has to load
+   * further blocks. Returns false if `run` has no more records in the range.
+   */
   async #visitUntil(
     run: RunReader,
     other: RunReader | null,
@@ -129,7 +134,7 @@ export class TableScan {
   #visitIfNewest(run: RunReader): void {
     const { key, keyLength } = run;
     if (keyLength === this.#lastKeyLength && isSame(key, this.#lastKey, keyLength))
-      return this.#checkOlder(run);
+      return this.#reportIfShadowed(run);
     this.#lastRun = run;
     if (keyLength > this.#lastKey.length) {
       this.#lastKey = Buffer.alloc(2 * keyLength);
@@ -143,7 +148,7 @@ export class TableScan {
   }
 
   /** Calls `onShadowed` if LevelDB searches `run`, which has an older record of the key, before the run with the newest one. */
-  #checkOlder(run: RunReader): void {
+  #reportIfShadowed(run: RunReader): void {
     if (this.onShadowed === null || this.#allRuns === null || this.#lastRun === null) return;
     if (this.#allRuns.indexOf(run) < this.#allRuns.indexOf(this.#lastRun))
       this.onShadowed(run.key.subarray(0, run.keyLength));

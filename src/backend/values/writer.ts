@@ -1,6 +1,9 @@
 /**
- * Writes large records to the value files, and their short summaries to LevelDB. The order of writes and syncs ensures that no
- * crash leaves a summary without its record (backend-8 in DESIGN.md).
+ * Writes the store's batches. A large record goes to a value file, and LevelDB gets a short summary in its place. The order of
+ * writes and syncs ensures that no crash leaves a summary without its record (backend-8 in DESIGN.md).
+ *
+ * A large record can also be "whole", which means that LevelDB holds all of it. A conversion (`rewrite.ts`) later moves whole
+ * records to value files, or moves records back.
  */
 import { QuorateError } from "../../base/errors.ts";
 import { TaskQueue } from "../../base/task-queue.ts";
@@ -18,7 +21,7 @@ export class ValueWriter {
   readonly #records: Records;
   readonly #queue = new TaskQueue();
   /** The number of calls of `flushing` in progress. */
-  #flushes = 0;
+  #flushesInProgress = 0;
   /**
    * The error of a failed batch, after which LevelDB takes no other. It is kept for the next commit to report, because the failed
    * batch may have been a conversion, whose errors are not fatal.
@@ -35,12 +38,13 @@ export class ValueWriter {
     await this.#queue.run(async () => {
       const wholeBefore = this.wholeRecords;
       const large: BackendRow[] = [];
-      const stored = this.#separate(operations, large);
+      const stored = this.#summarizeLarge(operations, large);
       if (large.length > 0) await this.#files.append(large);
-      // Value files must not overlap in their revisions, and a later conversion puts these whole records into a new file. So the
-      // active file, to which new records go, is closed before it grows past them.
+      // Value files must not overlap in their revisions. Suppose that the active file, to which new records go, ends at revision
+      // 10, and that revision 11 has stayed whole. A conversion will put 11 into a new file, so 12 must not go to the active one.
       if (this.wholeRecords > wholeBefore) await this.#files.sealActive();
       await this.#write(stored);
+      // Tell the value files, if there are any, which of their records are now dead space.
       if (this.#files.all.length === 0) return;
       for (const { type, key } of operations) {
         if (type === "del" && isPutKey(key)) this.#files.onDeleted(key);
@@ -57,26 +61,33 @@ export class ValueWriter {
   async convert(rows: readonly BackendRow[]): Promise<void> {
     await this.#queue.run(async () => {
       const found = await this.#records.getMany(rows.map(([key]) => key));
-      const left = rows.filter((_, at) => found[at] !== undefined);
-      await this.#write(left.map(([key, value]) => ({ type: "put", key, value })));
+      const remainingRows = rows.filter((_, at) => found[at] !== undefined);
+      await this.#write(remainingRows.map(([key, value]) => ({ type: "put", key, value })));
     });
   }
 
   /**
-   * Runs `work`, which makes LevelDB's batches durable. The value files are synced first, and before each batch in the meantime.
+   * Runs `work`, which makes LevelDB's batches durable, such as a flush or a compaction of LevelDB. No summary may become durable
+   * before its record, so the value files are synced first, and again before each batch that is written while `work` runs.
    */
   async flushing(work: () => Promise<void>): Promise<void> {
-    this.#flushes++;
+    this.#flushesInProgress++;
     try {
       await this.#files.sync();
       await work();
     } finally {
-      this.#flushes--;
+      this.#flushesInProgress--;
     }
   }
 
-  /** Moves large records to `large`, and returns the operations with summaries in their place. */
-  #separate(operations: readonly BackendOperation[], large: BackendRow[]): BackendOperation[] {
+  /**
+   * Returns the operations for LevelDB, with summaries in place of the records that go to a value file. Appends those records to
+   * `large`, and counts the large records that stay whole.
+   */
+  #summarizeLarge(
+    operations: readonly BackendOperation[],
+    large: BackendRow[],
+  ): BackendOperation[] {
     let { last } = this.#files;
     return operations.map((operation) => {
       if (operation.type === "del" || !isLarge(operation.key, operation.value)) return operation;
@@ -96,7 +107,8 @@ export class ValueWriter {
   async #write(operations: readonly BackendOperation[]): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     // If LevelDB may make this batch durable soon, the records that its summaries refer to must be durable first.
-    if (this.#flushes > 0 || this.#records.mayFlushAfter(operations)) await this.#files.sync();
+    if (this.#flushesInProgress > 0 || this.#records.mayFlushAfter(operations))
+      await this.#files.sync();
     try {
       await this.#records.commit(operations);
     } catch (error) {
@@ -106,5 +118,6 @@ export class ValueWriter {
 }
 
 function isAfter({ main, sub }: Position, last: Position | null): boolean {
-  return last === null || (main - last.main || sub - last.sub) > 0;
+  if (last === null) return true;
+  return main === last.main ? sub > last.sub : main > last.main;
 }

@@ -1,10 +1,15 @@
 /**
- * Runs the archiver's chores besides storing the log. Each chore runs separately, so that a failure of one does not block the
- * others.
+ * The archiver copies a cluster's log to an archive, from which the cluster can be restored to a point in time. This file runs
+ * its other chores. Each runs separately, so that a failure of one does not block the others.
  *
- * The chore "snapshot" stores a snapshot (a base). "review" lists the archive to find the periods that can be restored.
- * "deletion" removes the files that have become too old, and is due after a review. "tail" records how long the cluster has been
- * idle. "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
+ * - "snapshot" stores a snapshot, which the archive calls a base.
+ * - "review" lists the archive to find the periods that can be restored.
+ * - "deletion" removes the files that have become too old, and is due after a review.
+ * - "tail" records how long the cluster has been idle.
+ * - "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
+ *
+ * Of the log writer's two indexes, `storedIndex` is the last entry in the archive, and `markedIndex` is the last one whose time
+ * (its mark) is there too.
  */
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
@@ -37,7 +42,7 @@ const PROOF_MS = 60_000;
 /**
  * A failed deletion waits this many times as long as other chores before a retry, because it begins by reading a whole snapshot.
  */
-const DELETION_PATIENCE = 30;
+const DELETION_BACKOFF_FACTOR = 30;
 /** The pause of a chore that runs whenever it is due. */
 const NO_PAUSE_MS = 0;
 /** An index that every log has reached, so that a review after it is due at once. */
@@ -47,19 +52,19 @@ type Chore = Exclude<Work, "log" | "store" | "time">;
 
 export class Upkeep {
   readonly #options: UpkeepOptions;
-  readonly #working = new Map<Chore, Promise<void>>();
-  readonly #failures = new Map<Chore, number>();
+  readonly #runningChores = new Map<Chore, Promise<void>>();
+  readonly #failuresInARow = new Map<Chore, number>();
   /** A chore does not begin before this time. */
   readonly #notBeforeMs = new Map<Chore, number>();
-  /** A review is due once the log is stored up to one of these indexes. */
-  #reviewAfter = new Set<number>([AT_ONCE]);
+  /** A review is due once `markedIndex` reaches one of these indexes. Each new snapshot adds its index. */
+  #reviewAtIndexes = new Set<number>([AT_ONCE]);
   #isDeletionDue = false;
   /**
    * Whether old files were deleted since the last snapshot. Once per snapshot is enough. A bucket's retention policy keeps
    * releasing more files, so deletion and review would otherwise trigger each other forever.
    */
-  #hasDeleted = false;
-  /** The time of the last failed proof that was handled; empty if there was none. */
+  #hasDeletedSinceSnapshot = false;
+  /** The time of the last handled proof whose restore differed from the cluster; empty if there was none. */
   #lastDifferedAt = "";
 
   constructor(options: UpkeepOptions) {
@@ -72,8 +77,8 @@ export class Upkeep {
    */
   async enter(history: History | null, firstIndex: number): Promise<void> {
     await this.#options.bases.open(history, firstIndex, this.#options.time.now());
-    this.#reviewAfter = new Set([AT_ONCE]);
-    this.#hasDeleted = false;
+    this.#reviewAtIndexes = new Set([AT_ONCE]);
+    this.#hasDeletedSinceSnapshot = false;
     this.#notBeforeMs.clear();
   }
 
@@ -91,42 +96,43 @@ export class Upkeep {
     const { time, bases } = this.#options;
     if (!isFrozen && bases.isDue(writer.storedIndex, time.now()))
       this.#maybeRun("snapshot", NO_PAUSE_MS, () => this.#storeSnapshot(writer));
-    if ([...this.#reviewAfter].some((index) => index <= writer.markedIndex))
+    if ([...this.#reviewAtIndexes].some((index) => index <= writer.markedIndex))
       this.#maybeRun("review", NO_PAUSE_MS, () => this.#review(writer));
     if (this.#isDeletionDue) this.#maybeRun("deletion", NO_PAUSE_MS, () => this.#delete(writer));
     // If the time of the last entry arrived after that entry was stored, only a tail can record it. Store that tail at once,
     // unless the chore is waiting after a failure.
-    if (writer.hasLateMark && !this.#failures.has("tail")) this.#notBeforeMs.delete("tail");
+    if (writer.hasLateMark && !this.#failuresInARow.has("tail")) this.#notBeforeMs.delete("tail");
     this.#maybeRun("tail", TAIL_MS, () => this.#storeTail(writer));
     this.#maybeRun("proof", PROOF_MS, () => this.#readProof(writer.folder));
   }
 
+  /** Resolves when the chores that are running have ended. */
   async settle(): Promise<void> {
-    await Promise.all(this.#working.values());
+    await Promise.all(this.#runningChores.values());
   }
 
   /** Starts a chore unless it is running or has to wait. `pauseMs` is the time until it may run again after a success. */
   #maybeRun(chore: Chore, pauseMs: number, work: () => Promise<void>): void {
     const { state, time, logger, signal } = this.#options;
-    if (this.#working.has(chore) || time.now() < (this.#notBeforeMs.get(chore) ?? 0)) return;
+    if (this.#runningChores.has(chore) || time.now() < (this.#notBeforeMs.get(chore) ?? 0)) return;
     const onSuccess = (): void => {
-      this.#failures.delete(chore);
+      this.#failuresInARow.delete(chore);
       this.#notBeforeMs.set(chore, time.now() + pauseMs);
       state.onSuccess(chore);
     };
     const onFailure = (thrown: unknown): void => {
       if (signal.aborted) return;
-      const failures = (this.#failures.get(chore) ?? 0) + 1;
+      const failures = (this.#failuresInARow.get(chore) ?? 0) + 1;
       const waitMs =
-        backoffMs(BACKOFF, failures + 1) * (chore === "deletion" ? DELETION_PATIENCE : 1);
-      this.#failures.set(chore, failures);
+        backoffMs(BACKOFF, failures + 1) * (chore === "deletion" ? DELETION_BACKOFF_FACTOR : 1);
+      this.#failuresInARow.set(chore, failures);
       this.#notBeforeMs.set(chore, time.now() + waitMs);
       logger.warn(state.onFailure(chore, thrown), PROBLEMS[chore]);
     };
     const ended = work().then(onSuccess, onFailure);
-    this.#working.set(
+    this.#runningChores.set(
       chore,
-      ended.finally(() => this.#working.delete(chore)),
+      ended.finally(() => this.#runningChores.delete(chore)),
     );
   }
 
@@ -134,8 +140,8 @@ export class Upkeep {
     const { bases, time, logger } = this.#options;
     logger.info({ index: writer.storedIndex }, "storing a snapshot");
     const index = await bases.make(writer.folder, writer.clusterId, time.now());
-    this.#reviewAfter.add(index);
-    this.#hasDeleted = false;
+    this.#reviewAtIndexes.add(index);
+    this.#hasDeletedSinceSnapshot = false;
   }
 
   /**
@@ -144,17 +150,18 @@ export class Upkeep {
    */
   async #review({ folder, clusterId, storedIndex, markedIndex }: LogWriter): Promise<void> {
     const { archive, state, signal } = this.#options;
-    for (const index of this.#reviewAfter)
-      if (index <= markedIndex) this.#reviewAfter.delete(index);
+    for (const index of this.#reviewAtIndexes)
+      if (index <= markedIndex) this.#reviewAtIndexes.delete(index);
     try {
       const histories = await archive.inventory(signal);
       const spans = await lineageOf(archive, histories, clusterId.toString(16), signal);
-      const last = spans.at(-1);
-      const isCurrent = last?.history.folder === folder && last.run.last >= storedIndex;
-      state.onSpans(spans, isCurrent);
-      this.#isDeletionDue = isCurrent && !this.#hasDeleted;
+      const lastSpan = spans.at(-1);
+      // The span must belong to the log that is being written, and its gapless run of entries must include the newest one.
+      const reachesLogEnd = lastSpan?.history.folder === folder && lastSpan.run.last >= storedIndex;
+      state.onSpans(spans, reachesLogEnd);
+      this.#isDeletionDue = reachesLogEnd && !this.#hasDeletedSinceSnapshot;
     } catch (thrown) {
-      this.#reviewAfter.add(AT_ONCE);
+      this.#reviewAtIndexes.add(AT_ONCE);
       throw thrown;
     }
   }
@@ -163,10 +170,10 @@ export class Upkeep {
     const { bases, logger } = this.#options;
     const deleted = await bases.clean(clusterId.toString(16));
     this.#isDeletionDue = false;
-    this.#hasDeleted = true;
+    this.#hasDeletedSinceSnapshot = true;
     if (deleted === 0) return;
     logger.info({ objects: deleted }, "deleted what is older than the window");
-    this.#reviewAfter.add(AT_ONCE);
+    this.#reviewAtIndexes.add(AT_ONCE);
   }
 
   async #storeTail(writer: LogWriter): Promise<void> {
@@ -175,7 +182,7 @@ export class Upkeep {
     if (mark === null) return;
     state.onStored(mark.index, mark);
     // Review again, because this tail may have the first timestamp after a snapshot, which makes the snapshot restorable.
-    if (!state.isRestorable) this.#reviewAfter.add(AT_ONCE);
+    if (!state.isRestorable) this.#reviewAtIndexes.add(AT_ONCE);
   }
 
   async #readProof(folder: string): Promise<void> {

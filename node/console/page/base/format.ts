@@ -1,11 +1,15 @@
-/** Numbers and times as the pages show them. */
+/** Formats numbers, times, and messages for the pages of the console. */
 import { size } from "../../../../src/base/columns.ts";
 
 const WHOLE = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
-const ROUGH = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+const THREE_DIGITS = new Intl.NumberFormat("en-US", {
+  notation: "compact",
+  maximumSignificantDigits: 3,
+});
 const CLOCK = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" });
 const DAY = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric" });
 
+/** Shown in place of a missing value. */
 export const NONE = "–";
 
 export function count(value: number): string {
@@ -17,19 +21,20 @@ export function counted(value: number, noun: string): string {
   return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
 }
 
-/** Three digits, such as "12.3K". */
+/** At most three significant digits and two decimals, such as "12.3K" or "0.05". */
 export function rough(value: number): string {
-  return ROUGH.format(Math.round(value * 100) / 100);
+  return THREE_DIGITS.format(Math.round(value * 100) / 100);
 }
 
 export function bytes(value: number): string {
   return `${value < 0 ? "−" : ""}${size(Math.round(Math.abs(value)))}`;
 }
 
+/** Formats a share of 1: 0.423 is "42%", 0.0423 is "4.2%", and 0.04 is "4%". */
 export function percent(share: number): string {
-  return share > 0 && share < 0.001
-    ? "<0.1%"
-    : `${Number((share * 100).toFixed(share < 0.1 ? 1 : 0))}%`;
+  if (share > 0 && share < 0.001) return "<0.1%";
+  const decimals = share < 0.1 ? 1 : 0;
+  return `${Number((share * 100).toFixed(decimals))}%`;
 }
 
 export function clock(unixMs: number): string {
