@@ -5,7 +5,8 @@
  *
  * `SEEN` also records whether this member is suspended, which means that it has forgotten data and its vote does not count toward
  * a majority. A suspension is stored as a made-up sighting of the member itself, with a run number that its disk has not reached.
- * The suspension ends when the member raises its run number past that one.
+ * The suspension ends when the member raises its run number past that one. For example, a member in run 7 that is suspended
+ * stores a sighting of run 65,543 (see `SKIPPED_RUNS`), and continues as run 65,544 once it has caught up.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../src/api/gen/peer.ts";
@@ -17,7 +18,7 @@ import { hasForgotten } from "./forgotten.ts";
 import type { History } from "./history.ts";
 
 /** How often the peers' applied indexes are saved, and a failed save is retried. All other changes are saved at once. */
-const SAVE_MS = 5_000;
+const SAVE_INTERVAL_MS = 5_000;
 /**
  * How many run numbers a suspension skips. The new number must exceed that of every sighting, including sightings that no peer
  * has reported yet.
@@ -26,7 +27,7 @@ const SKIPPED_RUNS = 2 ** 16;
 /** The run ID in the sighting that stands for a suspension, which names no real run. */
 const NO_RUN_ID = 0n;
 /** How many settled runs are kept. See `settle`. */
-const SETTLED_MAX = 16;
+const SETTLED_RUNS_MAX = 16;
 
 /** What the disk knew when the member started. */
 export interface Recalled {
@@ -34,7 +35,10 @@ export interface Recalled {
   readonly seen: Seen;
   readonly term: number;
   readonly lastIndex: number;
-  /** The member has never heard of a leader, so it cannot have published its client URLs. */
+  /**
+   * The member has never heard of a leader, so it is either new or has lost its whole disk. It cannot have published its client
+   * URLs from this disk.
+   */
   readonly isBlank: boolean;
 }
 
@@ -46,10 +50,11 @@ export class Recollection {
   readonly #context: RecollectionContext;
   #runs: Runs;
   #seen: Seen;
+  /** Whether `SEEN` has the current suspension, and also the current history of the leader. See `isSuspensionUnsaved`. */
   #isSuspensionSaved: boolean;
   #savedAtMs = 0;
   /** When `SEEN` must be written: not at all, at the next periodic save, or as soon as no other save is in progress. */
-  #due: "never" | "later" | "now" = "never";
+  #saveDue: "never" | "later" | "now" = "never";
   #saving: Promise<void> | null = null;
 
   constructor(context: RecollectionContext, { runs, seen, term, lastIndex }: Recalled) {
@@ -66,6 +71,7 @@ export class Recollection {
     return this.#runs;
   }
 
+  /** The IDs of this member's settled runs. See `settle`. */
   get settled(): readonly bigint[] {
     return this.#seen.settled;
   }
@@ -98,27 +104,30 @@ export class Recollection {
 
   /** Records a sighting. It is saved at once, unless only its applied index has changed. */
   note(member: bigint, sighting: Sighting): void {
-    const before = this.sightingOf(member);
+    const previous = this.sightingOf(member);
     this.#seen.sightings.set(member, sighting);
     const { run, runId, term, index } = sighting;
-    if (before?.run !== run || before.runId !== runId || before.term !== term) this.#saveNow();
-    else if (before.index !== index && this.#due === "never") this.#due = "later";
+    if (previous?.run !== run || previous.runId !== runId || previous.term !== term)
+      this.#saveNow();
+    else if (previous.index !== index && this.#saveDue === "never") this.#saveDue = "later";
   }
 
   /** Records a suspension. `seenRun` is the run number in the peer's sighting that caused it, or 0 if there is none. */
   suspend(seenRun: number): void {
-    const before = this.#suspension;
+    const stored = this.#suspension;
     const highestUsedRun = Math.max(seenRun, this.#runs.count);
-    const isRecorded = before?.runId === NO_RUN_ID && before.run > highestUsedRun;
-    if (isRecorded) return;
-    const run = Math.max(highestUsedRun, before?.run ?? 0) + SKIPPED_RUNS;
+    // A stored suspension is enough if its run number is still above every one that the member is known to have used.
+    const isStoredEnough = stored?.runId === NO_RUN_ID && stored.run > highestUsedRun;
+    if (isStoredEnough) return;
+    const run = Math.max(highestUsedRun, stored?.run ?? 0) + SKIPPED_RUNS;
     this.#isSuspensionSaved = false;
     this.note(this.#context.identity.memberId, { run, runId: NO_RUN_ID, term: 0, index: 0 });
   }
 
   /**
-   * Ends the suspension by skipping all run numbers that the member has used on other disks, which makes those disks older
-   * copies. Returns whether that was saved, which fails on a full disk.
+   * Ends the suspension by raising the run number above all those that the member has used on other disks. If one of those disks
+   * returns, peers then recognize it as outdated by its lower number. Returns whether the new number was saved, which fails on a
+   * full disk.
    */
   reinstate(): boolean {
     const { dataDir, identity } = this.#context;
@@ -132,10 +141,13 @@ export class Recollection {
     return true;
   }
 
-  /** Settles a run: from now on, a sighting of that run does not count against this member. The current run is never settled. */
+  /**
+   * Settles a run whose data this disk lacks, after the loss has been dealt with, for example by catching up. A peer may still
+   * report a sighting of that run, but that no longer suspends this member. The current run is never settled.
+   */
   settle(runId: bigint): void {
     if (this.settled.includes(runId) || runId === this.#runs.ids.at(-1)) return;
-    this.#seen = { ...this.#seen, settled: [...this.settled, runId].slice(-SETTLED_MAX) };
+    this.#seen = { ...this.#seen, settled: [...this.settled, runId].slice(-SETTLED_RUNS_MAX) };
     this.#saveNow();
   }
 
@@ -148,7 +160,7 @@ export class Recollection {
   }
 
   tick(nowMs: number): void {
-    if (nowMs - this.#savedAtMs > SAVE_MS) this.#save();
+    if (nowMs - this.#savedAtMs > SAVE_INTERVAL_MS) this.#save();
   }
 
   /** Resolves once everything is saved. */
@@ -159,15 +171,15 @@ export class Recollection {
   }
 
   #saveNow(): void {
-    this.#due = "now";
+    this.#saveDue = "now";
     this.#save();
   }
 
   /** Saves `SEEN` if it has changed. If the write fails, the member keeps running, and only knows less after a restart. */
   #save(): void {
-    if (this.#saving !== null || this.#due === "never") return;
+    if (this.#saving !== null || this.#saveDue === "never") return;
     const { dataDir, identity, logger, machine } = this.#context;
-    this.#due = "never";
+    this.#saveDue = "never";
     this.#savedAtMs = performance.now();
     for (const peer of this.#seen.sightings.keys()) {
       if (peer !== identity.memberId && machine.members.isRemoved(peer))
@@ -183,12 +195,12 @@ export class Recollection {
         (error: unknown) => {
           const reason = QuorateError.from(error).message;
           logger.warn({ reason }, "cannot save the last known state of the peers");
-          this.#due = "later";
+          this.#saveDue = "later";
         },
       )
       .then(() => {
         this.#saving = null;
-        if (this.#due === "now") this.#save();
+        if (this.#saveDue === "now") this.#save();
       });
   }
 }

@@ -16,9 +16,9 @@ export class FirstStart {
   readonly #config: Config;
   readonly #dataDir: DataDir;
   /** The directories that only this member writes to, and that do not exist yet. */
-  readonly #own: readonly string[];
+  readonly #newOwnDirs: readonly string[];
   /** The parents of those directories that do not exist yet, deepest first. Other members may use them too. */
-  readonly #parents: readonly string[];
+  readonly #newParentDirs: readonly string[];
 
   /**
    * Notes which directories do not exist yet, so call it before anything is created. Returns null if the member already has data,
@@ -34,9 +34,9 @@ export class FirstStart {
     this.#dataDir = dataDir;
     // `fixtures` holds the self-signed certificates.
     const own = [dataDir.member, join(dataDir.root, "fixtures")];
-    this.#own = own.filter((path) => !existsSync(path));
+    this.#newOwnDirs = own.filter((path) => !existsSync(path));
     const parents = [dataDir.root, dataDir.wal].flatMap((path) => absentPaths(resolve(path)));
-    this.#parents = parents.toSorted((a, b) => b.length - a.length);
+    this.#newParentDirs = parents.toSorted((a, b) => b.length - a.length);
   }
 
   /**
@@ -54,12 +54,16 @@ export class FirstStart {
     });
     try {
       // Unix sockets are not checked, because they may be in the data directory, which does not exist yet.
-      const check = (flag: string, urls: readonly HostUrl[], side: Credentials): Promise<void> =>
+      const check = (
+        flag: string,
+        urls: readonly HostUrl[],
+        credentials: Credentials,
+      ): Promise<void> =>
         listenAll(
           server,
           flag,
           urls.filter((url) => !isUnix(url)),
-          side,
+          credentials,
           this.#config,
         );
       await check("listen-peer-urls", listenPeerUrls, tls.peer);
@@ -71,23 +75,28 @@ export class FirstStart {
     }
   }
 
-  /** Deletes what this start has created, unless a member exists by now, or another process is creating one. Never rejects. */
+  /**
+   * Deletes what this start has created. Deletes nothing if the directory has a member's identity by now, or if another process
+   * is using it. Never rejects.
+   */
   async undo(): Promise<void> {
     const dataDir = this.#dataDir;
     try {
-      if (this.#own.some((path) => existsSync(path))) {
-        // etcd and a restore do not take the lock below, so look for their files first.
+      if (this.#newOwnDirs.some((path) => existsSync(path))) {
+        // `takeLock` throws if another member uses the directory. etcd and a restore do not take that lock, so `checkForeign`
+        // first looks for their files, and throws if there are any.
         dataDir.checkForeign();
         const lock = await takeLock(dataDir);
         try {
           if (dataDir.hasMember) return;
-          for (const path of this.#own) rmSync(path, { recursive: true, force: true });
+          for (const path of this.#newOwnDirs) rmSync(path, { recursive: true, force: true });
         } finally {
           await lock.close();
         }
       }
-      // Only empty directories are removed. A log in --wal-dir stays, because it may belong to another member.
-      for (const path of this.#parents) if (existsSync(path)) rmdirSync(path);
+      // `rmdirSync` throws at the first directory that is not empty. So a log in --wal-dir stays: it may belong to another
+      // member.
+      for (const path of this.#newParentDirs) if (existsSync(path)) rmdirSync(path);
     } catch {
       // The error of the start matters more, and the next start can use what is left.
     }

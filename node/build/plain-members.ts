@@ -36,35 +36,39 @@ async function withoutTypes(source: string): Promise<string> {
   return (await transform(source, { loader: "ts", tsconfigRaw })).code;
 }
 
-/** `file` only makes the names unique, because a class may extend a class of another file. */
+/**
+ * Replaces each `#name` with `name$` and a hash of its class's file and position. So a class and its subclass, even one in
+ * another file, can still use the same private name. `file` serves only for that hash.
+ */
 export function withPlainMembers(file: string, source: string): string {
   const edits: { readonly start: number; readonly end: number; readonly text: string }[] = [];
   const program = parse(source, { ecmaVersion: "latest", sourceType: "module" });
   fullAncestor(program, (node, _, ancestors) => {
-    const member = namedBy(node);
+    const member = nameNodeOf(node);
     if (member?.type !== "PrivateIdentifier") return;
-    const owner = ancestors.findLast((outer) => declares(outer, member.name));
+    const owner = ancestors.findLast((outer) => declaresPrivateName(outer, member.name));
     const suffix = createHash("sha256").update(`${file}:${owner?.start}`).digest("hex");
     const name = `${member.name}$${suffix.slice(0, 6)}`;
     // `#b in a` becomes `"b$…" in a`, which needs quotes.
     const text = node.type === "BinaryExpression" ? `"${name}"` : name;
     edits.push({ start: member.start, end: member.end, text });
   });
+  // The edits are applied from the end, so that the offsets of the remaining ones stay valid.
   return edits
     .toSorted((a, b) => b.start - a.start)
     .reduce((code, { start, end, text }) => code.slice(0, start) + text + code.slice(end), source);
 }
 
 /** Returns the part of a node that may be a private name: `a.#b`, `#b = 0`, `#b() {}`, or `#b in a`. */
-function namedBy(node: AnyNode): AnyNode | null {
+function nameNodeOf(node: AnyNode): AnyNode | null {
   if (node.type === "MemberExpression") return node.property;
   if (node.type === "PropertyDefinition" || node.type === "MethodDefinition") return node.key;
   return node.type === "BinaryExpression" ? node.left : null;
 }
 
-function declares(node: AnyNode, name: string): boolean {
+function declaresPrivateName(node: AnyNode, name: string): boolean {
   if (node.type !== "ClassBody") return false;
   return node.body
-    .map(namedBy)
+    .map(nameNodeOf)
     .some((key) => key?.type === "PrivateIdentifier" && key.name === name);
 }

@@ -67,16 +67,16 @@ const RUNTIME_VARIABLE = "QUORATE_RUNTIME";
 export function readSettings(source: SettingsSource): Settings {
   // `--version=false` asks for nothing, so it is dropped.
   const words = source.args.filter((word) => !/^--?version=(0|f|false)$/i.test(word));
-  const args = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
+  const flags = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
   const environment = new Map([
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "ETCD_"),
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "QUORATE_"),
   ]);
-  const file = args.get("config-file") ?? environment.get("config-file") ?? "";
+  const file = flags.get("config-file") ?? environment.get("config-file") ?? "";
   const { unread, ...settings } =
     file === ""
-      ? fromFlagsAndVariables(source, words, args, environment)
-      : fromFile(file, source.readFile(file), args);
+      ? fromFlagsAndVariables(source, words, flags, environment)
+      : fromFile(file, source.readFile(file), flags);
   const problems = describeUnread([
     ...unread,
     ...Object.entries(source.environment).map(([name, text = ""]) =>
@@ -94,28 +94,31 @@ export function readSettings(source: SettingsSource): Settings {
 function fromFlagsAndVariables(
   source: SettingsSource,
   words: readonly string[],
-  args: ReadonlyMap<string, string>,
+  flags: ReadonlyMap<string, string>,
   environment: ReadonlyMap<string, string>,
 ): SettingsWithUnread {
   return {
-    values: new Map([...environment, ...args]),
-    warnings: [...unknownVariables(source.environment), ...warnOfLostText(words, environment)],
+    values: new Map([...environment, ...flags]),
+    warnings: [
+      ...unknownVariables(source.environment),
+      ...warnOfSurprisingValues(words, environment),
+    ],
     unread: [],
   };
 }
 
 /**
- * Returns the settings in a YAML file. `unread` has an item for each command-line flag, since the file overrides all of them, and
- * for each outdated key in the file.
+ * Returns the settings in a YAML file. `flags` are those of the command line, all of which the file overrides. `unread` has an
+ * item for each of them, and for each key in the file with which only an older etcd named a trusted CA.
  */
 function fromFile(
   path: string,
   text: string,
-  args: ReadonlyMap<string, string>,
+  flags: ReadonlyMap<string, string>,
 ): SettingsWithUnread {
-  const { values: given, places, warnings, outdated } = readYaml(path, text);
+  const { values: given, places, warnings, outdated: outdatedCaKeys } = readYaml(path, text);
   const values = byCurrentName(ACCEPTED_FLAGS, given);
-  const ignored = [...args.keys()].filter((name) => name !== "config-file");
+  const ignored = [...flags.keys()].filter((name) => name !== "config-file");
   const notes = ignored.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
   if (values.has("listen-client-urls") && !values.has("advertise-client-urls")) {
     // As in etcd, leaving this flag out is an error on the command line, but not in a file.
@@ -125,14 +128,14 @@ function fromFile(
   // In a file, but not on the command line, etcd reads 0 as the default.
   if (values.get("self-signed-cert-validity") === "0") values.delete("self-signed-cert-validity");
   const unread = [
-    ...[...args].map(([flag, value]) => unreadSetting(`--${flag}`, flag, value, values, path)),
-    ...outdated.map(({ key, flag }) => unreadSetting(key, flag, null, values, null)),
+    ...[...flags].map(([flag, value]) => unreadSetting(`--${flag}`, flag, value, values, path)),
+    ...outdatedCaKeys.map(({ key, flag }) => unreadSetting(key, flag, null, values, null)),
   ];
   return { values, places, warnings: [...warnings, ...notes], unread };
 }
 
 /** Warns of values that the member probably reads differently than the user intended. */
-function* warnOfLostText(
+function* warnOfSurprisingValues(
   words: readonly string[],
   environment: ReadonlyMap<string, string>,
 ): Iterable<string> {

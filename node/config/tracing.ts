@@ -1,6 +1,6 @@
 /**
- * Reads the flags that say where a member sends its spans. Earlier releases ignored these flags, so an invalid value is only a
- * warning.
+ * Reads the flags that say where a member sends the spans of its distributed traces. Earlier releases ignored these flags, so an
+ * invalid value causes only a warning.
  */
 import type { MemberFlags } from "./flags.ts";
 
@@ -22,16 +22,17 @@ const ADDRESS =
 export function readTracing(flags: MemberFlags, warnings: string[]): TracingConfig | null {
   if (flags["enable-distributed-tracing"] !== true) return null;
   const address = flags["distributed-tracing-address"] || "localhost:4317";
-  const target = targetOf(address);
+  const target = toGrpcTarget(address);
   if (target === null) {
     warnings.push(`tracing is off: --distributed-tracing-address=${address} must be host:port`);
     return null;
   }
-  const given = flags["distributed-tracing-sampling-rate"] ?? 0;
-  const rate = Math.min(Math.max(given, 0), MILLION);
-  if (rate !== given) {
+  // The sampling rate counts the traced calls per million.
+  const givenRate = flags["distributed-tracing-sampling-rate"] ?? 0;
+  const rate = Math.min(Math.max(givenRate, 0), MILLION);
+  if (rate !== givenRate) {
     warnings.push(
-      `--distributed-tracing-sampling-rate=${given} is not between 0 and ${MILLION}: using ${rate}`,
+      `--distributed-tracing-sampling-rate=${givenRate} is not between 0 and ${MILLION}: using ${rate}`,
     );
   }
   return {
@@ -44,7 +45,7 @@ export function readTracing(flags: MemberFlags, warnings: string[]): TracingConf
 }
 
 /** Converts an address to a gRPC target, or returns null if it is invalid. Accepts gRPC's usual forms, as etcd does, and URLs. */
-function targetOf(address: string): string | null {
+function toGrpcTarget(address: string): string | null {
   if (address.startsWith("unix:///")) return address;
   const { host, port } = ADDRESS.exec(address)?.groups ?? {};
   const target = `${host || "localhost"}:${port}`;

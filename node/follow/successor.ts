@@ -1,4 +1,7 @@
-/** Asks the cluster at --follow-endpoints whether it follows this cluster, or has taken over. */
+/**
+ * Asks "the other cluster", which is the one at --follow-endpoints, whether it follows this cluster or has taken over from it. A
+ * cluster that has taken over is a successor, and `successor-watch.ts` then stops this cluster's writes.
+ */
 import { storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowRoleResponse, FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import { alarmRequest } from "../../src/api/gen/maintenance.ts";
@@ -22,6 +25,7 @@ export async function askRole(
   const { alarms, header } = await client.call(Maintenance.alarm, alarmRequest(), "read", {
     signal,
   });
+  // A cluster without a follow status gets an empty record: it follows no cluster.
   const follow = (await statusOfOther(client, signal))?.follow ?? storedFollow();
   return roleOf(header?.clusterId ?? 0n, follow, alarms.some(isFreeze));
 }

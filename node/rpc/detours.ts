@@ -8,7 +8,8 @@
  * - "reject": the member rejects the call if it needs a quorum.
  * - "withhold": the member rejects every call.
  *
- * In this file, `request` is null for a stream, and a call is local if this member can answer it without a quorum.
+ * In this file, `request` is null for a stream, and a call is local if this member can answer it without a quorum. The restart
+ * gate opens once the member has applied as much as it had before its restart.
  */
 import { KV } from "../../src/api/gen/methods.ts";
 import { API_ERRORS } from "../../src/api/api-errors.ts";
@@ -56,9 +57,10 @@ export class Detours {
   readonly #repeats: Repeats;
   readonly #departures: Departures;
   readonly #streams = new Set<MovingStream>();
-  /** The stand-in to which the streams are moving, and the streams that have not been told yet. */
+  /** The stand-in as of the last heartbeat. Null means that the streams belong on this member. */
   #standIn: MemberId | null = null;
-  #unmoved: Iterator<MovingStream, undefined> | null = null;
+  /** The streams that have yet to move since the stand-in changed. Null if all have moved. */
+  #streamsToMove: Iterator<MovingStream, undefined> | null = null;
   #rejectedCount = 0;
 
   constructor(context: DetourContext) {
@@ -88,14 +90,15 @@ export class Detours {
     openMoving: ((call: StreamCall) => StreamReceiver) | null,
   ): Method {
     const { forwarder, states } = this.#context;
-    // A call first waits at this barrier, if it has to. Then `#choose` decides where it goes.
+    // A call first meets this barrier, which returns null to let it pass, or else a function that tells when it may pass. After
+    // that, `#chooseDetour` decides where the call goes.
     const barrier = (call: ServerCall, request: Uint8Array | null): (() => boolean) | null => {
-      if (call instanceof ForwardedCall) return this.#holdOfForwarded(call);
-      return states.calls === "hold" ? this.#holdOf(rpc, call, request) : null;
+      if (call instanceof ForwardedCall) return this.#releaseConditionOfForwarded(call);
+      return states.calls === "hold" ? this.#releaseConditionOf(rpc, call, request) : null;
     };
     if (method.kind !== "unary") {
       const open = (call: StreamCall): StreamReceiver => {
-        const detour = states.calls === "serve" ? null : this.#choose(rpc, call, null);
+        const detour = states.calls === "serve" ? null : this.#chooseDetour(rpc, call, null);
         if (detour === null) return method.open(call);
         if (detour === "ended") return IGNORE_ALL;
         return openMoving?.(call) ?? forwarder.stream(call, detour);
@@ -103,7 +106,7 @@ export class Detours {
       return this.#held.guard({ kind: method.kind, open }, barrier);
     }
     const handle = (call: UnaryCall, message: Uint8Array): void => {
-      const detour = states.calls === "serve" ? null : this.#choose(rpc, call, message);
+      const detour = states.calls === "serve" ? null : this.#chooseDetour(rpc, call, message);
       if (detour === null) method.handle(call, message);
       else if (detour !== "ended") forwarder.unary(call, detour, message);
     };
@@ -130,11 +133,15 @@ export class Detours {
     // Fail the reads that are waiting for the stalled disk. Their clients repeat them, and the repeats are forwarded.
     if (standIn !== null && health.impairment === "disk" && health.isStalled)
       loop.reads.onStalled();
-    if (standIn !== this.#standIn) this.#unmoved = this.#streams.values();
+    if (standIn !== this.#standIn) this.#streamsToMove = this.#streams.values();
     this.#standIn = standIn;
-    for (let moves = 0; moves < MOVES_PER_TICK && this.#unmoved !== null; moves++) {
-      const { done, value } = this.#unmoved.next();
-      if (done === true) this.#unmoved = null;
+    this.#moveNextStreams();
+  }
+
+  #moveNextStreams(): void {
+    for (let moves = 0; moves < MOVES_PER_TICK && this.#streamsToMove !== null; moves++) {
+      const { done, value } = this.#streamsToMove.next();
+      if (done === true) this.#streamsToMove = null;
       else value.relocate();
     }
   }
@@ -145,11 +152,14 @@ export class Detours {
   };
 
   /**
-   * Returns a function that tells when the call may pass, or null if it may pass now. The call is held here because it could no
-   * longer be forwarded once it waited in the Raft loop or at the restart gate. That gate opens when the member has applied as
-   * much as it had before its restart.
+   * For a call that arrives while the member is starting, returns a function that tells when it may pass, or null if it may pass
+   * now. The call could also wait in the Raft loop or at the restart gate, but from there it could no longer be forwarded.
    */
-  #holdOf(rpc: Rpc, call: ServerCall, request: Uint8Array | null): (() => boolean) | null {
+  #releaseConditionOf(
+    rpc: Rpc,
+    call: ServerCall,
+    request: Uint8Array | null,
+  ): (() => boolean) | null {
     const { restartGate, states } = this.#context;
     if (!mayDetour(call, request)) return null;
     const isLocal = !needsQuorum(rpc, request);
@@ -158,29 +168,32 @@ export class Detours {
   }
 
   /**
-   * Like `#holdOf`, for a peer's call. It waits until this member has applied as much as that peer, so that it reads no older
-   * data.
+   * Like `#releaseConditionOf`, for a call that a peer has forwarded. It waits until this member has applied as much as that
+   * peer, so that it reads no older data.
    */
-  #holdOfForwarded({ head }: ForwardedCall): (() => boolean) | null {
+  #releaseConditionOfForwarded({ head }: ForwardedCall): (() => boolean) | null {
     const mayPass = (): boolean => this.#context.machine.appliedIndex >= head.appliedIndex;
     return mayPass() ? null : mayPass;
   }
 
   /** Returns the peer that serves the call, "ended" if the call was turned away, or null if this member serves it. */
-  #choose(rpc: Rpc, call: ServerCall, request: Uint8Array | null): MemberId | "ended" | null {
+  #chooseDetour(rpc: Rpc, call: ServerCall, request: Uint8Array | null): MemberId | "ended" | null {
     const { calls, standIn } = this.#context.states;
     if (calls === "hold" || !mayDetour(call, request)) return null;
+    // With no peer to forward to, the member may also ask the client to reconnect, so that a load balancer picks another member.
     if (standIn === null) this.#departures.onCall(call);
     const isLocal = !needsQuorum(rpc, request);
     const isRejected = calls === "withhold" || (calls === "reject" && !isLocal);
     const isLocalUnary = isLocal && request !== null;
-    // Quorate's client library says in a header whether it is also connected to another member.
+    // Quorate's client library says in a header whether it is also connected to another member. Such a client is sent there,
+    // unless this member can answer its unary call alone.
     const isConnectedElsewhere = consentOf(call) === "now";
     if (isConnectedElsewhere && (isRejected || !isLocalUnary)) return this.#redirect(call);
     if (isRejected) return this.#reject(call, request);
     // Until the restart gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in
     // how much to apply first, and keeps the call.
     if (standIn !== null && isLocal && !this.#context.restartGate.isOpen) return null;
+    // A call is not forwarded if its client wants the answer from this very member.
     if (standIn !== null && !namesMember(call) && !this.#exposesPassword(rpc, standIn))
       return standIn;
     return this.#steer(call, request, isLocal);
@@ -196,7 +209,8 @@ export class Detours {
 
   /**
    * Turns a call of etcd's Go client away if another member would probably serve it sooner, so that the client tries its next
-   * endpoint. Returns null if this member serves the call. `Repeats` lets a call through if it comes back.
+   * endpoint. Returns null if this member serves the call. The client may have no other endpoint, so `Repeats` remembers each
+   * rejection, and lets the call through if it comes back.
    */
   #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
     // The impairment "process" is a lack of CPU time. A unary call has then already waited by the time that it could be rejected.
@@ -228,11 +242,13 @@ export class Detours {
       else call.end(Status.unavailable, reason);
       return "ended";
     }
-    // The client repeats a read after any such error, so a read gets the real reason for the client's log. A read is not paused,
-    // because a polled read looks like a repeat.
+    // The Go client repeats a write only if the error text is `REDIRECTED`. It repeats a read whatever the text, so a read gets
+    // the real reason for the client's log.
     const isRead = call.path === KV.range.path;
     const end = (): void => call.end(Status.unavailable, isRead ? reason : REDIRECTED);
     const isRepeat = request !== null && this.#repeats.isRepeat(call, request);
+    // A read is rejected without the pause: a client that polls sends the same read again and again, which only looks like a
+    // repeat.
     if (isRepeat && !isRead) setTimeout(end, REPEAT_PAUSE_MS);
     else end();
     return "ended";

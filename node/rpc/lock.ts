@@ -1,4 +1,7 @@
-/** The Lock service. The client with the oldest key holds the lock. */
+/**
+ * etcd's Lock service. Each client that wants a lock puts a key into the lock's queue (lock-queue.ts). The client with the oldest
+ * key holds the lock.
+ */
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { deleteRangeRequest, rangeRequest, txnRequest } from "../../src/api/gen/kv.ts";
 import {
@@ -43,24 +46,26 @@ async function acquire(
   const lease = await leaseOrGrant(session, request.lease, signal);
   const prefix = queuePrefix(request.name);
   const key = queueKey(prefix, lease);
-  const own = rangeRequest({ key });
-  const holder = rangeOp(firstInQueue(prefix));
+  const readOwnKey = rangeRequest({ key });
+  const readHolder = rangeOp(firstInQueue(prefix));
+  // A create revision of 0 means that the key does not exist yet. In both branches, the second response has the holder's key.
   const txn = txnRequest({
     compare: [createdAt(key, 0)],
-    success: [putOp(key, EMPTY, lease), holder],
-    failure: [rangeOp(own), holder],
+    success: [putOp(key, EMPTY, lease), readHolder],
+    failure: [rangeOp(readOwnKey), readHolder],
   });
+  // This call is not aborted with the client's call, because its outcome decides whether a key has to be deleted.
   const { header, succeeded, responses } = await local.unary(caller, KV.txn, txn, NEVER_ABORTED);
   // The revision that created this client's key, which is its place in the queue. The key may exist from an earlier call.
-  const since = succeeded
+  const ownRevision = succeeded
     ? (header?.revision ?? 0)
     : (rowsOf(responses[0])[0]?.createRevision ?? 0);
-  const [first] = rowsOf(responses[1]);
-  if (first === undefined || first.createRevision === since) return { header, key };
+  const [holder] = rowsOf(responses[1]);
+  if (holder === undefined || holder.createRevision === ownRevision) return { header, key };
   try {
-    await awaitPredecessors(session, prefix, since - 1, signal);
+    await awaitPredecessors(session, prefix, ownRevision - 1, signal);
     // The client's lease may have expired during the wait, which deletes its key.
-    const held = await local.unary(caller, KV.range, own, signal);
+    const held = await local.unary(caller, KV.range, readOwnKey, signal);
     if (held.kvs.length > 0) return { header: held.header, key };
   } catch (error) {
     await local

@@ -1,6 +1,6 @@
 /**
- * Computes the SHA-256 of a stream, on a separate thread if the stream is long. A processor without SHA instructions takes longer
- * to hash a snapshot than to read and send it.
+ * Computes the SHA-256 of a snapshot that the member streams to a client (rpc/snapshot.ts). A long stream is hashed on a separate
+ * thread, because a processor without SHA instructions takes longer to hash a snapshot than to read and send it.
  */
 import { createHash } from "node:crypto";
 import { Worker } from "node:worker_threads";
@@ -24,9 +24,9 @@ export interface Sha256 extends Disposable {
   digest(): Promise<Uint8Array>;
 }
 
-/** Returns a hash for a stream of about `bytes` bytes. The size decides whether a thread is used. */
-export function openSha256(bytes: number): Sha256 {
-  if (bytes >= THREAD_BYTES_MIN) return new ThreadSha256();
+/** Returns a hash for a stream of about `expectedBytes` bytes. The size decides whether a thread is used. */
+export function openSha256(expectedBytes: number): Sha256 {
+  if (expectedBytes >= THREAD_BYTES_MIN) return new ThreadSha256();
   const hash = createHash("sha256");
   return {
     update: (next) => Promise.resolve(void hash.update(next)),
@@ -44,6 +44,7 @@ class ThreadSha256 implements Sha256 {
   #filledTo = 0;
   /** How many tasks the thread has not answered yet. Each of them occupies a slot. */
   #unanswered = 0;
+  /** Resolved by the thread's next answer, which is null for a hashed slot, or the digest. */
   #answer: Deferred<Uint8Array | null> | null = null;
   #error: QuorateError | null = null;
 
@@ -75,7 +76,8 @@ class ThreadSha256 implements Sha256 {
       // The slot is not full, so all bytes are copied. A later call fills the slot further and sends it.
       if (this.#filledTo < slotEnd) break;
       this.#post([this.#slotStart, this.#filledTo]);
-      this.#slotStart = this.#filledTo = this.#filledTo % this.#memory.length;
+      const nextSlotStart = this.#filledTo % this.#memory.length;
+      this.#slotStart = this.#filledTo = nextSlotStart;
     }
   }
 
@@ -85,6 +87,7 @@ class ThreadSha256 implements Sha256 {
     // A null task asks the thread for the digest.
     this.#post(null);
     for (;;) {
+      // The answer is null if the thread has failed. The next round then rejects.
       const digest = await this.#nextAnswer();
       if (digest !== null) return digest;
     }

@@ -14,7 +14,10 @@ import { addressesOf, namesOf } from "../../src/client/lookups.ts";
 /** If a DNS lookup has no answer after this long, the next lookup starts in parallel. */
 const NEXT_LOOKUP_MS = 100;
 
-/** Whether a connection failed because of the certificate that the other end presented. A port scanner presents none. */
+/**
+ * Whether a connection failed because of the certificate that the other end presented. A port scanner presents none. The pattern
+ * matches how Quorate's own reasons begin, in this file and in src/x509.
+ */
 export function isAboutCertificate(reason: string): boolean {
   return /^(?:the|its|a) (?:certificate|CA) /.test(reason);
 }
@@ -37,7 +40,7 @@ export function findCertificateError(
     if (!allowedHosts.some((host) => isFor(certificate, host)))
       return "its certificate is not valid for any allowed host name";
   }
-  const serial = revoked.size === 0 ? null : revokedOf(leaf, revoked);
+  const serial = revoked.size === 0 ? null : findRevokedSerial(leaf, revoked);
   return serial === null ? null : `its certificate with serial ${serial} is revoked`;
 }
 
@@ -45,7 +48,7 @@ export function findCertificateError(
  * Returns the first revoked serial in a chain, or null. As in etcd, the revocation list applies to every certificate of the
  * chain.
  */
-function revokedOf(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
+function findRevokedSerial(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
   const serials = chainOf(leaf).map(({ serialNumber }) => toSerial(serialNumber));
   return serials.find((serial) => revoked.has(serial)) ?? null;
 }
@@ -59,20 +62,23 @@ export function checkClient(
   const leaf = socket.getPeerCertificate(true);
   const reason = findCertificateError(settings, revoked, leaf);
   if (reason !== null || !settings.checkAddress || leaf.raw === undefined) return reason;
-  return addressError(new X509Certificate(leaf.raw), socket.remoteAddress ?? "");
+  return findAddressError(new X509Certificate(leaf.raw), socket.remoteAddress ?? "");
 }
 
 /**
  * Checks the address of a connecting peer, like etcd: if its certificate contains host names or addresses, one of them must be
  * the address that the connection comes from, directly or by DNS.
  */
-async function addressError(certificate: X509Certificate, address: string): Promise<string | null> {
+async function findAddressError(
+  certificate: X509Certificate,
+  address: string,
+): Promise<string | null> {
   const names = alternativeNames(certificate);
   if (names.hosts.length === 0 && names.addressCount === 0) return null;
-  const bare = withoutZone(plainAddress(address));
-  if (certificate.checkIP(bare) !== undefined) return null;
-  if (names.hosts.length > 0 && (await comesFrom(bare, names.hosts))) return null;
-  return `${WRONG_SOURCE_ADDRESS} ${bare}`;
+  const sourceIp = withoutZone(plainAddress(address));
+  if (certificate.checkIP(sourceIp) !== undefined) return null;
+  if (names.hosts.length > 0 && (await comesFrom(sourceIp, names.hosts))) return null;
+  return `${WRONG_SOURCE_ADDRESS} ${sourceIp}`;
 }
 
 function alternativeNames(certificate: X509Certificate): { hosts: string[]; addressCount: number } {
@@ -92,7 +98,7 @@ async function comesFrom(address: string, hosts: readonly string[]): Promise<boo
   const exact = hosts.filter((host) => !host.startsWith("*."));
   const isNamed = (name: string): boolean =>
     exact.includes(name) || endings.some((ending) => name.endsWith(ending));
-  return await anyHolds([
+  return await anySucceeds([
     async () => (await namesOf(address)).some(isNamed),
     ...exact.map((host) => async () => {
       return (await addressesOf(host)).some((each) => each.address === address);
@@ -101,10 +107,11 @@ async function comesFrom(address: string, hosts: readonly string[]): Promise<boo
 }
 
 /**
- * Resolves with whether any check succeeds. The checks start in turn, but a slow one does not hold up the next, because a
- * certificate may also name a member whose lookup hangs.
+ * Resolves with whether any check succeeds. Each check starts when the previous one has failed, or has run for `NEXT_LOOKUP_MS`.
+ * A slow check keeps running, and its success still counts. It must not hold up the next one, because a certificate may also name
+ * a member whose lookup hangs.
  */
-async function anyHolds(checks: readonly (() => Promise<boolean>)[]): Promise<boolean> {
+async function anySucceeds(checks: readonly (() => Promise<boolean>)[]): Promise<boolean> {
   const anySuccess = Promise.withResolvers<true>();
   const started: Promise<unknown>[] = [];
   for (const check of checks) {
@@ -116,5 +123,6 @@ async function anyHolds(checks: readonly (() => Promise<boolean>)[]): Promise<bo
     clearTimeout(timer);
     if (holds) return true;
   }
+  // All checks have started. Wait until one of the slow ones succeeds, or all have failed.
   return await Promise.race([anySuccess.promise, Promise.all(started).then(() => false)]);
 }

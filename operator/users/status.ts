@@ -1,4 +1,4 @@
-/** The status of a QuorateUser, and the events about it. */
+/** Turns the outcome of reconciling a QuorateUser into its status, and into a Kubernetes event. */
 import { timeText } from "../../src/base/time-text.ts";
 import { QUORATE_USER } from "../kube/resources.ts";
 import { findCondition, setConditions, type UserReason, conditionsFor } from "../api/conditions.ts";
@@ -21,24 +21,27 @@ export interface Outcome {
   readonly certificateEnd: number | null;
 }
 
-const UNCHANGED = { status: "False", credentialID: null, certificateEnd: null } as const;
+/** What all outcomes of a failed reconcile share: the user is not ready, and its credentials are as before. */
+const FAILED_OUTCOME = { status: "False", credentialID: null, certificateEnd: null } as const;
 
 /** Returns the outcome for a problem after which the operator retries by itself. */
 export function waiting(reason: UserReason, message: string): Outcome {
-  return { ...UNCHANGED, reason, message, needsUser: false };
+  return { ...FAILED_OUTCOME, reason, message, needsUser: false };
 }
 
+/** Returns the outcome for a problem that a person has to solve. */
 export function blocked(reason: UserReason, message: string): Outcome {
-  return { ...UNCHANGED, reason, message, needsUser: true };
+  return { ...FAILED_OUTCOME, reason, message, needsUser: true };
 }
 
+/** Writes the status, and emits an event if the reason of the Ready condition has changed. `wall` reads the wall clock. */
 export async function reportOutcome(
   { kube, recorder, wall }: { kube: KubeApi; recorder: Recorder; wall: () => number },
   user: QuorateUser,
   { userName, secretName }: { readonly userName: string; readonly secretName: string },
   outcome: Outcome,
 ): Promise<void> {
-  const { status: before, metadata } = user;
+  const { status: previous, metadata } = user;
   const { status: ready, reason, message, needsUser, certificateEnd } = outcome;
   const generation = metadata.generation ?? 1;
   const observations = conditionsFor(reason, message, {
@@ -46,21 +49,22 @@ export async function reportOutcome(
     Reconciling: ready === "False" && !needsUser,
     Stalled: needsUser,
   });
-  const credentialID = outcome.credentialID ?? before?.credentialID;
-  const ends = certificateEnd === null ? before?.certificateExpires : timeText(certificateEnd);
+  const credentialID = outcome.credentialID ?? previous?.credentialID;
+  const expiryText =
+    certificateEnd === null ? previous?.certificateExpires : timeText(certificateEnd);
   const status: QuorateUserStatus = {
     observedGeneration: generation,
     userName,
     // The status keeps the name of the previous Secret until the user is ready. If the spec names another Secret, a later
     // reconcile needs that name to delete the previous one.
-    ...(ready === "True" ? { secretName } : optional("secretName", before?.secretName)),
+    ...(ready === "True" ? { secretName } : optional("secretName", previous?.secretName)),
     ...optional("credentialID", credentialID),
-    ...optional("certificateExpires", ends),
+    ...optional("certificateExpires", expiryText),
     message: reason === "CanLogIn" ? "" : message,
-    conditions: setConditions(before?.conditions, observations, generation, timeText(wall())),
+    conditions: setConditions(previous?.conditions, observations, generation, timeText(wall())),
   };
-  const isNews = findCondition(before?.conditions, "Ready")?.reason !== reason;
-  if ((await writeStatus(kube, QUORATE_USER, user, status)) && isNews)
+  const hasReasonChanged = findCondition(previous?.conditions, "Ready")?.reason !== reason;
+  if ((await writeStatus(kube, QUORATE_USER, user, status)) && hasReasonChanged)
     recorder.event(user, ready === "True" ? "Normal" : "Warning", reason, message);
 }
 

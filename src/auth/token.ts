@@ -1,6 +1,7 @@
 /**
- * Simple tokens: 16 random letters, a dot, and the index of the log entry that announced the token. Every member learns tokens
- * from the log, and keeps them only in memory.
+ * Simple tokens, which a client gets for its password unless the member issues JWTs. A token has 16 random letters (its prefix),
+ * a dot, and the index of the log entry that announced the token. Every member learns tokens from the log, and keeps them only in
+ * memory.
  *
  * The log has only a digest of the letters, so that a copy of the log cannot be used to log in.
  */
@@ -33,7 +34,7 @@ export function parseToken(token: string): TokenParts | null {
   return { prefix, index: Number(index) };
 }
 
-interface Granted {
+interface GrantedToken {
   readonly user: string;
   readonly index: number;
   /** Time of the last use, in monotonic milliseconds. */
@@ -42,7 +43,7 @@ interface Granted {
 
 export class SimpleTokens {
   /** Ordered by last use, the oldest first. */
-  readonly #byDigest = new Map<string, Granted>();
+  readonly #byDigest = new Map<string, GrantedToken>();
 
   get size(): number {
     return this.#byDigest.size;
@@ -81,7 +82,10 @@ export class SimpleTokens {
     this.#byDigest.clear();
   }
 
-  /** Copies the tokens of the users for which `isValid` returns true. */
+  /**
+   * Copies the tokens of the users for which `isValid` returns true. A snapshot has no tokens, so a member that installs one
+   * carries its own over.
+   */
   inherit(others: SimpleTokens, isValid: (user: string) => boolean): void {
     for (const [digest, granted] of others.#byDigest) {
       if (isValid(granted.user)) this.#byDigest.set(digest, granted);

@@ -19,6 +19,7 @@ export interface LockOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The default TTL of the lease behind a lock or an election. */
 export const TTL_SECONDS = 10;
 
 /** The name of a lock or an election. It is converted to text, so a number or a key in a Buffer is accepted too. */
@@ -97,8 +98,9 @@ async function releaseQuietly(lease: KeptLease): Promise<void> {
 }
 
 /**
- * Leaves the queue after waiting has failed with `thrown`, and returns the error for the caller. If `signal` was already aborted,
- * `thrown` is only a consequence of that, so the result is the reason why the lease ended. Otherwise the result is `thrown`.
+ * Leaves the queue after waiting has failed with `thrown`, and returns the error for the caller. `signal` is the one that the
+ * wait used, which the loss of the lease aborts too. If it was already aborted, `thrown` is only a consequence of that, so the
+ * result is the `ClientError` that says why the lease ended, if there is one. Otherwise the result is `thrown`.
  */
 export async function giveUp(
   lease: KeptLease,

@@ -1,4 +1,4 @@
-/** HPACK (RFC 7541): a decoder, and an encoder that uses no compression. */
+/** HPACK (RFC 7541), the header compression of HTTP/2: a decoder, and an encoder that uses no compression. */
 import { ConnectionError, ErrorCode } from "./frame.ts";
 import { decodeHuffman } from "./huffman.ts";
 import {
@@ -13,7 +13,7 @@ import {
 /**
  * Headers that exceed `listBytesMax` fail only their request. Headers of more than this many times that size end the connection.
  */
-const COUNTED_RATIO_MAX = 2;
+const OVERSIZE_FACTOR_MAX = 2;
 /** The decoder frees its arrays before the next block if they have more fields than this. */
 const FIELDS_KEPT_MAX = 256;
 
@@ -44,6 +44,7 @@ export class HpackDecoder {
     this.listBytes = 0;
     if (this.names.length > FIELDS_KEPT_MAX) this.names.length = this.values.length = 0;
     this.#at = from;
+    // A table size update is allowed only before the first field of a block.
     let mayResize = true;
     while (this.#at < end) {
       const first = bytes[this.#at] as number;
@@ -84,7 +85,7 @@ export class HpackDecoder {
   #push(name: string, value: string): void {
     this.listBytes += name.length + value.length + ENTRY_OVERHEAD_BYTES;
     if (this.listBytes > this.#listBytesMax) {
-      if (this.listBytes <= this.#listBytesMax * COUNTED_RATIO_MAX) return;
+      if (this.listBytes <= this.#listBytesMax * OVERSIZE_FACTOR_MAX) return;
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "the headers are far too large");
     }
     this.names[this.count] = name;
@@ -94,15 +95,19 @@ export class HpackDecoder {
 
   #nameAt(index: number): string {
     if (index <= STATIC_COUNT && index > 0) return staticName(index);
-    return this.#table.name(this.#age(index));
+    return this.#table.name(this.#dynamicAgeOf(index));
   }
 
   #valueAt(index: number): string {
     if (index <= STATIC_COUNT && index > 0) return staticValue(index);
-    return this.#table.value(this.#age(index));
+    return this.#table.value(this.#dynamicAgeOf(index));
   }
 
-  #age(index: number): number {
+  /**
+   * Converts an index to the age of an entry in the dynamic table: 0 for the newest. Its indexes follow those of the static
+   * table.
+   */
+  #dynamicAgeOf(index: number): number {
     const age = index - STATIC_COUNT - 1;
     if (index === 0 || age >= this.#table.count) throw corrupt(`no table entry ${index}`);
     return age;
@@ -153,18 +158,18 @@ export function encodeFields(fields: readonly (readonly [name: string, value: st
     else {
       // The byte 0 begins a literal that is not added to the table, and whose name is spelled out.
       const head: number[] = [0];
-      pushInteger(head, name.length);
+      pushLength(head, name.length);
       parts.push(Buffer.from(head), Buffer.from(name, "latin1"));
       const length: number[] = [];
-      pushInteger(length, value.length);
+      pushLength(length, value.length);
       parts.push(Buffer.from(length), Buffer.from(value, "latin1"));
     }
   }
   return Buffer.concat(parts);
 }
 
-/** Writes the length of a string that is not Huffman-coded. */
-function pushInteger(out: number[], value: number): void {
+/** Writes the length of a string that is not Huffman-coded, as an integer with a prefix of 7 bits (section 5.1). */
+function pushLength(out: number[], value: number): void {
   if (value < 127) {
     out.push(value);
     return;

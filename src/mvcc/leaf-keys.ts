@@ -1,9 +1,11 @@
 /**
- * The keys of one leaf of the index, one after the other in a buffer. With a string for each key, V8's garbage collector would
- * have to visit every key of the store: four million stopped the event loop for up to a second.
+ * The keys of one leaf of the key index, which is a B+tree (tree-node.ts). A key's position in the leaf is its slot. The keys lie
+ * one after the other in a buffer. With a string for each key, V8's garbage collector would have to visit every key of the store:
+ * four million stopped the event loop for up to a second.
  *
  * A search first compares heads. The head of a key is a number made of the four bytes after the prefix that all keys of the leaf
- * share. Further bytes are compared only if two heads are equal.
+ * share. Further bytes are compared only if two heads are equal. For example, "/pods/api-1" and "/pods/web-1" share "/pods/", and
+ * their heads are the bytes of "api-" and "web-".
  */
 import { type Key, keyIn } from "../base/bytes.ts";
 import { firstHeadFrom, headOf } from "./key-heads.ts";
@@ -60,11 +62,13 @@ export class LeafKeys {
     const heads = this.#heads;
     const head = headOf(key, prefix.length);
     let from = firstHeadFrom(heads, count, head);
-    if (from === count || heads[from] !== head || this.#compareRest(from, key) >= 0) return from;
+    if (from === count || heads[from] !== head || this.#compareAfterPrefix(from, key) >= 0)
+      return from;
+    // The key at `from` has the same head, but is below `key`. Continue among the keys with that head, by their further bytes.
     let end = count;
     while (from < end) {
       const middle = (from + end) >>> 1;
-      if (heads[middle] === head && this.#compareRest(middle, key) < 0) from = middle + 1;
+      if (heads[middle] === head && this.#compareAfterPrefix(middle, key) < 0) from = middle + 1;
       else end = middle;
     }
     return from;
@@ -74,7 +78,7 @@ export class LeafKeys {
   compare(slot: number, key: Key): number {
     const prefix = this.#prefix;
     if (!key.startsWith(prefix)) return key < prefix ? 1 : -1;
-    return this.#compareRest(slot, key);
+    return this.#compareAfterPrefix(slot, key);
   }
 
   equals(slot: number, key: Key): boolean {
@@ -97,7 +101,7 @@ export class LeafKeys {
     this.count = count + 1;
     const prefix = this.#prefix;
     if (count === 0 || !key.startsWith(prefix)) {
-      this.#findHeads();
+      this.#recomputeHeads();
       return;
     }
     const heads = this.#heads;
@@ -118,10 +122,10 @@ export class LeafKeys {
     this.count = count + 1;
     // The first key, at offset 0, begins with the prefix, so the new key is compared with it.
     const prefixBytes = this.#prefix.length;
-    const most = Math.min(prefixBytes, end - from);
-    const hasPrefix = count > 0 && sharedBytes(bytes, 0, bytes, begin, most) === prefixBytes;
+    const bytesMax = Math.min(prefixBytes, end - from);
+    const hasPrefix = count > 0 && sharedBytes(bytes, 0, bytes, begin, bytesMax) === prefixBytes;
     if (hasPrefix) this.#heads[count] = headIn(bytes, begin + prefixBytes, after);
-    else this.#findHeads();
+    else this.#recomputeHeads();
   }
 
   /** Whether the last key is below the key in the bytes [from, end) of `source`. */
@@ -129,9 +133,9 @@ export class LeafKeys {
     const bytes = this.#bytes;
     const begin = this.#beginOf(this.count - 1);
     const length = this.#beginOf(this.count) - begin;
-    const most = Math.min(length, end - from);
-    const at = sharedBytes(bytes, begin, source, from, most);
-    if (at === most) return length < end - from;
+    const bytesMax = Math.min(length, end - from);
+    const at = sharedBytes(bytes, begin, source, from, bytesMax);
+    if (at === bytesMax) return length < end - from;
     return (bytes[begin + at] as number) < (source[from + at] as number);
   }
 
@@ -158,8 +162,8 @@ export class LeafKeys {
       target.#ends[target.count++] = (this.#ends[slot] as number) - begin + targetUsed;
     }
     this.count = from;
-    this.#findHeads();
-    target.#findHeads();
+    this.#recomputeHeads();
+    target.#recomputeHeads();
   }
 
   #beginOf(slot: number): number {
@@ -167,7 +171,7 @@ export class LeafKeys {
   }
 
   /** Like `compare`, for a `key` that begins with the prefix. */
-  #compareRest(slot: number, key: Key): number {
+  #compareAfterPrefix(slot: number, key: Key): number {
     const bytes = this.#bytes;
     const begin = this.#beginOf(slot);
     const length = (this.#ends[slot] as number) - begin;
@@ -197,7 +201,7 @@ export class LeafKeys {
   }
 
   /** Recomputes the prefix that all keys share, and the head of each key. */
-  #findHeads(): void {
+  #recomputeHeads(): void {
     const { count } = this;
     if (count === 0) {
       this.#prefix = "" as Key;
@@ -207,8 +211,8 @@ export class LeafKeys {
     const ends = this.#ends;
     // The keys are sorted, so all of them share what the first and the last key share.
     const lastBegin = this.#beginOf(count - 1);
-    const most = Math.min(ends[0] as number, (ends[count - 1] as number) - lastBegin);
-    const shared = sharedBytes(bytes, 0, bytes, lastBegin, most);
+    const bytesMax = Math.min(ends[0] as number, (ends[count - 1] as number) - lastBegin);
+    const shared = sharedBytes(bytes, 0, bytes, lastBegin, bytesMax);
     this.#prefix = keyIn(bytes, 0, shared);
     for (let slot = 0, begin = 0; slot < count; slot++) {
       const end = ends[slot] as number;
@@ -218,14 +222,14 @@ export class LeafKeys {
   }
 }
 
-/** Counts the equal bytes at the start of `a[aFrom..]` and `b[bFrom..]`, up to `most`. */
-function sharedBytes(a: Buffer, aFrom: number, b: Buffer, bFrom: number, most: number): number {
+/** Counts the equal bytes at the start of `a[aFrom..]` and `b[bFrom..]`, up to `bytesMax`. */
+function sharedBytes(a: Buffer, aFrom: number, b: Buffer, bFrom: number, bytesMax: number): number {
   let shared = 0;
-  while (shared < most && a[aFrom + shared] === b[bFrom + shared]) shared++;
+  while (shared < bytesMax && a[aFrom + shared] === b[bFrom + shared]) shared++;
   return shared;
 }
 
-/** Like `headOf`, for the key that ends at `end` in `bytes`. */
+/** Like `headOf`, for the key that ends at `end` in `bytes`. If fewer than four bytes are left, zeros take their place. */
 function headIn(bytes: Buffer, from: number, end: number): number {
   if (from + 4 <= end) return bytes.readUInt32BE(from);
   let head = 0;

@@ -10,7 +10,7 @@
 /** The default of kube-apiserver's `--etcd-prefix`. */
 export const REGISTRY = "/registry/";
 
-/** Resources that are stored under an older name. */
+/** Resources that are stored under an older name: the name in the key, and the name that kubectl uses. */
 const RENAMED: ReadonlyMap<string, string> = new Map([
   ["minions", "nodes"],
   ["controllers", "replicationcontrollers"],
@@ -33,19 +33,23 @@ export interface ResourceKey {
 /** Splits a key into resource, namespace, and name. Returns null if it is not below a resource. `root` ends with a slash. */
 export function parseResourceKey(key: string, root: string = REGISTRY): ResourceKey | null {
   if (!key.startsWith(root)) return null;
-  let end = key.indexOf("/", root.length);
-  if (end <= root.length) return null;
-  const first = key.slice(root.length, end);
-  const isGroup = first.includes(".");
-  if (isGroup || first === "services") end = key.indexOf("/", end + 1);
-  if (end < 0) return null;
-  const path = key.slice(root.length, end);
-  const slash = key.indexOf("/", end + 1);
+  // `resourceEnd` is the position of the slash after the resource.
+  let resourceEnd = key.indexOf("/", root.length);
+  if (resourceEnd <= root.length) return null;
+  const firstSegment = key.slice(root.length, resourceEnd);
+  const isGroup = firstSegment.includes(".");
+  // These resources take two segments, such as `cert-manager.io/certificates` and `services/specs`.
+  if (isGroup || firstSegment === "services") resourceEnd = key.indexOf("/", resourceEnd + 1);
+  if (resourceEnd < 0) return null;
+  const path = key.slice(root.length, resourceEnd);
+  const namespaceEnd = key.indexOf("/", resourceEnd + 1);
   return {
-    resource: isGroup ? `${path.slice(first.length + 1)}.${first}` : (RENAMED.get(path) ?? path),
-    prefix: key.slice(0, end + 1),
-    namespace: slash < 0 ? null : key.slice(end + 1, slash),
-    name: key.slice(Math.max(end, slash) + 1),
+    resource: isGroup
+      ? `${path.slice(firstSegment.length + 1)}.${firstSegment}`
+      : (RENAMED.get(path) ?? path),
+    prefix: key.slice(0, resourceEnd + 1),
+    namespace: namespaceEnd < 0 ? null : key.slice(resourceEnd + 1, namespaceEnd),
+    name: key.slice(Math.max(resourceEnd, namespaceEnd) + 1),
   };
 }
 
@@ -53,5 +57,6 @@ export function parseResourceKey(key: string, root: string = REGISTRY): Resource
 export function resourcePrefix(resource: string, root: string = REGISTRY): string {
   const dot = resource.indexOf(".");
   if (dot >= 0) return `${root}${resource.slice(dot + 1)}/${resource.slice(0, dot)}/`;
-  return `${root}${[...RENAMED].find(([, name]) => name === resource)?.[0] ?? resource}/`;
+  const olderName = [...RENAMED].find(([, name]) => name === resource)?.[0];
+  return `${root}${olderName ?? resource}/`;
 }

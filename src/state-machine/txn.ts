@@ -7,7 +7,9 @@
  * version's record, which may be on the disk. A transaction that needs records loads them before it changes anything.
  *
  * A position in the history is `main`, a revision, and `sub`, a change within it; `SUB_MAX` is the end of the revision.
- * `isWaiting` says that a client on this member waits for the reply. Otherwise previous values are not collected.
+ *
+ * Every member applies each write, but only one member has the client that waits for the reply. There, `isClientWaiting` is true.
+ * The other members do not collect previous values.
  */
 import { assertDefined } from "../base/assert.ts";
 import { compareBytes, EMPTY, successor, toKey, type Key } from "../base/bytes.ts";
@@ -67,10 +69,10 @@ export class Executor {
   readonly #store: Store;
   readonly #lessor: Lessor;
   /**
-   * The value and lease that each put with `ignoreValue` or `ignoreLease` will write. `loadKept` adds them, and the put takes
-   * them.
+   * A put with `ignoreValue` or `ignoreLease` keeps the key's stored value or lease, which must be loaded before the put runs.
+   * This map has the value and lease that each such put will write. `loadKept` adds an item, and the put removes it.
    */
-  readonly #kept = new Map<PutRequest, Content>();
+  readonly #loadedContent = new Map<PutRequest, Content>();
 
   constructor(store: Store, lessor: Lessor) {
     this.#store = store;
@@ -88,7 +90,10 @@ export class Executor {
     return { succeeded, ops, nested };
   }
 
-  /** Like `branch`, for any request. If entries are applied meanwhile, the caller must pin `at` to protect it from compaction. */
+  /**
+   * Like `branch`, for any request. The compares see the store as of `at`. If entries are applied while records are loading, the
+   * caller must pin `at`, which keeps a compaction from deleting those records.
+   */
   *loadBranch(request: TxnRequest, at: Position): Loading<Branch> {
     let succeeded = true;
     for (const compare of request.compare)
@@ -105,16 +110,20 @@ export class Executor {
 
   /**
    * Loads the stored value or lease for each put with `ignoreValue` or `ignoreLease`. All of the puts must run afterward, because
-   * only running a put removes it from `#kept`.
+   * only running a put removes it from `#loadedContent`.
    */
   *loadKept(puts: readonly PutRequest[]): Loading<void> {
     for (const put of puts.filter(keepsContent)) {
       const version = this.#store.current(toKey(put.key));
-      if (version !== null) this.#kept.set(put, contentOf(put, yield* this.#record(version)));
+      if (version !== null)
+        this.#loadedContent.set(put, contentOf(put, yield* this.#loadRecord(version)));
     }
   }
 
-  /** Checks the preconditions of the chosen branches. Returns null if all hold. */
+  /**
+   * Checks the preconditions of the chosen branches. Returns null if all hold. A range may not read beyond `revision`. `rules`
+   * says whether the rules of etcd 3.6 or 3.7 apply.
+   */
   check(branch: Branch, rules: Rules, revision: number = this.#store.revision): ApiError | null {
     let nested = 0;
     for (const { request } of branch.ops) {
@@ -145,26 +154,30 @@ export class Executor {
     return null;
   }
 
-  put(txn: WriteTxn, request: PutRequest, isWaiting: boolean): PutReply {
+  put(txn: WriteTxn, request: PutRequest, isClientWaiting: boolean): PutReply {
     const key = toKey(request.key);
-    const { value, lease } = keepsContent(request) ? this.#takeKept(txn, key, request) : request;
+    const { value, lease } = keepsContent(request)
+      ? this.#takeLoadedContent(txn, key, request)
+      : request;
     const previous = txn.put(key, value, lease);
     this.#lessor.detach(key);
     if (lease !== NO_LEASE) this.#lessor.attach(lease, key);
     return {
       kind: "put",
       revision: txn.revision,
-      previous: isWaiting && request.prevKv ? previous : null,
+      previous: isClientWaiting && request.prevKv ? previous : null,
     };
   }
 
   /**
-   * Returns the value and lease for a put that keeps one of them. An earlier operation of this transaction may have deleted or
-   * rewritten the key since `loadKept` ran, and then the loaded content no longer applies.
+   * Returns the value and lease for a put that keeps one of them. Usually, that is what `loadKept` has loaded. But an earlier
+   * operation of this transaction may have changed the key since:
+   * - If it has deleted the key, there is nothing to keep, and the put writes the value and lease of its request.
+   * - If it has rewritten the key, the put keeps what that operation wrote.
    */
-  #takeKept(txn: WriteTxn, key: Key, request: PutRequest): Content {
-    const kept = assertDefined(this.#kept.get(request), "what a put keeps was loaded");
-    this.#kept.delete(request);
+  #takeLoadedContent(txn: WriteTxn, key: Key, request: PutRequest): Content {
+    const kept = assertDefined(this.#loadedContent.get(request), "what a put keeps was loaded");
+    this.#loadedContent.delete(request);
     const current = txn.current(key);
     if (current === null) return request;
     const isRewritten = current.main === txn.main;
@@ -176,7 +189,7 @@ export class Executor {
   *deleteRange(
     txn: WriteTxn,
     request: DeleteRangeRequest,
-    isWaiting: boolean,
+    isClientWaiting: boolean,
   ): Generator<undefined, DeleteRangeReply> {
     const end = toRangeEnd(request.rangeEnd);
     this.#store.counts.deletes++;
@@ -188,7 +201,7 @@ export class Executor {
       deleted += slice.deleted.length;
       for (const version of slice.deleted) {
         this.#lessor.detach(version.key);
-        if (isWaiting && request.prevKv) previous.push(version);
+        if (isClientWaiting && request.prevKv) previous.push(version);
       }
       if (slice.next === null)
         return { kind: "deleteRange", revision: txn.revision, deleted, previous };
@@ -197,8 +210,11 @@ export class Executor {
     }
   }
 
-  /** Runs the chosen branches. Yields as `deleteRange` does. */
-  *run(txn: WriteTxn, branch: Branch, isWaiting: boolean): Generator<undefined, TxnReply> {
+  /**
+   * Runs the chosen branches. Yields as `deleteRange` does. A range reads no rows here: its reply has the position at which they
+   * are read later.
+   */
+  *run(txn: WriteTxn, branch: Branch, isClientWaiting: boolean): Generator<undefined, TxnReply> {
     const responses: OpReply[] = [];
     let nested = 0;
     if (branch.ops.length > 1) this.#store.counts.txns++;
@@ -206,7 +222,7 @@ export class Executor {
       if (request === null) continue; // validation rejects it
       switch (request.kind) {
         case "requestRange":
-          if (isWaiting) this.#store.counts.ranges++;
+          if (isClientWaiting) this.#store.counts.ranges++;
           responses.push({
             kind: "range",
             revision: txn.revision,
@@ -215,14 +231,14 @@ export class Executor {
           });
           break;
         case "requestPut":
-          responses.push(this.put(txn, request.value, isWaiting));
+          responses.push(this.put(txn, request.value, isClientWaiting));
           break;
         case "requestDeleteRange":
-          responses.push(yield* this.deleteRange(txn, request.value, isWaiting));
+          responses.push(yield* this.deleteRange(txn, request.value, isClientWaiting));
           break;
         case "requestTxn": {
           const inner = branch.nested[nested++];
-          if (inner !== undefined) responses.push(yield* this.run(txn, inner, isWaiting));
+          if (inner !== undefined) responses.push(yield* this.run(txn, inner, isClientWaiting));
           break;
         }
       }
@@ -266,6 +282,7 @@ export class Executor {
       case "requestDeleteRange":
         return null;
       default:
+        // The operation has no request. Validation rejects that with the same error.
         return API_ERRORS.keyNotFound;
     }
   }
@@ -322,16 +339,16 @@ export class Executor {
     }
   }
 
-  *#record(version: Version): Loading<Uint8Array> {
+  *#loadRecord(version: Version): Loading<Uint8Array> {
     return this.#store.recordNow(version) ?? assertDefined((yield [version])[0], "it was loaded");
   }
 
   /**
-   * Whether a compare holds for one key. A compare of values or leases uses only `record`, and any other compare only `version`.
-   * For a key that does not exist, both are null.
+   * Whether a compare holds for one key. A compare of values or leases uses only `record`, so `version` may be null. Any other
+   * compare uses only `version`. For a key that does not exist, both are null.
    */
   #holdsFor(compare: Compare, version: Version | null, record: Uint8Array | null = null): boolean {
-    const order = this.#order(compare, version, record);
+    const order = this.#compareTarget(compare, version, record);
     if (order === null) return false;
     switch (compare.result) {
       case CompareResult.equal:
@@ -347,8 +364,15 @@ export class Executor {
     }
   }
 
-  /** Compares the stored value with that of the request. Returns null if there is nothing to compare. */
-  #order(compare: Compare, version: Version | null, record: Uint8Array | null): number | null {
+  /**
+   * Returns a negative number, zero, or a positive number if the key's version, revision, lease, or value is below, equal to, or
+   * above the one in the compare. Returns null for the value of a key that does not exist.
+   */
+  #compareTarget(
+    compare: Compare,
+    version: Version | null,
+    record: Uint8Array | null,
+  ): number | null {
     const union = compare.targetUnion;
     switch (compare.target) {
       case CompareTarget.version:
@@ -363,13 +387,13 @@ export class Executor {
         return stored === wanted ? 0 : stored < wanted ? -1 : 1;
       }
       case CompareTarget.value:
-        return this.#orderOfValue(union?.kind === "value" ? union.value : null, record);
+        return this.#compareValue(union?.kind === "value" ? union.value : null, record);
       default:
         return 0;
     }
   }
 
-  #orderOfValue(wanted: Uint8Array | null, record: Uint8Array | null): number | null {
+  #compareValue(wanted: Uint8Array | null, record: Uint8Array | null): number | null {
     if (record === null) return null; // every comparison with the value of a missing key fails
     const stored = valueOf(record);
     return compareBytes(stored, wanted ?? EMPTY);

@@ -13,7 +13,7 @@ export interface Restrictions {
   readonly pathLengthMax: number;
   /**
    * Whether it has restrictions that chain.ts does not check: constraints on names or policies, or a critical extension that is
-   * not among `UNDERSTOOD`.
+   * not among `UNDERSTOOD_EXTENSIONS`.
    */
   readonly hasOthers: boolean;
   readonly hasExtendedUsage: boolean;
@@ -37,9 +37,15 @@ const STRONG_SIGNATURES = setOf(
 );
 const BASIC_CONSTRAINTS = hex(oid("2.5.29.19"));
 /** Basic constraints, key usage, extended key usage, alternative names, and policies. No particular policy is ever required. */
-const UNDERSTOOD = setOf("2.5.29.19", "2.5.29.15", "2.5.29.37", "2.5.29.17", "2.5.29.32");
+const UNDERSTOOD_EXTENSIONS = setOf(
+  "2.5.29.19",
+  "2.5.29.15",
+  "2.5.29.37",
+  "2.5.29.17",
+  "2.5.29.32",
+);
 /** Name constraints, policy mappings and policy constraints, which bind even if they are not critical. */
-const CONSTRAINTS = setOf("2.5.29.30", "2.5.29.33", "2.5.29.36");
+const CONSTRAINT_EXTENSIONS = setOf("2.5.29.30", "2.5.29.33", "2.5.29.36");
 const KEY_USAGE = hex(oid("2.5.29.15"));
 const EXTENDED_USAGE = hex(oid("2.5.29.37"));
 const ALTERNATIVE_NAMES = hex(oid("2.5.29.17"));
@@ -69,12 +75,13 @@ export function readRestrictions(der: Uint8Array): Restrictions {
     throw malformed("it is not a certificate");
   const [keyType, parameters] = partsOf(partsOf(key)[0]);
   // An integer is negative if its first bit is set.
-  let defect = (serial.content[0] ?? 0) >= 0x80 ? "a negative serial" : null;
+  const isSerialNegative = (serial.content[0] ?? 0) >= 0x80;
+  let defect = isSerialNegative ? "a negative serial" : null;
   if (keyType !== undefined && hex(keyType.whole) === EC_KEY && parameters?.tag !== Tag.oid)
     defect = "a key that spells out its curve instead of naming it";
   let hasOthers = false;
   for (const extension of extensions === undefined ? [] : partsOf(readOne(extensions.content))) {
-    // An extension consists of its ID, an optional flag `critical`, and its value.
+    // An extension is either [ID, value] or [ID, critical, value], where `critical` is a boolean.
     const [name, second, third] = partsOf(extension);
     if (name === undefined || second === undefined) throw malformed("an extension is cut off");
     const id = hex(name.whole);
@@ -83,7 +90,7 @@ export function readRestrictions(der: Uint8Array): Restrictions {
     valuesById.set(id, value);
     const isCritical = third !== undefined && second.content[0] !== 0;
     if (!isWellFormed(id, value, isCritical)) defect = "a malformed extension";
-    hasOthers ||= CONSTRAINTS.has(id) || (isCritical && !UNDERSTOOD.has(id));
+    hasOthers ||= CONSTRAINT_EXTENSIONS.has(id) || (isCritical && !UNDERSTOOD_EXTENSIONS.has(id));
   }
   const [signature] = partsOf(algorithm);
   return {
@@ -106,6 +113,7 @@ function isWellFormed(id: string, value: Uint8Array, isCritical: boolean): boole
   if (id === KEY_USAGE) return tag === Tag.bitString;
   if (tag !== Tag.sequence) return false;
   const tags = readAll(content).map((item) => item.tag);
+  // Go rejects a critical list of alternative names if it finds no name of a kind that it knows.
   if (id === ALTERNATIVE_NAMES) return !isCritical || tags.some((each) => NAME_TAGS.has(each));
   return tags.every((each) => each === itemTag);
 }
@@ -114,7 +122,8 @@ function pathLengthOf(basicConstraints: Uint8Array | undefined): number {
   if (basicConstraints === undefined) return Infinity;
   const limit = partsOf(readOne(basicConstraints)).find(({ tag }) => tag === Tag.integer);
   if (limit === undefined) return Infinity;
-  if ((limit.content[0] ?? 0x80) >= 0x80) throw malformed("a path length is negative");
+  const isNegativeOrEmpty = (limit.content[0] ?? 0x80) >= 0x80;
+  if (isNegativeOrEmpty) throw malformed("a path length is negative");
   return Number.parseInt(hex(limit.content), 16);
 }
 

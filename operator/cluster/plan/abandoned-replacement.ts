@@ -1,16 +1,18 @@
 /**
- * Finishes a replacement that was abandoned after it had removed its member (operator-7). A replacement removes a member, and
- * then deletes its claim and pod so that a new member can join. An ordinary join cannot finish that work. The join would wait
- * forever, because a pod that cannot start with the old disk never reports whose disk that is.
+ * Finishes the replacement of a member if it was interrupted halfway. A replacement removes a member, and then deletes its claim
+ * (PersistentVolumeClaim) and pod so that a new member can join. Once the member is removed, the operation can only go forward
+ * (rule operator-7 in operator/DESIGN.md). An ordinary join cannot finish that work: it would wait forever for the pod to report
+ * which member's data it has, and the pod cannot start with the old disk.
  *
- * Without a quorum, it is unknown whether the member was removed. So the journal records every abandoned replacement until the
- * member list can be read.
+ * Without a quorum, the operator cannot tell whether the member was removed. So the journal records every abandoned replacement.
+ * Once the member list can be read, the operator either forgets the record or begins the replacement again.
  */
 import type { Action } from "../model/action.ts";
 import { type ClusterView, type MemberSlot, slotOf } from "../model/cluster-view.ts";
 import type { AbandonedReplacement, Journal, Operation } from "../model/journal.ts";
 import { begin, write } from "../model/step.ts";
 
+/** Returns the change to the journal that records this replacement as abandoned. */
 export function withAbandonedReplacement(
   { abandonedReplacements = [] }: Journal,
   { member, reason, memberId, claimUid, podUid }: Operation<"ReplaceMember">,
@@ -27,6 +29,7 @@ export function planAbandonedReplacementCleanup(view: ClusterView): Action | nul
   return kept.length === records.length ? null : write(view, withRecords(kept));
 }
 
+/** Begins an unfinished replacement again, and drops its record. */
 export function planUnfinishedReplacement(view: ClusterView): Action | null {
   const { abandonedReplacements: records = [] } = view.journal;
   const record = records.find((each) => isUnfinished(view, each));
@@ -41,7 +44,9 @@ export function isPartlyReplaced(view: ClusterView, { name }: MemberSlot): boole
   return records.some((record) => record.member === name && isUnfinished(view, record));
 }
 
+/** Whether the member is known to be removed, while its old claim still exists and is in the way of a new member. */
 function isUnfinished(view: ClusterView, record: AbandonedReplacement): boolean {
+  // A slot is an ordinal of the StatefulSet. Its `member` is null if the member list has no entry with its peer URL.
   const slot = slotOf(view, record.member);
   if (view.memberList === null || slot === null || slot.member !== null) return false;
   // After a scale-in, the retention policy decides about the claim.

@@ -1,12 +1,14 @@
 /**
- * Plans the repair of a store that an earlier release wrote. That release kept LevelDB's snapshots open across writes, and
- * LevelDB's merges can then leave two kinds of faults (see backend-10 and "Healing" in DESIGN.md).
+ * Plans the repair of a store that an earlier release wrote, before LevelDB opens it. That release kept LevelDB's snapshots (its
+ * read views) open across writes. LevelDB's merges of tables can then leave two kinds of faults (see backend-10 and "Healing" in
+ * ../DESIGN.md).
  *
  * A key is misplaced if its records are split between two tables, or if LevelDB would find an older one before the newest. The
  * repair writes the key again.
  *
- * A record is surplus if it was deleted and a merge has brought it back. That shows in the totals of its bucket: the number,
- * size, and digest of the records that the bucket should have. The repair deletes the record again.
+ * A record is surplus if it was deleted and a merge has brought it back. A bucket is all records of one kind, such as leases, and
+ * the store keeps totals for each: the number, size, and digest of its records. A surplus record makes the bucket differ from
+ * its totals. The repair deletes the record again.
  */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -102,10 +104,12 @@ async function planWrites(directory: string, logger: Logger): Promise<BackendOpe
   const misplaced = new Set<Key>(splitKeys(runs).map(toKey));
   const surplusKeys: Uint8Array[] = [];
   for (const bucket of BUCKETS) {
-    const [found, expected] = [totalsOf(counted, bucket), totalsOf(totals, bucket)];
+    const found = totalsOf(counted, bucket);
+    const expected = totalsOf(totals, bucket);
     const scan = bucketScan(directory, bucket, (key, value) => countRow(found, key, value));
+    // A key is shadowed if LevelDB would find an older record of it before the newest.
     scan.onShadowed = (key) => misplaced.add(toKey(key));
-    await finish(scan);
+    await scanToEnd(scan);
     if (found.equals(expected)) continue;
     const surplus = await findSurplus(directory, runs, bucket, { found, expected });
     if (surplus === null) {
@@ -138,37 +142,37 @@ async function findSurplus(
   { found, expected }: { readonly found: BucketTotals; readonly expected: BucketTotals },
 ): Promise<Uint8Array[] | null> {
   if (found.count <= expected.count) return null;
-  // The first record of each table is a suspect: a record that has come back stays first until its table is merged with the
-  // previous one.
+  // The search favors the first record of each table. A record that has just come back begins a table, and stays there until that
+  // table is merged with the previous one.
   const firstKeys = new Set(runs.flat().map(({ smallest }) => toKey(smallest)));
   const search = new SurplusSearch(found, expected);
-  await finish(
+  await scanToEnd(
     bucketScan(directory, bucket, (key, value) => {
-      const share = new BucketTotals();
-      countRow(share, key, value);
-      search.add(share, firstKeys.has(toKey(key)));
+      const recordTotals = new BucketTotals();
+      countRow(recordTotals, key, value);
+      search.add(recordTotals, firstKeys.has(toKey(key)));
     }),
   );
-  const places = search.find();
-  if (places === null) return null;
+  const surplusPositions = search.find();
+  if (surplusPositions === null) return null;
   // The search returns positions in the scan. Another scan finds their keys, and confirms that the other records add up.
   const keys: Uint8Array[] = [];
-  const rest = new BucketTotals();
-  let place = 0;
-  await finish(
+  const remainingTotals = new BucketTotals();
+  let position = 0;
+  await scanToEnd(
     bucketScan(directory, bucket, (key, value) => {
-      if (places.includes(place++)) keys.push(copyBytes(key));
-      else countRow(rest, key, value);
+      if (surplusPositions.includes(position++)) keys.push(copyBytes(key));
+      else countRow(remainingTotals, key, value);
     }),
   );
-  return rest.equals(expected) ? keys : null;
+  return remainingTotals.equals(expected) ? keys : null;
 }
 
 /** Returns the newest value of the key in the tables, or null if the key is deleted. */
 async function newestValue(directory: string, key: Uint8Array): Promise<Uint8Array | null> {
   const values: Uint8Array[] = [];
   const end = Buffer.concat([key, Uint8Array.of(0)]);
-  await finish(new TableScan(directory, key, end, (_, value) => values.push(copyBytes(value))));
+  await scanToEnd(new TableScan(directory, key, end, (_, value) => values.push(copyBytes(value))));
   return values[0] ?? null;
 }
 
@@ -185,8 +189,8 @@ function bucketScan(directory: string, bucket: Bucket, visit: RecordVisitor): Ta
 }
 
 /** Runs the scan to its end, and closes it. */
-async function finish(scan: TableScan): Promise<void> {
-  const isEnough = (): boolean => false;
-  const outcome = await scan.run(isEnough).finally(async () => scan.close());
+async function scanToEnd(scan: TableScan): Promise<void> {
+  const neverPause = (): boolean => false;
+  const outcome = await scan.run(neverPause).finally(async () => scan.close());
   if (outcome !== "ended") throw new QuorateError("storage", "A table of the store is missing");
 }

@@ -1,7 +1,10 @@
 /**
- * Reads a sorted run, which is a list of tables that do not overlap, record by record and without allocating objects (see
- * doc/table_format.md of LevelDB). The reader checks only that each record lies within its block. It skips the checksums of
- * blocks, because every record has its own CRC, and the totals of the bucket reveal a missing record.
+ * Reads LevelDB's table files without LevelDB, for `scan.ts` (see doc/table_format.md of LevelDB). A table consists of blocks,
+ * and a handle is the offset and size of a block. `RunReader` reads a sorted run, which is a list of tables that do not overlap,
+ * record by record and without allocating objects.
+ *
+ * The reader checks only that each record lies within its block. It skips the checksums of blocks, because every record has its
+ * own CRC, and a missing record shows in the totals (count, size, and digest) that the store keeps for each kind of record.
  */
 import { open, type FileHandle } from "node:fs/promises";
 
@@ -16,7 +19,7 @@ const MAGIC = 0xdb4775248b80fb57n;
 export const TRAILER_BYTES = 5;
 /** Size of one read: about 2 ms of work. */
 const CHUNK_BYTES = 256 * 1024;
-const TWO_32 = 2 ** 32;
+const BLOCK_BYTES_LIMIT = 2 ** 32;
 
 /** Adjacent blocks of a table. */
 interface Chunk {
@@ -37,7 +40,7 @@ export class RunReader extends BlockReader {
   #nextHandle = 0;
   #chunk: Chunk | null = null;
   /** The read of the next chunk, which runs while the caller works on the current one. */
-  #ahead: Promise<Chunk | null> | null = null;
+  #readAhead: Promise<Chunk | null> | null = null;
   #nextBlock = 0;
 
   /** Blocks with only keys below `from` are not read. */
@@ -55,18 +58,18 @@ export class RunReader extends BlockReader {
 
   /** Loads the next blocks; false at the end of the run. */
   async load(): Promise<boolean> {
-    this.#chunk = await (this.#ahead ?? this.#readChunk());
+    this.#chunk = await (this.#readAhead ?? this.#readChunk());
     this.#nextBlock = 0;
-    this.#ahead = null;
+    this.#readAhead = null;
     if (this.#chunk === null) return false;
-    this.#ahead = this.#readChunk();
+    this.#readAhead = this.#readChunk();
     // This prevents an unhandled rejection. The next `load` throws the error.
-    this.#ahead.catch(() => {});
+    this.#readAhead.catch(() => {});
     return true;
   }
 
   async close(): Promise<void> {
-    await this.#ahead?.catch(() => {});
+    await this.#readAhead?.catch(() => {});
     await this.#file?.close();
     this.#file = null;
   }
@@ -167,20 +170,21 @@ export async function readHandles(
   for (let at = 0; at < end;) {
     // An entry has three lengths: the bytes that its key shares with the previous key, the key's new bytes, and its value.
     // Each result has the number as `value`, and the offset after the number as `end`.
-    const shared = readVarint(index, at, end);
-    const fresh = shared === null ? null : readVarint(index, shared.end, end);
-    const length = fresh === null ? null : readVarint(index, fresh.end, end);
-    if (shared === null || fresh === null || length === null) throw fail();
-    const keyEnd = length.end + fresh.value;
-    if (keyEnd + length.value > end) throw fail();
-    key = Buffer.concat([key.subarray(0, shared.value), index.subarray(length.end, keyEnd)]);
+    const sharedLength = readVarint(index, at, end);
+    const newLength = sharedLength === null ? null : readVarint(index, sharedLength.end, end);
+    const valueLength = newLength === null ? null : readVarint(index, newLength.end, end);
+    if (sharedLength === null || newLength === null || valueLength === null) throw fail();
+    const keyStart = valueLength.end;
+    const keyEnd = keyStart + newLength.value;
+    if (keyEnd + valueLength.value > end) throw fail();
+    key = Buffer.concat([key.subarray(0, sharedLength.value), index.subarray(keyStart, keyEnd)]);
     // The key of an index entry is an upper bound of the keys in its block.
     const bound = key.subarray(0, key.length - KEY_TAIL_BYTES);
     if (Buffer.compare(bound, from) >= 0) {
       handles.push(readHandle(index, keyEnd, table));
       bounds.push(bound);
     }
-    at = keyEnd + length.value;
+    at = keyEnd + valueLength.value;
   }
   return handles;
 }
@@ -190,7 +194,7 @@ function readHandle(bytes: Buffer, at: number, table: LiveTable): BlockHandle & 
   const size = offset === null ? null : readVarint(bytes, offset.end, bytes.length);
   if (offset === null || size === null) throw damaged(table, "cannot read a block handle");
   const end = offset.value + size.value + TRAILER_BYTES;
-  if (end > table.size || size.value >= TWO_32) {
+  if (end > table.size || size.value >= BLOCK_BYTES_LIMIT) {
     throw damaged(table, "a block handle points beyond its end");
   }
   return { offset: offset.value, size: size.value, end: size.end };

@@ -1,10 +1,16 @@
 /**
- * Decides which files an archive no longer needs for its window, the period that must stay restorable. No other code deletes from
- * an archive, except for a snapshot that has just been found damaged. Pure.
+ * Decides which files an archive no longer needs for its window, the period that must stay restorable, such as the last week. No
+ * other code deletes from an archive, except for a snapshot that has just been found damaged. Pure.
  *
- * An archive has a history for each cluster's log. A history contains snapshots (bases), the log in segments, tails that record
- * how long the cluster stayed idle after an entry, and proofs, which are the results of test restores. A span is a period of a
- * history that can be restored without a gap.
+ * The cleanup in `bases.ts` picks an anchor, which is a snapshot from before the window, and deletes what precedes it.
+ *
+ * An archive has a folder for each cluster's log, called a history. A history contains:
+ * - bases, which are snapshots
+ * - segments, which hold the log
+ * - tails, which record how long the cluster stayed idle after an entry
+ * - proofs, which are the results of test restores
+ *
+ * A span is a period of a history that can be restored without a gap. Its `run` is the stretch of the log that covers it.
  */
 import { manifestKey } from "../layout.ts";
 import type { History, StoredBase, StoredFile } from "./inventory.ts";
@@ -33,12 +39,16 @@ export interface Anchor {
 export type Batch = readonly string[];
 
 /**
- * Returns the snapshots that are older than the window, the newest first. `lineage` has the spans of the cluster and of the
+ * Returns the snapshots that may serve as the anchor, the newest first. `lineage` has the spans of the cluster and of the
  * clusters that it has replaced, the oldest first.
  *
- * Any clock may be wrong, and all of them may be the clock of one machine. So a snapshot is old only if every clock says so, and
- * if enough snapshots have followed it to fill the window. That count is reliable, because a monotonic clock measures the time
- * between snapshots.
+ * The clocks of the archiver, the members, and the object store may be wrong, and may all be the clock of one machine. So a
+ * snapshot must pass three checks:
+ * - Enough snapshots have followed it to fill the window, such as 7 daily ones for a week. That count is reliable, because a
+ *   monotonic clock measures the time between snapshots.
+ * - By the object store's clock, it was written at least a window before the newest snapshot.
+ * - It can restore `sinceMs`, the earlier of the window's beginnings by the archiver's and the members' clocks. The caller checks
+ *   this.
  */
 export function anchorsOf(lineage: readonly Span[], window: Window): readonly Anchor[] {
   const { windowMs, everyMs, nowMs } = window;
@@ -50,32 +60,33 @@ export function anchorsOf(lineage: readonly Span[], window: Window): readonly An
   // The slice leaves out as many of the newest snapshots as it takes to fill the window, and at least one.
   return bases
     .slice(0, -Math.max(1, Math.floor(windowMs / everyMs)))
-    .filter(({ base }) => isOlder(base, storedSinceMs))
+    .filter(({ base }) => wasLastWrittenBy(base, storedSinceMs))
     .map((each) => ({ ...each, sinceMs, storedSinceMs }))
     .toReversed();
 }
 
 /**
- * Returns the keys to delete, in batches from old to new. If a retention policy protects a key, only the rest of that batch has
- * to wait. The caller must have read the anchor, and found that it restores the beginning of the window. The plan does not depend
- * on the files that it deletes, so after an interruption the next plan continues the work.
+ * Returns the keys to delete, in batches from old to new. If the object store's retention policy protects a key, only the rest of
+ * that batch has to wait. The caller must have read the anchor, and found that it restores the beginning of the window. The plan
+ * does not depend on the files that it deletes, so after an interruption the next plan continues the work.
  */
 export function planRemoval(
   histories: readonly History[],
   lineage: readonly Span[],
   anchor: Anchor,
 ): readonly Batch[] {
-  const from = lineage.indexOf(anchor.span);
-  const needed = new Set(lineage.slice(from).map(({ history }) => history.folder));
-  const ended = histories.filter(
-    (history) => !needed.has(history.folder) && isOlder(history, anchor.storedSinceMs),
+  const anchorAt = lineage.indexOf(anchor.span);
+  const neededFolders = new Set(lineage.slice(anchorAt).map(({ history }) => history.folder));
+  const obsoleteHistories = histories.filter(
+    (history) =>
+      !neededFolders.has(history.folder) && wasLastWrittenBy(history, anchor.storedSinceMs),
   );
-  const batches = ended.map(({ folder, keys }) => inOrder(keys, folder));
+  const batches = obsoleteHistories.map(({ folder, keys }) => inDeletionOrder(keys, folder));
   return [...batches, ...removalWithin(anchor)].filter((keys) => keys.length > 0);
 }
 
-function isOlder({ modifiedMs }: Pick<StoredFile, "modifiedMs">, sinceMs: number): boolean {
-  return modifiedMs !== null && modifiedMs <= sinceMs;
+function wasLastWrittenBy({ modifiedMs }: Pick<StoredFile, "modifiedMs">, timeMs: number): boolean {
+  return modifiedMs !== null && modifiedMs <= timeMs;
 }
 
 /**
@@ -83,7 +94,8 @@ function isOlder({ modifiedMs }: Pick<StoredFile, "modifiedMs">, sinceMs: number
  */
 function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): readonly Batch[] {
   const { folder, tails, proofs } = history;
-  const isOld = (file: Pick<StoredFile, "modifiedMs">): boolean => isOlder(file, storedSinceMs);
+  const isOld = (file: Pick<StoredFile, "modifiedMs">): boolean =>
+    wasLastWrittenBy(file, storedSinceMs);
   const bases = history.bases.filter(
     (each, at) => (at < history.bases.indexOf(base) || !each.isComplete) && isOld(each),
   );
@@ -93,7 +105,7 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
   const isObsolete = (index: number, at: number): boolean =>
     index < base.index || tails[at + 1]?.index === index;
   return [
-    bases.flatMap(({ keys }) => inOrder(keys, folder)),
+    bases.flatMap(({ keys }) => inDeletionOrder(keys, folder)),
     segments.map((segment) => segmentKey(folder, segment)),
     tails.filter((tail, at) => isObsolete(tail.index, at) && isOld(tail)).map(({ key }) => key),
     proofs
@@ -107,11 +119,11 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
  * Sorts keys for deletion. Manifests go first, so that a partly deleted snapshot does not look complete. The origin, the file
  * that describes the history, goes last.
  */
-function inOrder(keys: readonly string[], history: string): readonly string[] {
+function inDeletionOrder(keys: readonly string[], historyFolder: string): readonly string[] {
   const rank = (key: string): number => {
     const isManifest = key.endsWith(manifestKey(""));
     if (isManifest) return 0;
-    return key === originKey(history) ? 2 : 1;
+    return key === originKey(historyFolder) ? 2 : 1;
   };
   return keys.toSorted((a, b) => rank(a) - rank(b));
 }

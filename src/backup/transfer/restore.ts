@@ -1,7 +1,7 @@
 /**
- * `transfer restore` builds the data directory of the restored cluster's first member from a stored snapshot. `transfer
- * restore-copy` builds it from a copied volume, which holds the data of a member of another cluster. A restore uses these files
- * beside the data directory `D` on the mounted volume:
+ * Implements the commands that the operator's restore Jobs run. `transfer restore` builds the data directory of the restored
+ * cluster's first member from a stored snapshot. `transfer restore-copy` builds it from a copied volume, which holds the data of
+ * a member of another cluster. A restore uses these files beside the data directory `D` on the mounted volume:
  *
  * ```
  * D                    data directory of the member
@@ -34,9 +34,12 @@ export interface StoredSnapshot {
   readonly describe: () => Promise<SnapshotInfo>;
 }
 
-/** A snapshot with the log after it. */
+/** A snapshot from an archive, with the log after it. */
 export interface StoredLog {
-  /** Copies the snapshot and the log to `folder`. First calls `checkSpace` with the size of the snapshot. */
+  /**
+   * Copies the snapshot and the log to `folder`, and returns their paths as `base` and `log`. First calls `checkSpace` with the
+   * size of the snapshot.
+   */
   readonly fetch: (
     folder: string,
     checkSpace: (bytes: number) => Promise<void>,
@@ -81,9 +84,9 @@ type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
 
 export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
   const { dataDir, nonce, log } = options;
-  // The previous data are not kept if they exist elsewhere: in the VolumeSnapshot from which this volume was copied, or in the
-  // cluster that the restored one will follow. They may share files with the new data through hard links, and would take space of
-  // their own once the member replaces those files.
+  // The previous data are deleted if they exist elsewhere: in the VolumeSnapshot from which this volume was copied, or in the
+  // cluster that the restored one will follow. Keeping them would cost space later. The previous and the new data may share files
+  // through hard links, but only until the member replaces those files.
   const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
   let marker = await readMarker(dataDir);
   if (marker?.nonce !== nonce) {
@@ -120,7 +123,7 @@ async function replaceData(target: Target, marker: Marker): Promise<RestoreResul
   await swap(target, dropsPrevious);
   // Also if an earlier attempt made the renames: it may have been killed before they were durable.
   await syncDirectory(dirname(dataDir));
-  if (dropsPrevious) await rm(asideOf(target), { recursive: true, force: true });
+  if (dropsPrevious) await rm(previousDirOf(target), { recursive: true, force: true });
   await writeMarker(dataDir, { nonce, phase: "done", result });
   await rm(workDirOf(target), { recursive: true, force: true });
   log(`restored ${dataDir}: cluster ${result.clusterId}, revision ${result.revision}`);
@@ -131,7 +134,7 @@ function workDirOf({ dataDir, nonce }: Target): string {
   return workDirPrefix(dataDir) + nonce;
 }
 
-function asideOf({ dataDir, nonce }: Target): string {
+function previousDirOf({ dataDir, nonce }: Target): string {
   return `${dataDir}.before-${nonce}`;
 }
 
@@ -219,24 +222,25 @@ async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<vo
 }
 
 /** Replaces the data directory with the new one. Continues if an earlier attempt was interrupted. */
-async function swap(options: Target, dropsPrevious: boolean): Promise<void> {
-  const { dataDir, log } = options;
-  const built = join(workDirOf(options), "data");
-  const aside = asideOf(options);
+async function swap(target: Target, dropsPrevious: boolean): Promise<void> {
+  const { dataDir, log } = target;
+  const built = join(workDirOf(target), "data");
+  const previousDir = previousDirOf(target);
   // The work directory stays until the marker says "done". If it is gone, the old data must not pass for the restored ones.
   if (!(await exists(dirname(built))))
     throw new TransferError("NotFound", `the restored data in ${built} was deleted`);
   const isAlreadySwapped = !(await exists(built));
   if (isAlreadySwapped) return;
   if (await exists(dataDir)) {
-    if (await exists(aside))
+    // If an earlier attempt has already moved the data directory away, this one is not the previous data.
+    if (await exists(previousDir))
       throw new TransferError(
         "VolumeInUse",
         `${dataDir} was created by another process during the restore`,
       );
     if (!dropsPrevious && (await hasData(dataDir)))
-      log(`keeping the previous data of ${dataDir} in ${aside}`);
-    await rename(dataDir, aside);
+      log(`keeping the previous data of ${dataDir} in ${previousDir}`);
+    await rename(dataDir, previousDir);
   }
   await rename(built, dataDir);
 }

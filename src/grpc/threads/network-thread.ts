@@ -3,7 +3,8 @@
  * bytes with the main thread, here called "the event loop", which handles HTTP. They travel as records through two ring buffers
  * in shared memory, one for each direction.
  *
- * Other threads listen on the same addresses: the kernel distributes the connections.
+ * The records identify connections and listeners by number (see protocol.ts). `network-threads.ts` starts several such threads.
+ * They listen on the same addresses, and the kernel distributes the connections among them.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
@@ -26,13 +27,17 @@ import {
   type Rejection,
 } from "./protocol.ts";
 
-/** The thread tells the event loop how much a client has taken once that has grown by this many bytes. */
-const REPORT_BYTES = 65_536;
-/** Once this many bytes wait for the event loop, the thread stops reading from all its sockets. */
+/**
+ * Bytes that are written to a socket count as "taken" by the client once they have left the socket's write buffer. The thread
+ * tells the event loop whenever the client has taken this many more.
+ */
+const TAKEN_REPORT_BYTES = 65_536;
+/** Once this many bytes wait for room in the ring to the event loop, the thread stops reading from all its sockets. */
 const WAITING_BYTES_MAX = 4_194_304;
 /**
- * A connection is read in steps of this size. It is paused while its last two steps still wait for the event loop, so that it
- * does not delay the connections whose data come behind them.
+ * Keeps one fast sender from filling the ring, where the data of all other connections would wait behind its own. The bytes read
+ * from a connection are counted in steps of this size. If step 5 is complete before the event loop has received step 4, the
+ * socket is paused until step 4 has arrived.
  */
 const STEP_BYTES = 131_072;
 
@@ -55,19 +60,19 @@ interface ThreadConnection {
   reportedBytes: number;
   /** Called after each write. */
   readonly onWritten: () => void;
-  /** The event loop wants no data now. */
-  isPaused: boolean;
+  /** The event loop has asked the thread to stop reading this connection. */
+  isPausedByLoop: boolean;
   /** Bytes read in the current step: see `STEP_BYTES`. */
   stepBytes: number;
   /** The position in the ring (its `sentBytes`) at which the previous step ended. */
-  stepMark: number;
-  /** The socket is paused, because the event loop has not taken its last two steps yet. */
-  isAhead: boolean;
+  lastStepEnd: number;
+  /** The socket is paused until the event loop has received its previous step: see `STEP_BYTES`. */
+  isAheadOfLoop: boolean;
 }
 
 class NetworkThread {
   readonly #data: ThreadData["networkThread"];
-  readonly #sockets: Int32Array;
+  readonly #sharedSocketCount: Int32Array;
   readonly #crowding: Crowding;
   readonly #toLoop: RingSender;
   readonly #fromLoop: RingReceiver;
@@ -76,10 +81,10 @@ class NetworkThread {
   readonly #tlsListeners: TlsServer[] = [];
   #lastConnection = 0;
   #isPublishScheduled = false;
-  /** All sockets are paused, because the event loop does not keep up. */
-  #isFull = false;
-  readonly #onReleased = (): void => {
-    Atomics.sub(this.#sockets, 0, 1);
+  /** All sockets are paused, because the event loop does not keep up: see `WAITING_BYTES_MAX`. */
+  #isBackloggedToLoop = false;
+  readonly #onSocketClosed = (): void => {
+    Atomics.sub(this.#sharedSocketCount, 0, 1);
     this.#send(Kind.released, 0);
   };
   readonly #publish = (): void => {
@@ -89,9 +94,9 @@ class NetworkThread {
 
   constructor(data: ThreadData["networkThread"]) {
     this.#data = data;
-    this.#sockets = new Int32Array(data.sockets);
-    this.#crowding = new Crowding(data.limits, () => Atomics.load(this.#sockets, 0));
-    this.#toLoop = new RingSender(data.toLoop, () => this.#onRoom());
+    this.#sharedSocketCount = new Int32Array(data.sockets);
+    this.#crowding = new Crowding(data.limits, () => Atomics.load(this.#sharedSocketCount, 0));
+    this.#toLoop = new RingSender(data.toLoop, () => this.#onBacklogCleared());
     this.#fromLoop = new RingReceiver(data.toThread, (kind, connection, payload) =>
       this.#onRecord(kind, connection, payload),
     );
@@ -115,7 +120,8 @@ class NetworkThread {
       else if (tls?.allowPlaintext === true) this.#detectTls(socket, listener, queue);
       else queue.push(socket);
     });
-    const queue = tls === null ? null : this.#secure(listener, tls.options);
+    // The sockets that wait for a TLS handshake. The callback above uses `queue`, but runs only after `listenOn`.
+    const queue = tls === null ? null : this.#setUpTls(listener, tls.options);
     const reusePort = true;
     await listenOn(server, at, reusePort);
     // The process may have too many open files, for example. The next connection can succeed.
@@ -138,7 +144,7 @@ class NetworkThread {
   }
 
   /** Sets up TLS for the listener with this number. Returns the queue in which its sockets wait for their handshakes. */
-  #secure(listener: number, options: TlsOptions): HandshakeQueue {
+  #setUpTls(listener: number, options: TlsOptions): HandshakeQueue {
     const secure = createTlsListener(
       {
         options,
@@ -163,13 +169,13 @@ class NetworkThread {
   /** Counts a new socket. Returns false, and closes it, if all threads together have too many. */
   #admit(socket: Socket): boolean {
     socket.on("error", ignore);
-    if (Atomics.add(this.#sockets, 0, 1) >= this.#data.limits.connectionsMax) {
-      Atomics.sub(this.#sockets, 0, 1);
+    if (Atomics.add(this.#sharedSocketCount, 0, 1) >= this.#data.limits.connectionsMax) {
+      Atomics.sub(this.#sharedSocketCount, 0, 1);
       socket.destroy();
       this.#send(Kind.refused, 0);
       return false;
     }
-    socket.once("close", this.#onReleased);
+    socket.once("close", this.#onSocketClosed);
     keepAlive(socket);
     this.#send(Kind.accepted, 0);
     return true;
@@ -187,12 +193,15 @@ class NetworkThread {
       socket.allowHalfOpen,
     );
     // To read into a reused buffer, `readInPlace` may replace the socket object. The replacement has no listeners yet.
-    replacement?.on("error", ignore).once("close", this.#onReleased);
+    replacement?.on("error", ignore).once("close", this.#onSocketClosed);
     this.#passToLoop(replacement ?? socket, listener, null, waitedMs);
     if (first !== null) this.#onBytes(connection, first);
   }
 
-  /** Numbers the connection, announces it to the event loop, and forwards its bytes and events from now on. */
+  /**
+   * Numbers the connection, announces it to the event loop, and forwards its bytes and events from now on. `waitedMs` is how long
+   * the thread has already waited for the client's first byte.
+   */
   #passToLoop(socket: Socket, listener: number, tls: TLSSocket | null, waitedMs: number): void {
     const connection = nextConnection(this.#lastConnection, this.#connections);
     this.#lastConnection = connection;
@@ -201,10 +210,10 @@ class NetworkThread {
       givenBytes: 0,
       reportedBytes: 0,
       onWritten: () => this.#onWritten(connection, state),
-      isPaused: false,
+      isPausedByLoop: false,
       stepBytes: 0,
-      stepMark: 0,
-      isAhead: false,
+      lastStepEnd: 0,
+      isAheadOfLoop: false,
     };
     this.#connections.set(connection, state);
     const opening: Opening = {
@@ -228,7 +237,7 @@ class NetworkThread {
       this.#connections.delete(connection);
       this.#send(Kind.closed, connection);
     });
-    if (this.#isFull) socket.pause();
+    if (this.#isBackloggedToLoop) socket.pause();
     else socket.resume();
   }
 
@@ -237,34 +246,35 @@ class NetworkThread {
     this.#publishSoon();
     const state = this.#connections.get(connection);
     if (state !== undefined) this.#countStep(state, chunk.length);
-    if (this.#isFull || this.#toLoop.waitingBytes < WAITING_BYTES_MAX) return;
-    this.#isFull = true;
+    if (this.#isBackloggedToLoop || this.#toLoop.waitingBytes < WAITING_BYTES_MAX) return;
+    this.#isBackloggedToLoop = true;
     for (const { socket } of this.#connections.values()) socket.pause();
   }
 
-  /** At the end of each step, pauses the socket until the event loop has taken the previous step. */
+  /** At the end of each step, pauses the socket until the event loop has received the previous step. */
   #countStep(state: ThreadConnection, bytes: number): void {
     state.stepBytes += bytes;
-    if (state.stepBytes < STEP_BYTES || state.isAhead) return;
-    const previousStepEnd = state.stepMark;
+    if (state.stepBytes < STEP_BYTES || state.isAheadOfLoop) return;
+    const previousStepEnd = state.lastStepEnd;
     state.stepBytes = 0;
-    state.stepMark = this.#toLoop.sentBytes;
+    state.lastStepEnd = this.#toLoop.sentBytes;
     if (this.#toLoop.hasDelivered(previousStepEnd)) return;
-    state.isAhead = true;
+    state.isAheadOfLoop = true;
     state.socket.pause();
     void this.#toLoop.untilDelivered(previousStepEnd).then(() => {
-      state.isAhead = false;
+      state.isAheadOfLoop = false;
       this.#maybeResume(state);
     });
   }
 
-  #maybeResume({ socket, isPaused, isAhead }: ThreadConnection): void {
-    if (!this.#isFull && !isPaused && !isAhead) socket.resume();
+  #maybeResume({ socket, isPausedByLoop, isAheadOfLoop }: ThreadConnection): void {
+    if (!this.#isBackloggedToLoop && !isPausedByLoop && !isAheadOfLoop) socket.resume();
   }
 
-  #onRoom(): void {
-    if (!this.#isFull) return;
-    this.#isFull = false;
+  /** Called when all records that had to wait are in the ring. */
+  #onBacklogCleared(): void {
+    if (!this.#isBackloggedToLoop) return;
+    this.#isBackloggedToLoop = false;
     for (const state of this.#connections.values()) this.#maybeResume(state);
   }
 
@@ -276,10 +286,12 @@ class NetworkThread {
   #publishSoon(): void {
     if (this.#isPublishScheduled) return;
     this.#isPublishScheduled = true;
-    // After all sockets that are readable now.
+    // Publishing lets the event loop see the new records. It happens once, after all sockets that are readable now have been
+    // read.
     setImmediate(this.#publish);
   }
 
+  /** Handles a record from the event loop. */
   #onRecord(kind: number, connection: number, payload: Buffer): void {
     if (kind === Kind.stop) {
       this.#stop();
@@ -294,11 +306,11 @@ class NetworkThread {
     } else if (kind === Kind.end) socket.end(() => this.#send(Kind.end, connection));
     else if (kind === Kind.destroy) socket.destroy();
     else if (kind === Kind.pause) {
-      state.isPaused = true;
+      state.isPausedByLoop = true;
       socket.pause();
     } else {
       // The remaining kind is `resume`.
-      state.isPaused = false;
+      state.isPausedByLoop = false;
       this.#maybeResume(state);
     }
   }
@@ -323,7 +335,7 @@ class NetworkThread {
   /** Tells the event loop how much the client has taken. */
   #onWritten(connection: number, state: ThreadConnection): void {
     const taken = state.givenBytes - state.socket.writableLength - state.reportedBytes;
-    if (taken < REPORT_BYTES) return;
+    if (taken < TAKEN_REPORT_BYTES) return;
     state.reportedBytes += taken;
     const bytes = Buffer.allocUnsafe(4);
     bytes.writeInt32LE(taken);

@@ -1,9 +1,14 @@
 /**
- * Turns evidence into findings. It is pure: the same evidence gives the same findings.
+ * Turns the evidence that `quorate ctl doctor` has collected into the findings of its report. It is pure: the same evidence gives
+ * the same findings.
  *
- * First, the rules find faults. `correlate` then turns each fault into an incident, by attaching the elections and the harms
- * (failed calls, slow calls, and ended leases) that the fault explains. Finally, a run of similar incidents becomes one finding.
- * An incident whose severity is null is too small for a finding. The last finding is a summary of what was checked.
+ * 1. The rules find faults, such as a slow disk.
+ * 2. `correlate` turns each fault into an incident, by attaching the elections and the harms that the fault explains. Harms are
+ *    failed calls, slow calls, and ended leases.
+ * 3. Those consequences may raise the incident's severity. An incident whose severity stays null is too small for a finding.
+ * 4. A series of similar incidents becomes one finding.
+ *
+ * The last finding is a summary of what was checked.
  */
 import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
@@ -15,7 +20,7 @@ import { correlate, type Election, type Incident, isWidespread } from "./correla
 import { coverageOf } from "./coverage.ts";
 import { eventFaults } from "./event-rules.ts";
 import type { Evidence } from "./evidence.ts";
-import { type FaultKind, joined, runsOf, sum } from "./fault.ts";
+import { type Fault, type FaultKind, joined, runsOf, sum } from "./fault.ts";
 import { withImpairments } from "./impairment-rules.ts";
 import { linkFaults } from "./link-rules.ts";
 import { spaceFaults } from "./space-rules.ts";
@@ -23,20 +28,23 @@ import { standingFaults } from "./standing-rules.ts";
 import { stateFaults } from "./state-rules.ts";
 import { counted, list } from "./words.ts";
 
-/** Repetitions of a fault are one run, and so one finding, if at most this much time lies between them. */
+/** Repetitions of a fault are one series, and so one finding, if at most this much time lies between them. */
 const REPETITION_MS = 600_000;
-/** Within a run, incidents count as one episode if at most this much time lies between them. */
+/** Within a series, incidents count as one episode if at most this much time lies between them. */
 const SAME_EPISODE_MS = 1_000;
 /** The most findings of one kind about the same member or links. */
 const FINDINGS_MAX = 5;
 /** Fewer failed calls are ignored. A few calls fail at every restart, and for clients with short timeouts. */
-const FAILED_CALLS = 20;
+const FAILED_CALLS_MIN = 20;
 /** A heavy caller (a client that causes much of the load) is to blame only if at least this many calls were slow. */
-const SLOW_CALLS = 20;
-/** The slow calls must also be this share of the number of the heavy caller's own calls, which is the `weight` of its fault. */
+const SLOW_CALLS_MIN = 20;
+/**
+ * The slow calls must also reach this share of the heavy caller's own calls, which the `weight` of its fault counts. For example,
+ * a client that made 5,000 calls is to blame only if 500 calls were slow.
+ */
 const SLOW_CALLS_SHARE = 0.1;
 /** If too few calls failed for a finding, the summary still mentions the latest faults of these kinds. */
-const FAILURES: readonly FaultKind[] = ["failedCalls", "failingClient"];
+const CALL_FAILURE_KINDS: readonly FaultKind[] = ["failedCalls", "failingClient"];
 const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
 /** Ongoing faults of these kinds are usually caused by something else. The most general kinds come last. */
@@ -55,7 +63,7 @@ const SYMPTOMS: readonly FaultKind[] = [
 /**
  * These kinds are listed before other causes, because each explains some of those, such as a member that is down or a slow disk.
  */
-const ROOTS: readonly FaultKind[] = ["noQuorum", "differs", "throttled", "memory", "paused"];
+const ROOT_CAUSES: readonly FaultKind[] = ["noQuorum", "differs", "throttled", "memory", "paused"];
 
 interface Ranked {
   readonly finding: Finding;
@@ -65,21 +73,17 @@ interface Ranked {
 
 export function judge(evidence: Evidence): Diagnosis {
   const { unixMs, sinceUnixMs } = evidence;
-  const rules = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults, lockFaults];
-  const memberFaults = rules.flatMap((faultsOf) => faultsOf(evidence));
-  const faults = withImpairments(evidence, [
-    ...memberFaults,
-    ...linkFaults(evidence, memberFaults),
-  ]);
-  const recent = correlate(evidence, faults)
+  const recent = correlate(evidence, findFaults(evidence))
     .map((incident) => ({ ...incident, severity: severityOf(incident) }))
-    .filter((one) => one.isOngoing || lastMs(one) >= sinceUnixMs);
+    .filter((one) => one.isOngoing || endWithElectionsMs(one) >= sinceUnixMs);
   const incidents = recent.filter(({ severity }) => severity !== null);
   const minorFailures = recent
-    .filter(({ kind, severity }) => severity === null && FAILURES.includes(kind))
+    .filter(({ kind, severity }) => severity === null && CALL_FAILURE_KINDS.includes(kind))
     .toSorted((a, b) => b.untilMs - a.untilMs)
     .slice(0, FINDINGS_MAX);
   const { findings, gaps } = findingsOf(incidents);
+  // The summary must not claim that nothing was found for these kinds. A fault may name a second kind that it implies
+  // (`related`).
   const foundKinds = [...incidents, ...minorFailures].flatMap(({ kind, related = kind }) => [
     kind,
     related,
@@ -91,14 +95,20 @@ export function judge(evidence: Evidence): Diagnosis {
   return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
 }
 
+function findFaults(evidence: Evidence): readonly Fault[] {
+  const rules = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults, lockFaults];
+  const memberFaults = rules.flatMap((faultsOf) => faultsOf(evidence));
+  return withImpairments(evidence, [...memberFaults, ...linkFaults(evidence, memberFaults)]);
+}
+
 /** Merges similar incidents into findings, the most urgent first. `gaps` says what was left out because of `FINDINGS_MAX`. */
 function findingsOf(incidents: readonly Incident[]): { findings: Finding[]; gaps: string[] } {
   const ranked: Ranked[] = [];
   const gaps: string[] = [];
   const groups = Map.groupBy(incidents, (one) => `${one.kind} ${one.subject ?? subjectOf(one)}`);
   for (const alike of groups.values()) {
-    // The runs are reversed, so that the newest are kept among equally urgent ones.
-    const merged = runsOf(alike, REPETITION_MS).map(rankedOf).toReversed().toSorted(byUrgency);
+    // The series are reversed, so that the newest are kept among equally urgent ones.
+    const merged = runsOf(alike, REPETITION_MS).map(mergeSeries).toReversed().toSorted(byUrgency);
     ranked.push(...merged.slice(0, FINDINGS_MAX));
     const [first] = alike;
     if (first !== undefined && merged.length > FINDINGS_MAX)
@@ -124,66 +134,72 @@ function byUrgency(a: Ranked, b: Ranked): number {
   );
 }
 
-/** Returns a negative depth for `ROOTS`, 0 for other causes, and a positive one for symptoms, each in the order of its list. */
+/**
+ * Returns the place of an incident among equally urgent ones: below 0 for `ROOT_CAUSES`, 0 for other causes, and above 0 for
+ * `SYMPTOMS`. Within each of the two lists, the depth grows with the position.
+ */
 function depthOf({ kind, isSymptom = SYMPTOMS.includes(kind) }: Incident): number {
   if (isSymptom) return 1 + Math.max(0, SYMPTOMS.indexOf(kind));
-  return ROOTS.includes(kind) ? ROOTS.indexOf(kind) - ROOTS.length : 0;
+  return ROOT_CAUSES.includes(kind) ? ROOT_CAUSES.indexOf(kind) - ROOT_CAUSES.length : 0;
 }
 
-function lastMs(incident: Incident): number {
+function endWithElectionsMs(incident: Incident): number {
   return joined([incident, ...incident.elections]).untilMs;
 }
 
-function countOf({ harms }: Pick<Incident, "harms">, kind: string): number {
+function countHarms({ harms }: Pick<Incident, "harms">, kind: string): number {
   return sum(harms, (event) => (event.kind === kind ? Math.max(1, event.count) : 0));
 }
 
 /** Returns the incident's severity, raised by its consequences: ended leases, elections, and failed or slow calls. */
 function severityOf(incident: Incident): Incident["severity"] {
   const { kind, severity, elections, weight = 0 } = incident;
-  const hasFailed = countOf(incident, "failedCalls") >= FAILED_CALLS;
-  if (countOf(incident, "leaseEnded") > 0) return "problem";
+  const hasFailedCalls = countHarms(incident, "failedCalls") >= FAILED_CALLS_MIN;
+  if (countHarms(incident, "leaseEnded") > 0) return "problem";
   // A clean restart was intended, so it matters only if it caused an election and failed calls.
-  if (kind === "restarted") return hasFailed && elections.length > 0 ? "warning" : null;
+  if (kind === "restarted") return hasFailedCalls && elections.length > 0 ? "warning" : null;
   // The kind "election" is an election without a known cause. It is a problem only if calls failed too.
-  if (elections.length > 0 && (kind !== "election" || hasFailed)) return "problem";
-  if (hasFailed) return severity === null ? "warning" : "problem";
-  const slowCalls = kind === "heavyCaller" ? countOf(incident, "slowCalls") : 0;
-  const hasSlowed =
-    slowCalls >= Math.max(SLOW_CALLS, SLOW_CALLS_SHARE * weight) ||
+  if (elections.length > 0 && (kind !== "election" || hasFailedCalls)) return "problem";
+  if (hasFailedCalls) return severity === null ? "warning" : "problem";
+  const slowCalls = kind === "heavyCaller" ? countHarms(incident, "slowCalls") : 0;
+  const hasSlowedCalls =
+    slowCalls >= Math.max(SLOW_CALLS_MIN, SLOW_CALLS_SHARE * weight) ||
     incident.harms.some((event) => event.kind === "slowCalls" && isWidespread(event));
-  return severity ?? (hasSlowed ? "warning" : null);
+  return severity ?? (hasSlowedCalls ? "warning" : null);
 }
 
-/** Returns the finding for a run of incidents. The gravest incident describes the run, and ongoing incidents take precedence. */
-function rankedOf(run: readonly Incident[]): Ranked {
+/**
+ * Returns the finding for a series of incidents. One incident describes the series: an ongoing one if there is any, then the
+ * gravest, then the largest.
+ */
+function mergeSeries(series: readonly Incident[]): Ranked {
   const gravityOf = ({ severity }: Incident): number => GRAVITY[severity ?? "ok"];
-  const [first] = run.toSorted(
+  const [first] = series.toSorted(
     (a, b) =>
       Number(b.isOngoing) - Number(a.isOngoing) ||
       gravityOf(b) - gravityOf(a) ||
       (b.weight ?? 0) - (a.weight ?? 0),
   );
   const gravest = assertDefined(first, "a run is not empty");
-  return { finding: findingOf(run, gravest), depth: gravest.isOngoing ? depthOf(gravest) : 0 };
+  return { finding: findingOf(series, gravest), depth: gravest.isOngoing ? depthOf(gravest) : 0 };
 }
 
-function findingOf(run: readonly Incident[], gravest: Incident): Finding {
+function findingOf(series: readonly Incident[], gravest: Incident): Finding {
   const { kind, member } = gravest;
-  const dated = run.filter(({ isUndated }) => isUndated !== true);
+  const dated = series.filter(({ isUndated }) => isUndated !== true);
   const episodes = dated.length === 0 ? [] : runsOf(dated, SAME_EPISODE_MS);
-  const { fromMs, untilMs, isOngoing } = joined(run);
-  const again = `There were ${episodes.length} such episodes in ${span(untilMs - fromMs)}.`;
+  const { fromMs, untilMs, isOngoing } = joined(series);
+  const episodesText = `There were ${episodes.length} such episodes in ${span(untilMs - fromMs)}.`;
   const [effect, remedy] = ADVICE[kind];
   return {
-    severity: run.some(({ severity }) => severity === "problem") ? "problem" : "warning",
+    severity: series.some(({ severity }) => severity === "problem") ? "problem" : "warning",
     kind,
     member,
     unixMs: dated.length === 0 ? null : Math.round(joined(dated).fromMs),
     isOngoing,
     // A cause may have several lines, and the sentence goes at the end of the first.
-    cause: episodes.length > 1 ? gravest.cause.replace(/$/m, ` ${again}`) : gravest.cause,
-    effect: effectOf(run, gravest.effect ?? effect, isOngoing),
+    cause: episodes.length > 1 ? gravest.cause.replace(/$/m, ` ${episodesText}`) : gravest.cause,
+    effect: effectOf(series, gravest.effect ?? effect, isOngoing),
     remedy: gravest.remedy ?? remedy,
   };
 }
@@ -192,21 +208,21 @@ function findingOf(run: readonly Incident[], gravest: Incident): Finding {
  * Returns the text about the observed effects. `defaultEffect` says what such a fault can do. It is added only while the fault
  * lasts, or if nothing was observed.
  */
-function effectOf(run: readonly Incident[], defaultEffect: string, isOngoing: boolean): string {
-  const all = { harms: run.flatMap(({ harms }) => harms) };
+function effectOf(series: readonly Incident[], defaultEffect: string, isOngoing: boolean): string {
+  const all = { harms: series.flatMap(({ harms }) => harms) };
   // A finding about calls already has their number in its cause.
   const callsToMention = (calls: FaultKind): number =>
-    run[0]?.kind === calls ? 0 : countOf(all, calls);
+    series[0]?.kind === calls ? 0 : countHarms(all, calls);
   const counts = [
     [callsToMention("failedCalls"), "call", "failed"],
     [callsToMention("slowCalls"), "call", "took long"],
-    [countOf(all, "leaseEnded"), "lease", "ended"],
+    [countHarms(all, "leaseEnded"), "lease", "ended"],
   ] as const;
   const suffered = counts
     .filter(([count]) => count > 0)
     .map(([count, noun, verb]) => `${counted(count, noun)} ${verb}`);
   const observed = [
-    ...electionText(run.flatMap(({ elections }) => elections)),
+    ...electionText(series.flatMap(({ elections }) => elections)),
     ...(suffered.length === 0
       ? []
       : [`Meanwhile, ${new Intl.ListFormat("en-US").format(suffered)}.`]),

@@ -1,17 +1,18 @@
 /**
- * Checks whether a stored object has a `deletionTimestamp`. Unlike decoding, this check is cheap enough to run on every value.
+ * Checks whether a stored Kubernetes object has a `deletionTimestamp`. `quorate ctl undo` looks for such objects, because
+ * Kubernetes would delete them again. Unlike decoding, this check is cheap enough to run on every value.
  */
 import { openReader } from "../../api/reader.ts";
 import { encodingOf } from "../value.ts";
 import { uncompressed } from "./compression.ts";
 import { fieldsAt } from "./tree.ts";
 
-const NAME = "deletionTimestamp";
+const FIELD_NAME = "deletionTimestamp";
 /** The protobuf field numbers that lead to it: the envelope's object, the object's metadata, and `deletionTimestamp`. */
-const PATH = [2, 1, 9];
-/** Protobuf's wire type for a length-delimited field, such as a nested message. */
-const SIZED = 2;
-const NO_NUMBERS: ReadonlySet<number> = new Set();
+const FIELD_PATH = [2, 1, 9];
+/** Protobuf's wire type for a nested message. A field's tag is its number times 8, plus its wire type. */
+const MESSAGE_WIRE_TYPE = 2;
+const NO_FIELD_NUMBERS: ReadonlySet<number> = new Set();
 
 /** Whether the value is an object with a `deletionTimestamp`. False for an encrypted or damaged object. */
 export async function isMarkedForDeletion(value: Uint8Array): Promise<boolean> {
@@ -19,10 +20,12 @@ export async function isMarkedForDeletion(value: Uint8Array): Promise<boolean> {
   if (bytes === null) return false;
   const encoding = encodingOf(bytes);
   try {
-    if (encoding === "kubernetes-protobuf") return hasField(bytes.subarray(4), PATH);
-    if (encoding === null || !bytes.includes(NAME)) return false;
+    // The envelope follows the four magic bytes "k8s\0".
+    if (encoding === "kubernetes-protobuf") return hasField(bytes.subarray(4), FIELD_PATH);
+    // The other encodings spell out field names, so a value without this name need not be decoded.
+    if (encoding === null || !bytes.includes(FIELD_NAME)) return false;
     const stored = await (await import("./object.ts")).decodeObject(encoding, bytes);
-    return typeof fieldsAt(stored?.object, "metadata")[NAME] === "string";
+    return typeof fieldsAt(stored?.object, "metadata")[FIELD_NAME] === "string";
   } catch {
     return false;
   }
@@ -34,8 +37,8 @@ function hasField(message: Uint8Array, [number, ...rest]: readonly number[]): bo
   const reader = openReader(message, 0, message.length);
   while (reader.at < reader.end) {
     const tag = reader.tag();
-    if (tag === number * 8 + SIZED) return hasField(reader.bytes(), rest);
-    reader.skip(tag, NO_NUMBERS);
+    if (tag === number * 8 + MESSAGE_WIRE_TYPE) return hasField(reader.bytes(), rest);
+    reader.skip(tag, NO_FIELD_NUMBERS);
   }
   return false;
 }
