@@ -1,9 +1,14 @@
 /**
- * Decides whether one of two members has forgotten data, because it runs on an empty disk or on an older copy. Pure.
+ * When two members exchange handshakes, decides whether one of them has forgotten data, because it runs on an empty disk or on an
+ * older copy. The functions have no side effects. DESIGN.md has the rules.
  *
- * Each member reports its standing, which describes its disk, and its sighting of the other member, which is what it has last
- * seen of that member's disk. Both members therefore reach the same verdict. A standing lists the member's recent runs. A run is
- * one lifetime of the process, and has a number and a random ID.
+ * A handshake has two parts. Both members see both parts of both handshakes, and therefore reach the same verdict.
+ *
+ * - The standing describes the sender's disk: its term, its last index, and its recent runs. A run is one lifetime of the
+ *   process, and has a number and a random ID.
+ * - The sighting is the newest run, term, and applied index that the sender has seen of the other member.
+ *
+ * A member whose disk is behind a sighting of it has forgotten data.
  */
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -17,6 +22,7 @@ export function hasForgotten(disk: Disk, seen: Sighting | null): boolean {
   return lacksRun(disk, seen) || disk.term < seen.term || disk.lastIndex < seen.index;
 }
 
+/** Whether the disk has never reached the sighted run, or has another run with the same number. */
 function lacksRun({ run, runIds }: Disk, seen: Sighting | null): boolean {
   if (seen === null) return false;
   if (seen.run > run) return true;
@@ -26,6 +32,7 @@ function lacksRun({ run, runIds }: Disk, seen: Sighting | null): boolean {
   return id !== undefined && id !== seen.runId;
 }
 
+/** Returns the ID of the member's current run; 0 if it lists none. */
 export function runIdOf({ runIds }: Standing): bigint {
   return runIds.at(-1) ?? 0n;
 }
@@ -38,8 +45,8 @@ export interface Party {
 }
 
 /**
- * Whether the sighting shows that the member has forgotten data, and still counts. A sighting no longer counts once the member
- * has settled that run, for example because it has caught up since.
+ * Whether the party has forgotten data, and has not dealt with that loss yet. A member deals with it by catching up, for example.
+ * It then lists the sighted run as `settled`, so that old sightings of that run no longer count against it.
  */
 export function isAccused({ standing, seen }: Party): boolean {
   return seen !== null && hasForgotten(standing, seen) && !standing.settled.includes(seen.runId);
@@ -54,6 +61,7 @@ export interface Verdict {
   readonly isAccused: boolean;
 }
 
+/** Returns this member's verdict on itself and a peer. */
 export function judge(own: Party, peer: Party): Verdict {
   const kinship = compareHistories(own.standing, peer.standing);
   // If the logs do not reveal whether the history is shared, a disk that may have branched is treated as having another history.
@@ -68,9 +76,11 @@ export function judge(own: Party, peer: Party): Verdict {
 }
 
 /**
- * Whether the party's disk may have entries that the sighted disk never had. That is so if the disk lacks the sighted run, or if
- * its member has settled the sighting and carried on. A disk that only lacks the end of the sighted run is merely an earlier
- * state of the sighted disk.
+ * Whether the party's disk may have entries that the sighted disk never had:
+ *
+ * - It may if it lacks the sighted run, because it may have run on its own since it was copied.
+ * - It may if it is behind the sighting, but its member has settled that and carried on.
+ * - Otherwise it lacks at most the end of the sighted run, and so is merely an earlier state of the sighted disk.
  */
 function mayHaveBranched(party: Party): boolean {
   const { standing, seen } = party;
@@ -87,6 +97,7 @@ export function forgotten(member: bigint): QuorateError {
   );
 }
 
+/** Returns the error for a process that runs on a copy of a running member's disk. */
 export function duplicate(member: bigint): QuorateError {
   return new QuorateError(
     "configuration",

@@ -25,13 +25,18 @@ export interface Runs {
 }
 
 /**
- * The content of `SEEN`. Its first line has the cluster ID, the number of settled runs, their IDs, and the history. Earlier
- * releases read only the cluster ID there. One line for each sighting follows.
+ * The content of the file `SEEN`, whose lines have these numbers:
+ *
+ * - The first line: the cluster ID, the number of settled runs, their IDs, and then the term, start, and ID of each leadership in
+ *   `history`. Earlier releases read only the cluster ID there.
+ * - One more line for each sighting: the member ID, run number, run ID, term, and index.
  */
 export interface Seen {
   /**
-   * The sighting of each peer, by member ID. While this member is suspended for having forgotten data, the map also has a
-   * made-up sighting of the member itself, whose run number is higher than any that it has used.
+   * The sighting of each peer, by member ID.
+   *
+   * The map also records that this member is suspended for having forgotten data. It then has an entry under the member's own ID,
+   * whose run number is higher than any that the member has used, so that the disk does not match it.
    */
   readonly sightings: Map<bigint, Sighting>;
   /**
@@ -40,8 +45,8 @@ export interface Seen {
    */
   readonly settled: readonly bigint[];
   /**
-   * The terms in the log of the last leader that this member has followed, each with a random ID. `Standing` in peer.proto calls
-   * this `followed`.
+   * The leaderships in the log of the last leader that this member has followed. A leadership is one leader's term, with a random
+   * ID (see history.ts). `Standing` in peer.proto calls this list `followed`.
    */
   readonly history: readonly Leadership[];
 }
@@ -55,29 +60,31 @@ export function readRuns(dataDir: DataDir): Runs {
   return count === undefined ? { count: Date.now(), ids: [] } : { count: Number(count), ids };
 }
 
-/** Adds a run durably, and returns the new runs. On a full disk it returns `before`, so that the member can still start. */
-export function beginRun(dataDir: DataDir, before: Runs): Runs {
-  const ids = [...before.ids, randomId()].slice(-IDS_MAX);
-  return writeRuns(dataDir, before, { count: before.count + 1, ids });
+/** Adds a run durably, and returns the new runs. On a full disk it returns `previous`, so that the member can still start. */
+export function beginRun(dataDir: DataDir, previous: Runs): Runs {
+  const ids = [...previous.ids, randomId()].slice(-IDS_MAX);
+  return writeRuns(dataDir, previous, { count: previous.count + 1, ids });
 }
 
 /**
- * Raises the number of the current run to `count` durably, and drops the IDs of earlier runs. A suspended member does this once
- * it has caught up, so that its disk no longer seems to lack any run with a lower number. Returns the new runs, or `before` if
- * the disk is full.
+ * Raises the number of the current run to `count` durably, and drops the IDs of earlier runs. Returns the new runs, or `previous`
+ * if the disk is full.
+ *
+ * A suspended member does this once it has caught up. For example, peers have seen its run 9 on the lost disk, and this disk is
+ * at run 4. With a number above 9, and no IDs to compare, the disk no longer seems to lack run 9.
  */
-export function skipRuns(dataDir: DataDir, before: Runs, count: number): Runs {
-  return writeRuns(dataDir, before, { count, ids: before.ids.slice(-1) });
+export function skipRuns(dataDir: DataDir, previous: Runs, count: number): Runs {
+  return writeRuns(dataDir, previous, { count, ids: previous.ids.slice(-1) });
 }
 
-/** Returns `runs` once they are written, or `before` if the disk is full. */
-function writeRuns(dataDir: DataDir, before: Runs, runs: Runs): Runs {
+/** Returns `runs` once they are written, or `previous` if the disk is full. */
+function writeRuns(dataDir: DataDir, previous: Runs, runs: Runs): Runs {
   try {
     dataDir.writeText("RUNS", encode([[BigInt(runs.count), ...runs.ids]]));
     return runs;
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    return before;
+    return previous;
   }
 }
 
@@ -92,11 +99,11 @@ export function readSeen(dataDir: DataDir, { clusterId }: Identity): Seen {
   for (const [member = 0n, run, runId = 0n, term, index] of rows) {
     sightings.set(member, { run: Number(run), runId, term: Number(term), index: Number(index) });
   }
-  const [, settledCount = 0n, ...rest] = head;
-  const settled = rest.splice(0, Number(settledCount));
+  const [, settledCount = 0n, ...unread] = head;
+  const settled = unread.splice(0, Number(settledCount));
   const history: Leadership[] = [];
-  while (rest.length > 0) {
-    const [term, start, id = 0n] = rest.splice(0, 3);
+  while (unread.length > 0) {
+    const [term, start, id = 0n] = unread.splice(0, 3);
     history.push({ term: Number(term), start: Number(start), id });
   }
   return { sightings, settled, history };

@@ -17,7 +17,7 @@ const IDLE_MS = 10_000;
 /** bcrypt ignores the bytes of a password beyond this length. */
 const PASSWORD_BYTES_MAX = 72;
 
-interface Waiting {
+interface PendingTask {
   readonly task: PasswordTask;
   readonly resolve: (answer: string) => void;
   readonly reject: (error: unknown) => void;
@@ -25,14 +25,15 @@ interface Waiting {
 
 interface Thread {
   readonly worker: Worker;
-  current: Waiting | null;
-  idle: NodeJS.Timeout | null;
+  /** The task that the thread works on; null while it is idle. */
+  current: PendingTask | null;
+  idleTimer: NodeJS.Timeout | null;
 }
 
 export class Passwords {
   readonly #cost: number;
   readonly #threads = new Set<Thread>();
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: PendingTask[] = [];
 
   /** `cost` is bcrypt's cost factor. Each increase by one doubles the time that a hash takes. */
   constructor(cost: number) {
@@ -87,6 +88,7 @@ export class Passwords {
     return promise;
   }
 
+  /** Hands the waiting tasks to idle threads, and starts further threads up to `THREADS`. */
   #assign(): void {
     while (this.#waiting.length > 0) {
       const free = [...this.#threads].find((thread) => thread.current === null);
@@ -94,9 +96,10 @@ export class Passwords {
       const thread = free ?? this.#start();
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      if (thread.idle !== null) clearTimeout(thread.idle);
-      thread.idle = null;
+      if (thread.idleTimer !== null) clearTimeout(thread.idleTimer);
+      thread.idleTimer = null;
       thread.current = next;
+      // Only a busy thread keeps the process alive.
       thread.worker.ref();
       thread.worker.postMessage(next.task);
     }
@@ -105,7 +108,7 @@ export class Passwords {
   #start(): Thread {
     const script = threadScript(import.meta.url, "password-worker");
     const worker = new Worker(script, { name: "quorate-password", execArgv: [] });
-    const thread: Thread = { worker, current: null, idle: null };
+    const thread: Thread = { worker, current: null, idleTimer: null };
     this.#threads.add(thread);
     worker.on("message", (answer: PasswordAnswer) => this.#onAnswer(thread, answer));
     worker.on("error", (error) => {
@@ -124,13 +127,13 @@ export class Passwords {
     this.#assign();
     if (thread.current !== null) return;
     thread.worker.unref();
-    thread.idle = setTimeout(() => this.#end(thread), IDLE_MS);
-    thread.idle.unref();
+    thread.idleTimer = setTimeout(() => this.#end(thread), IDLE_MS);
+    thread.idleTimer.unref();
   }
 
   #end(thread: Thread): void {
     this.#threads.delete(thread);
-    if (thread.idle !== null) clearTimeout(thread.idle);
+    if (thread.idleTimer !== null) clearTimeout(thread.idleTimer);
     void thread.worker.terminate();
   }
 }

@@ -1,6 +1,9 @@
 /**
- * Finds the data that an etcd with the same settings has left, and keeps etcd away from data that Quorate has taken over. Taking
- * over etcd's data directory in place is called an adoption.
+ * A member may start on a machine where etcd ran with the same settings. This file finds the data that etcd has left, so that the
+ * member does not hide it, and keeps etcd from starting on data that Quorate has taken over. That happens in one of two ways:
+ *
+ * - In an adoption, Quorate converts etcd's data directory in place (adopt.ts).
+ * - In a migration, the user has restored etcd's data into `<data-dir>/quorate`, and etcd's outdated files remain beside it.
  *
  * ```
  * <data-dir>/member/snap/    etcd's database `db`, and its snapshots. After an adoption, `snap` is a file, which makes etcd fail
@@ -17,10 +20,10 @@ import { walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 
 /**
- * Before adoption existed, release 743dfa22 told users to migrate by restoring etcd's data into a directory of this name, inside
- * etcd's data directory.
+ * The subdirectory of etcd's data directory into which users have migrated. Release 0.1.0 (commit 743dfa22), which had no
+ * adoption, told them to use this name.
  */
-const MIGRATED = "quorate";
+const MIGRATED_DIR = "quorate";
 /**
  * The fence is a directory in etcd's WAL directory that is named like the last possible WAL file. etcd opens every WAL file, so
  * it fails to start while the fence exists. Quorate ignores directories there.
@@ -29,26 +32,32 @@ const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
 /** A directory that exists while a member holds etcd's lock. */
 export const ETCD_LOCK = "ETCD-LOCK";
 
+/** Returns the path of etcd's directory `snap`. */
 export function snapOf({ member }: DataDir): string {
   return join(member, "snap");
 }
 
+/** Returns the path of etcd's database. */
 export function databaseOf(dataDir: DataDir): string {
   return join(snapOf(dataDir), "db");
 }
 
 /**
  * Returns whether the directory holds etcd's data, or an interrupted adoption. Throws "configuration" if starting would hide
- * data: if clients would see an empty store or Quorate's data although etcd's exists, or etcd's data although Quorate's exists.
+ * data:
+ *
+ * - Clients would see an empty store or Quorate's data, although etcd's exists.
+ * - Clients would see etcd's data, although Quorate's exists.
  */
 export function needsAdoption(dataDir: DataDir): boolean {
   const { root, member, wal } = dataDir;
   const [hasDatabase, hasWal] = [existsSync(databaseOf(dataDir)), hasEtcdWal(wal)];
   // `ADOPTING` exists during an adoption, and names the directory in which etcd's files are kept.
-  const kept = dataDir.readText("ADOPTING")?.trim();
-  if (kept !== undefined) {
-    if (hasWal || existsSync(join(member, kept))) return true;
-    // A new attempt would delete the log in the WAL directory, and that log may belong to another member.
+  const keptName = dataDir.readText("ADOPTING")?.trim();
+  if (keptName !== undefined) {
+    // The adoption can start over from etcd's WAL, or only has to finish if it has already moved etcd's database aside.
+    if (hasWal || existsSync(join(member, keptName))) return true;
+    // --wal-dir has probably changed. Starting over would delete any log in this WAL directory, which may be another member's.
     throw refusal(
       `the adoption of ${root} was interrupted, and ${wal} has no WAL: set --wal-dir as it was for etcd`,
     );
@@ -61,12 +70,13 @@ export function needsAdoption(dataDir: DataDir): boolean {
     return false;
   }
   if (!hasDatabase && !hasWal) return false;
-  const wasMigrated = existsSync(join(root, MIGRATED, "member")) || existsSync(join(wal, FENCE));
+  const wasMigrated =
+    existsSync(join(root, MIGRATED_DIR, "member")) || existsSync(join(wal, FENCE));
   if (wasMigrated) {
     const hasSeparateWal = hasWal && wal !== join(member, "wal");
-    const walDir = hasSeparateWal ? ` --wal-dir=${join(wal, MIGRATED)}` : "";
+    const walDir = hasSeparateWal ? ` --wal-dir=${join(wal, MIGRATED_DIR)}` : "";
     throw refusal(
-      `${root} holds etcd's data, which was migrated earlier: start this member with --data-dir=${join(root, MIGRATED)}${walDir}. To serve etcd's data instead, move ${join(root, MIGRATED)} elsewhere, and delete ${join(wal, FENCE)} if it exists`,
+      `${root} holds etcd's data, which was migrated earlier: start this member with --data-dir=${join(root, MIGRATED_DIR)}${walDir}. To serve etcd's data instead, move ${join(root, MIGRATED_DIR)} elsewhere, and delete ${join(wal, FENCE)} if it exists`,
     );
   }
   if (hasDatabase && hasWal) return true;
@@ -87,6 +97,7 @@ export function refuseTwoStores(dataDir: DataDir): void {
     throw twoStores(dataDir);
 }
 
+/** Returns the error for a directory that has the data of both etcd and Quorate. */
 export function twoStores(dataDir: DataDir): QuorateError {
   return refusal(
     `${dataDir.root} holds data of both etcd and Quorate, which may differ. To serve Quorate's, move ${snapOf(dataDir)} elsewhere. To serve etcd's, move only that directory and etcd's WAL files (*-*.wal) into a new data directory`,
@@ -94,13 +105,15 @@ export function twoStores(dataDir: DataDir): QuorateError {
 }
 
 /**
- * Checks, before a new member is created, whether etcd's data is in a directory other than the member's. If so, throws
- * "configuration" when no setting names the member's directory, because clients would unexpectedly find an empty store. Otherwise
- * only warns. `variable` is the value of ETCD_DATA_DIR, which a flag or a configuration file may have overridden.
+ * Called before a new member is created. Looks for a member's data in the other directories that etcd may have used:
+ * `ETCD_DATA_DIR`, which a flag or a configuration file may have overridden, and etcd's default, `NAME.etcd`.
+ *
+ * If there is such data, this only warns if the user has chosen the new member's directory. Otherwise it throws "configuration",
+ * because clients would unexpectedly find an empty store.
  */
-export function checkOtherDirectories(config: Config, variable: string, logger: Logger): void {
+export function checkOtherDirectories(config: Config, envDataDir: string, logger: Logger): void {
   const { dataDir, name, isDataDirGiven } = config;
-  const etcdDataDir = [variable, `${name}.etcd`].find(
+  const etcdDataDir = [envDataDir, `${name}.etcd`].find(
     (each) => each !== "" && resolve(each) !== resolve(dataDir) && mayHaveMember(each),
   );
   if (etcdDataDir === undefined) return;
@@ -136,7 +149,7 @@ export async function fenceMigrated(
   if (follow.endpoints.length > 0) return;
   // Returns DIR for the path DIR/quorate, and null for any other path.
   const etcdDirOf = (path: string | null): string | null =>
-    path !== null && basename(resolve(path)) === MIGRATED ? dirname(resolve(path)) : null;
+    path !== null && basename(resolve(path)) === MIGRATED_DIR ? dirname(resolve(path)) : null;
   const root = etcdDirOf(dataDir);
   if (root === null) return;
   const etcd = new DataDir(root, etcdDirOf(walDir));
@@ -146,9 +159,10 @@ export async function fenceMigrated(
     // Taking etcd's lock fails if etcd is running, as during a rehearsal of the migration. Such an etcd gets no fence, because it
     // is still in use and must not fail at its next restart.
     const { lockWal } = await import("../etcd-database/stopped-etcd.ts");
-    await using held = new AsyncDisposableStack();
-    await lockWal({ wal: etcd.wal, lock: join(dataDir, ETCD_LOCK) }, held);
+    await using cleanup = new AsyncDisposableStack();
+    await lockWal({ wal: etcd.wal, lock: join(dataDir, ETCD_LOCK) }, cleanup);
     const changedMs = (path: string): number => statSync(path).mtimeMs;
+    // The member's identity file was written when the data was migrated.
     const migratedMs = changedMs(new DataDir(dataDir, walDir).identityPath);
     if (walFilesOf(etcd.wal).some((name) => changedMs(join(etcd.wal, name)) > migratedMs))
       logger.warn(
@@ -161,7 +175,7 @@ export async function fenceMigrated(
       { fence },
       "etcd can no longer start on its outdated data: delete the fence to allow that",
     );
-    const note = `Quorate serves newer data from ${MIGRATED}/. While this directory exists, etcd does not start.\n`;
+    const note = `Quorate serves newer data from ${MIGRATED_DIR}/. While this directory exists, etcd does not start.\n`;
     writeFileSync(join(fence, "README"), note);
   } catch (error) {
     const reason = QuorateError.from(error).message;

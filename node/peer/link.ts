@@ -29,7 +29,11 @@ import { exponentialBounds, Histogram } from "../stats/histogram.ts";
 import { REMOVED_REFUSAL } from "./handshake.ts";
 
 const BACKOFF: Backoff = { firstMs: RETRY_FIRST_MS, longestMs: RETRY_MAX_MS };
-/** The URL at which a peer has accepted a link. Each new connection gets a new object, even for the same URL. */
+
+/**
+ * The URL at which a peer has accepted a link. Each new connection gets a new object, even for the same URL, so that a caller can
+ * tell by comparing objects that the link has reconnected.
+ */
 export interface Route {
   readonly url: string;
 }
@@ -37,8 +41,8 @@ export interface Route {
 export interface LinkEvents {
   /** Messages may have been lost. */
   onUnreachable(peer: MemberId): void;
-  /** No connection to or from the peer is left. `refusals` counts the last TCP connections in a row that were refused. */
-  onDisconnected(peer: MemberId, refusals: number): void;
+  /** No connection to or from the peer is left. `refusedDials` counts the last TCP connections in a row that were refused. */
+  onDisconnected(peer: MemberId, refusedDials: number): void;
   /** The peer reports that this member was removed from the cluster. */
   onRemoved(peer: MemberId): void;
   /** The peer has answered a handshake or a probe. */
@@ -79,7 +83,7 @@ export class Link {
   #route: Route | null = null;
   #stream: ClientStream | null = null;
   #retries = 0;
-  #retry: NodeJS.Timeout | null = null;
+  #retryTimer: NodeJS.Timeout | null = null;
   #closed = false;
   /** A stream has ended, and the peer has not accepted another one since. Unlike `!#connected`, this is false at the start. */
   #down = false;
@@ -108,9 +112,10 @@ export class Link {
   #activeSinceMs: number | null = null;
   /** Seconds from a handshake or probe to its answer. */
   readonly roundTrips: Histogram = new Histogram(exponentialBounds(0.0001, 2, 16));
+  /** When the last handshake or probe was sent. */
   #probedAtMs = 0;
   /** When `probe` was last called. */
-  #checkedAtMs = 0;
+  #silenceCheckedAtMs = 0;
   /** How many calls of `probe` in a row found that nothing had arrived since the call before. */
   #silentChecks = 0;
 
@@ -124,7 +129,9 @@ export class Link {
     logger: Logger,
     electionMs: number,
   ) {
-    this.#absence = new Absence(electionMs, (refusals) => events.onDisconnected(peer, refusals));
+    this.#absence = new Absence(electionMs, (refusedDials) =>
+      events.onDisconnected(peer, refusedDials),
+    );
     this.#connect = connect;
     this.#peerUrls = peerUrls;
     this.#makeHandshake = makeHandshake;
@@ -134,6 +141,7 @@ export class Link {
     this.#open();
   }
 
+  /** Whether the link is connected, which means that the peer has accepted the current stream. */
   get isActive(): boolean {
     return this.#connected;
   }
@@ -216,10 +224,10 @@ export class Link {
     const stream = this.#stream;
     if (stream === null) return;
     const { isAttached, lastReceivedAtMs } = stream;
-    this.#silentChecks = lastReceivedAtMs < this.#checkedAtMs ? this.#silentChecks + 1 : 0;
-    this.#checkedAtMs = performance.now();
+    this.#silentChecks = lastReceivedAtMs < this.#silenceCheckedAtMs ? this.#silentChecks + 1 : 0;
+    this.#silenceCheckedAtMs = performance.now();
     // A stream is attached once it has a socket. Until then, the time limits for connecting apply.
-    const isSilent = isAttached && this.#checkedAtMs - lastReceivedAtMs > SILENCE_MS_MAX;
+    const isSilent = isAttached && this.#silenceCheckedAtMs - lastReceivedAtMs > SILENCE_MS_MAX;
     if (isSilent && this.#silentChecks >= SILENT_CHECKS_MIN) {
       stream.fail("the peer does not answer");
     } else if (!this.#down) this.#sendProbe(stream);
@@ -246,7 +254,7 @@ export class Link {
     this.#connected = false;
     this.#stream?.close();
     this.#stream = null;
-    if (this.#retry !== null) clearTimeout(this.#retry);
+    if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     this.#open();
   }
 
@@ -257,8 +265,8 @@ export class Link {
   onPeerHandshake(theirs: Handshake, stream: object): void {
     this.#absence.onIncoming(stream, theirs);
     this.#reportedUrls = arePeerUrls(theirs.peerUrls) ? theirs.peerUrls : [];
-    if (this.#retry === null) return;
-    clearTimeout(this.#retry);
+    if (this.#retryTimer === null) return;
+    clearTimeout(this.#retryTimer);
     this.#retries = 0;
     this.#open();
   }
@@ -279,14 +287,14 @@ export class Link {
     if (this.#closed) return;
     this.#closed = true;
     this.#onRetired?.();
-    if (this.#retry !== null) clearTimeout(this.#retry);
+    if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     this.#stream?.close();
     this.#stream = null;
   }
 
   #open(url: string = this.#nextUrl()): void {
     if (this.#closed) return;
-    this.#retry = null;
+    this.#retryTimer = null;
     this.#url = url;
     const scheme = isTls(url) ? "https" : "http";
     const { hostname, port } = hostUrl(url);
@@ -384,7 +392,7 @@ export class Link {
     if (stream !== this.#stream || this.#closed) return;
     this.#stream = null;
     this.isGone = wasRefused;
-    // A URL that has worked gets one more attempt before the others. Without one, `#open` takes the next URL.
+    // A URL that has worked gets one more attempt before the others. If `workingUrl` is undefined, `#open` takes the next URL.
     const workingUrl = this.#connected ? this.#url : undefined;
     if (this.#connected) this.disconnects++;
     this.#connected = false;
@@ -399,8 +407,8 @@ export class Link {
     // While the peer's process may just have died, `Absence` asks for quick attempts, to find that out soon.
     const redialMs = this.#absence.onOutgoingClosed(wasRefused);
     const delayMs = redialMs ?? backoffMs(BACKOFF, ++this.#retries);
-    this.#retry = setTimeout(() => this.#open(workingUrl), delayMs);
-    this.#retry.unref();
+    this.#retryTimer = setTimeout(() => this.#open(workingUrl), delayMs);
+    this.#retryTimer.unref();
   }
 
   #reportLoss(): void {

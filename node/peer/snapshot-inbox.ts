@@ -68,8 +68,12 @@ export class SnapshotInbox {
   }
 
   /**
-   * Begins a transfer. It replaces an incomplete one, unless that one has a later term. Even the same term is enough, because a
-   * leader sends one snapshot at a time to a peer, and so has given up the first.
+   * Begins a transfer. If an earlier one has not ended yet, there are three cases:
+   *
+   * - All of its data has arrived: it stays, and the new one is rejected.
+   * - It has a later term: it stays too.
+   * - Otherwise the new one replaces it. That includes the same term, because a leader sends one snapshot at a time to a peer,
+   *   and so has given up the first.
    */
   #begin(call: StreamCall, header: SnapshotHeader): SnapshotReceiver {
     const before = this.#transfer;
@@ -78,13 +82,19 @@ export class SnapshotInbox {
         throw new Error("another snapshot is being received");
       before.receiver.abort("a newer snapshot replaces it");
     }
-    // Both transfers use the same directory, so the earlier one's store has to be deleted first.
-    const after = before?.receiver.settled();
-    const receiver = new SnapshotReceiver(answersOf(call), this.#target, this.#logger, after);
+    // Both transfers use the same directory, so the new receiver writes nothing until the earlier one has deleted its store.
+    const earlierCleanup = before?.receiver.settled();
+    const receiver = new SnapshotReceiver(
+      answersOf(call),
+      this.#target,
+      this.#logger,
+      earlierCleanup,
+    );
     this.#transfer = { header, receiver, call };
     return receiver;
   }
 
+  /** Continues the current transfer on a new stream. Throws if the header names another transfer, or one that has ended. */
   #resume(call: StreamCall, { streamId, term }: SnapshotHeader): void {
     const transfer = this.#transfer;
     const isSame = transfer?.header.streamId === streamId && transfer.header.term === term;

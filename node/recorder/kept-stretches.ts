@@ -1,6 +1,12 @@
 /**
- * Decides which notes about the times and users of revisions a member keeps. Each note covers a range of revisions, called a
- * stretch. A note is needed as long as the store has a version from its stretch, which can be far older than the last compaction.
+ * A member notes when each revision was written (log-times.ts) and by which user (authors.ts). This file decides which of those
+ * notes it may drop. Each note covers a range of revisions, called a stretch, and has a position in the list of notes.
+ *
+ * A note is needed as long as the store has a version of a key from its stretch. That can be far older than the last compaction:
+ * a key that was written once, a year ago, still needs that note. So two groups of stretches are kept:
+ *
+ * - The recent stretches, which are normally those since the last compaction, are all kept.
+ * - An old stretch is kept only if a key was last written in it, not counting the writes of the recent stretches.
  */
 import type { Store } from "../../src/mvcc/store.ts";
 
@@ -25,7 +31,7 @@ export interface KeptLimits {
 export interface Kept {
   /** All stretches from this position on are kept. */
   readonly recentFrom: number;
-  /** The earlier positions that are kept, ascending. Each has a key's last version before the recent stretches. */
+  /** The positions of the old stretches that are kept, ascending. */
   readonly old: readonly number[];
 }
 
@@ -51,16 +57,20 @@ export async function findKept(
   { recentMin, recentMax, oldMax }: KeptLimits,
 ): Promise<Kept | null> {
   const { count } = stretches;
-  const compacted = positionOf(stretches, store.compactRevision);
-  const recentFrom = Math.min(Math.max(compacted, count - recentMax), count - recentMin);
+  const compactionPosition = positionOf(stretches, store.compactRevision);
+  // The recent stretches begin at the last compaction, but there are at most `recentMax` and at least `recentMin` of them.
+  const recentFrom = Math.min(Math.max(compactionPosition, count - recentMax), count - recentMin);
   if (recentFrom <= 0) return null;
   const isNeeded = new Uint8Array(recentFrom);
-  const isWhole = await store.forEachRevisionAt(stretches.endOf(recentFrom - 1), (revision) => {
+  const lastOldRevision = stretches.endOf(recentFrom - 1);
+  // Visits the revision of the version that each key had at `lastOldRevision`.
+  const isWalkComplete = await store.forEachRevisionAt(lastOldRevision, (revision) => {
     isNeeded[positionOf(stretches, revision)] = 1;
   });
-  if (!isWhole) return null;
+  if (!isWalkComplete) return null;
   const old: number[] = [];
   for (let at = recentFrom - 1; at >= 0 && old.length < oldMax; at--)
     if (isNeeded[at] === 1) old.push(at);
-  return old.length === recentFrom ? null : { recentFrom, old: old.toReversed() };
+  const keepsAll = old.length === recentFrom;
+  return keepsAll ? null : { recentFrom, old: old.toReversed() };
 }

@@ -31,10 +31,12 @@ import type { RestartGate } from "./restart-gate.ts";
 /** Enough to identify a caller and to respond. */
 export interface CallContext extends Replica {
   readonly authenticator: Authenticator;
+  /** Returns the header of a response at this revision. */
   header(revision: number): HeaderFields;
 }
 
 interface Quota {
+  /** Returns the error for a write that adds `bytes` to the store, or null if the write is allowed. */
   spaceError(bytes: number): ApiError | null;
 }
 

@@ -1,4 +1,7 @@
-/** The service quorate.History: the changes of a key from the store, with the times and users that the member has noted. */
+/**
+ * Serves quorate.History, which tells who changed a key and when. The changes come from the store, and their times and users from
+ * the notes that this member keeps (node/recorder). A member without a quorum still answers, and flags its answer as stale.
+ */
 import {
   decodeHistoryRequest,
   encodeHistoryResponse,
@@ -21,7 +24,7 @@ import { outdated } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 const CHANGES_MAX = 100;
-/** A response ends after the value with which its total size exceeds this. */
+/** A response gets no further values once their total size exceeds this. */
 const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 /** How long the member waits for a quorum before it answers with what it has. */
 const QUORUM_WAIT_MS = 1_000;
@@ -33,12 +36,15 @@ const UNKNOWN_TIME = 0;
  */
 const lastCalls = new WeakMap<LogContext, Promise<void>>();
 
+/** Lists the changes of one key, the newest first. */
 export const list: Unary = (context, call, message, principal) => {
   const request = decodeHistoryRequest(copyBytes(message));
+  // The argument is the result of `ready`, below.
   const answer = async ([hasCaughtUp]: readonly [boolean, unknown]): Promise<void> => {
     if (call.ended) return;
     const isStale = !hasCaughtUp;
     const response = await respond(context, request, isStale);
+    // While the rows were read, the data may have been found corrupt, or users and roles may have changed.
     const error = corruptError(context) ?? outdated(context, principal);
     if (error === null) call.reply(encodeHistoryResponse(response));
     else fail(call, error);
@@ -74,7 +80,7 @@ async function respond(
   const header = headerOf(context, store.revision);
   const compactRevision = Math.max(0, store.compactRevision);
   const { rows, more } = await readRows(store, request);
-  const changes = rows.map((kv) => explain(context, kv));
+  const changes = rows.map((kv) => withAuthorAndTime(context, kv));
   return { header, changes, more, compactRevision, isStale };
 }
 
@@ -83,9 +89,9 @@ async function readRows(
   { key, beforeRevision, limit }: HistoryRequest,
 ): Promise<{ readonly rows: readonly KeyValue[]; readonly more: boolean }> {
   const count = limit > 0 ? Math.min(limit, CHANGES_MAX) : CHANGES_MAX;
-  const before = beforeRevision > 0 ? beforeRevision : Number.POSITIVE_INFINITY;
+  const endRevision = beforeRevision > 0 ? beforeRevision : Number.POSITIVE_INFINITY;
   // One extra change shows whether there are more.
-  const changes = store.pastChanges(toKey(key), before, count + 1);
+  const changes = store.pastChanges(toKey(key), endRevision, count + 1);
   // Keep all versions readable, even if a compaction runs while they are read from the disk.
   const pin = store.pin({ main: store.compactRevision, sub: SUB_MAX });
   try {
@@ -105,16 +111,21 @@ async function readRows(
 }
 
 /**
- * Adds the author and the time to a change. The member notes its revision and the time in a mark about once a second, so the
- * change happened between two marks. It happened at most `MARK_DELAY_MS_MAX` before the second one, unless that mark is late.
+ * Adds the author and the time to a change. The exact time is not recorded. About once a second, the member notes its revision
+ * and the time in a mark, so a change lies between two marks, `previous` and `next`. The result has two bounds:
+ *
+ * - `unixMs`, the latest possible time, is that of `next`.
+ * - `earliestUnixMs` is normally `MARK_DELAY_MS_MAX` before that. If `next` is late, as after the member was down, it is the time
+ *   of `previous`. It is `UNKNOWN_TIME` if there is no lower bound.
  */
-function explain({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyChange {
+function withAuthorAndTime({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyChange {
   const { appliedIndex: index, store, following } = machine;
   const author = authorOfChange(authors.find(kv.modRevision), kv);
   const now = { index, revision: store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(kv.modRevision, now);
   const { unixMs } = next;
-  // A change from a followed cluster may have been written there at any earlier time.
+  // A standby or read replica copies changes from the cluster that it follows, where they may have been written at any earlier
+  // time.
   const isFromFollowed = following.isActive || kv.modRevision <= following.record.endedRevision;
   if (isFromFollowed || previous === null)
     return { kv, unixMs, earliestUnixMs: UNKNOWN_TIME, author };

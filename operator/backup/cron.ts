@@ -1,6 +1,6 @@
 /**
- * Computes the times of a cron expression, in a time zone with its clock changes. The expression has five fields, or is a
- * shortcut such as `@daily`.
+ * Computes the times at which a QuorateBackupSchedule is due, in a time zone with its clock changes. The cron expression has five
+ * fields, or is a shortcut such as `@daily`.
  */
 import { Cron } from "croner";
 
@@ -13,8 +13,8 @@ export class Schedule {
 
   /** Throws an Error that says what is wrong with the expression or the time zone. */
   constructor(expression: string, timeZone: string) {
-    const form = expression.startsWith("@") ? {} : { mode: "5-part" as const };
-    this.#cron = new Cron(expression, { timezone: timeZone, paused: true, ...form });
+    const modeOption = expression.startsWith("@") ? {} : { mode: "5-part" as const };
+    this.#cron = new Cron(expression, { timezone: timeZone, paused: true, ...modeOption });
     // The library rejects an unknown time zone only when it computes a time.
     this.next(0);
   }
@@ -32,12 +32,11 @@ export class Schedule {
   /** Number of times after `from` up to and including `end`, at most 100. */
   count(from: number, end: number): number {
     let count = 0;
-    for (
-      let at = this.next(from);
-      at !== null && at <= end && count < COUNT_MAX;
-      at = this.next(at)
-    )
+    let at = this.next(from);
+    while (at !== null && at <= end && count < COUNT_MAX) {
       count++;
+      at = this.next(at);
+    }
     return count;
   }
 }

@@ -1,4 +1,4 @@
-/** `status` and `members`: print what the operator wrote into the status of clusters. */
+/** The commands `kubectl quorate status` and `members`, which print what the operator wrote into the status of clusters. */
 import { fitText } from "../../src/base/terminal-text.ts";
 import type {
   Condition,
@@ -67,10 +67,10 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
   const now = session.time.wall();
   const titles = ["NAME", "READY", "STATUS", "VERSION", "LEADER", "OPERATION", "AGE"];
   const operators = await Promise.all(items.map(async (each) => await operatorOf(session, each)));
-  const moves = await Promise.all(items.map(async (each) => await moveOf(session, each)));
+  const moves = await Promise.all(items.map(async (each) => await fetchVolumeMove(session, each)));
   const rows = items.map((cluster, at) => {
     const { metadata, status } = cluster;
-    const move = isRunning(moves[at]) ? "MoveVolumes" : "";
+    const textWithoutOperation = isRunning(moves[at]) ? "MoveVolumes" : "";
     const cells = [
       metadata.name,
       `${status?.readyReplicas ?? 0}/${memberCount(cluster)}`,
@@ -78,7 +78,7 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
       status?.version ?? "",
       status?.leader ?? "",
       status?.operation === undefined
-        ? move
+        ? textWithoutOperation
         : [status.operation.type, status.operation.member].filter(Boolean).join(" "),
       age(now - Date.parse(metadata.creationTimestamp ?? "")),
     ];
@@ -98,7 +98,7 @@ function memberCount({ spec, status }: QuorateCluster): number {
  * Resolves to the unfinished task that moves the members to new volumes, if there is one and the user may list tasks. The
  * cluster's status does not show such a move, because it shows one operation at a time, and a move consists of several.
  */
-async function moveOf(
+async function fetchVolumeMove(
   { api }: Session,
   { metadata }: QuorateCluster,
 ): Promise<QuorateTask | undefined> {
@@ -134,7 +134,7 @@ function headline({ metadata, spec, status }: QuorateCluster, hasNoOperator: boo
 
 async function describeCluster(session: Session, cluster: QuorateCluster): Promise<string> {
   const operator = await operatorOf(session, cluster);
-  const volumes = volumesText(cluster, await moveOf(session, cluster));
+  const volumes = volumesText(cluster, await fetchVolumeMove(session, cluster));
   const now = session.time.wall();
   const { metadata, spec, status } = cluster;
   const { operation, backup, alarms = [] } = status ?? {};
@@ -197,9 +197,12 @@ function volumesText(
 
 /** The conditions and the members that need attention. A healthy cluster has neither table. */
 function problemTables({ spec, status }: QuorateCluster, width: number | null): string[] {
-  const conditions = troublesOf(status?.conditions ?? [], spec.replicas === 0).map(
-    ({ type, status: is, reason, message }) => [type, is, reason, message],
-  );
+  const conditions = troublesOf(status?.conditions ?? [], spec.replicas === 0).map((each) => [
+    each.type,
+    each.status,
+    each.reason,
+    each.message,
+  ]);
   const members = spec.replicas === 0 ? [] : (status?.members ?? []).filter(({ ready }) => !ready);
   return [
     ...(conditions.length === 0
@@ -218,9 +221,9 @@ function operationText(
   now: number,
 ): string {
   const what = member === undefined ? type : `${type} ${member}`;
-  const since = `for ${age(now - Date.parse(startedAt))}`;
-  if (message !== undefined) return `${what} at ${step} ${since}: ${message}`;
-  return `${what} ${since}: ${findOperation(type)?.means ?? step}`;
+  const duration = `for ${age(now - Date.parse(startedAt))}`;
+  if (message !== undefined) return `${what} at ${step} ${duration}: ${message}`;
+  return `${what} ${duration}: ${findOperation(type)?.means ?? step}`;
 }
 
 function versionText({ status }: QuorateCluster): string {

@@ -34,9 +34,12 @@ export const HEALTH_KEYS: ReadonlySet<string> = new Set(["health", CANARY_KEY]);
 export const REDIRECT_HEADER = "quorate-redirect";
 
 /**
- * The values of `REDIRECT_HEADER`. With "now", the client is connected to another member, so the call may be rejected. With
- * "later", the client knows another member, but is not connected to it. With either value, the member may end a watch or a stream
- * of lease renewals, which the client then opens again. With "never", the application has asked for this very member, so the call
- * is not even forwarded.
+ * The values of `REDIRECT_HEADER`:
+ *
+ * - "now": the client is connected to another member, so the call may be rejected.
+ * - "later": the client knows another member, but is not connected to it.
+ * - "never": the application has asked for this very member, so the call is not even forwarded.
+ *
+ * With "now" or "later", the member may end a watch or a stream of lease renewals, which the client then opens again.
  */
 export type RedirectConsent = "now" | "later" | "never";

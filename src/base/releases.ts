@@ -1,6 +1,6 @@
 /**
- * Declares which formats each release reads and writes. Formats change only with the minor version, which
- * test/released/formats.test.ts checks.
+ * Declares which formats each release reads and writes. The operator uses this to decide whether a release can run on the
+ * members' data. Formats change only with the minor version, which test/released/formats.test.ts checks.
  */
 
 /** Versions of the data formats. A release can run on a member's data if it reads at least the versions that the data need. */

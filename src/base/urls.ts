@@ -22,16 +22,17 @@ export interface HostUrl {
   readonly path: string;
 }
 
-/** Scheme, user, host with port, path, query and fragment. */
-const PARTS =
+/** Splits a URL. Captures the scheme, the user, the host with its port, the path, and the fragment, and skips the query. */
+const URL_PARTS =
   /^([a-z][a-z\d+.-]*:)(?:\/\/(?:([^/?#]*)@)?([^/?#@]*))?(\/[^?#]*)?(?:\?[^#]*)?(#.*)?$/is;
+/** The characters that Go allows before the `@`. */
 const USER = /^[\w.:~!$&'()*+,;=%@-]*$/;
-/** Only a percent sign and bytes outside ASCII may be escaped. */
-const NAME = /^(?:[\w.~!$&'()*+,;=:<>"\u0080-\uffff-]|%25|%[89a-f][\da-f])*$/i;
+/** The characters that Go allows in a host name. Only a percent sign and bytes outside ASCII may be escaped. */
+const HOST_NAME = /^(?:[\w.~!$&'()*+,;=:<>"\u0080-\uffff-]|%25|%[89a-f][\da-f])*$/i;
 /** RFC 6874 writes a zone as in `[fe80::1%25eth0]`. */
 const IPV6 = /^\[([\da-f:.]+)(%25(?:[\w.~!$&'()*+,;=:<>"\u0080-\uffff-]|%2[05])+)?\]$/i;
 const BAD_ESCAPE = /%(?![\da-f]{2})/i;
-const CONTROL = /[^ -~\u0080-\uffff]/;
+const CONTROL_CHARACTER = /[^ -~\u0080-\uffff]/;
 
 /**
  * Parses a URL by the rules of Go's net/url, and returns null if the text is not a URL. Unlike a browser, Go allows a name that
@@ -42,25 +43,26 @@ export function parseHostUrl(text: string): HostUrl | null {
 }
 
 function parseAsGo(text: string): HostUrl | null {
-  const [, scheme, user = "", host = "", path = "", fragment = ""] = PARTS.exec(text) ?? [];
-  if (scheme === undefined || CONTROL.test(text) || !USER.test(user)) return null;
+  const [, scheme, user = "", host = "", path = "", fragment = ""] = URL_PARTS.exec(text) ?? [];
+  if (scheme === undefined || CONTROL_CHARACTER.test(text) || !USER.test(user)) return null;
   if ([user, path, fragment].some((part) => BAD_ESCAPE.test(part))) return null;
   const protocol = scheme.toLowerCase();
   const [, name = host, port = ""] = /^(.*):(\d*)$/s.exec(host) ?? [];
-  const isAddress = name.startsWith("[");
+  const isIpv6 = name.startsWith("[");
   // Outside brackets, a name may contain a colon only if a port follows it, and only in schemes other than HTTP and HTTPS.
   const lacksPort = name === host;
-  if (!isAddress && name.includes(":") && (lacksPort || isHttp(protocol))) return null;
+  if (!isIpv6 && name.includes(":") && (lacksPort || isHttp(protocol))) return null;
   // `http:/host` and `http:///host` are left to `parseAsBrowser`, which finds a host in them.
   if (host === "" && isHttp(protocol)) return null;
-  const hostname = isAddress ? normalAddress(name) : normalName(name);
+  const hostname = isIpv6 ? normalAddress(name) : normalName(name);
   return hostname === null ? null : { protocol, hostname, port, host, path };
 }
 
 function parseAsBrowser(text: string): HostUrl | null {
   if (!URL.canParse(text)) return null;
   const { protocol, hostname, port: nonDefaultPort, pathname } = new URL(text);
-  // Earlier releases required the port at the end. It is read from the text, because `URL` drops a scheme's default port.
+  // As in earlier releases, an HTTP or HTTPS URL is accepted here only if it ends with a port. The port is read from the text,
+  // because `URL` drops a scheme's default port.
   const portAtEnd = isHttp(protocol) ? /:(\d+)\/?$/.exec(text)?.[1] : "";
   if (portAtEnd === undefined) return null;
   const port = nonDefaultPort || portAtEnd;
@@ -73,16 +75,20 @@ function parseAsBrowser(text: string): HostUrl | null {
  * of members are hashes of this text, so the spelling must never change.
  */
 function normalName(name: string): string | null {
-  if (!NAME.test(name)) return null;
+  if (!HOST_NAME.test(name)) return null;
   return URL.canParse(`http://${name}`) && !name.includes(":")
     ? new URL(`http://${name}`).hostname
     : name.toLowerCase();
 }
 
+/**
+ * Returns an IPv6 address in brackets as `URL` spells it, with its zone, which `URL` cannot parse. Returns null if it is invalid.
+ */
 function normalAddress(name: string): string | null {
   const [, address = "", zone = ""] = IPV6.exec(name) ?? [];
   if (!URL.canParse(`http://[${address}]`)) return null;
-  return `${new URL(`http://[${address}]`).hostname.slice(0, -1)}${zone}]`;
+  const withoutClosingBracket = new URL(`http://[${address}]`).hostname.slice(0, -1);
+  return `${withoutClosingBracket}${zone}]`;
 }
 
 export function isHttp(protocol: string): boolean {
@@ -95,7 +101,7 @@ export function portOf(url: HostUrl): number {
   return url.protocol === "https:" ? 443 : 80;
 }
 
-/** Whether two URLs differ at most in their spelling. Host names are not resolved; `comparePlaces` does that. */
+/** Whether two URLs differ at most in their spelling. Host names are not resolved; node/discovery/same-place.ts does that. */
 export function isSameUrl(one: string, other: string): boolean {
   if (one === other) return true;
   const [a, b] = [parseHostUrl(one), parseHostUrl(other)];

@@ -97,6 +97,9 @@ export interface ClientOptions {
   readonly attemptTimeoutMs?: number | undefined;
 }
 
+// The rules below check arguments at run time, for callers in JavaScript. A rule returns null for a valid value, and otherwise
+// the rest of an error message that begins with the argument's name (see check.ts).
+
 const ENDPOINT_LIST = arrayOf(STRING);
 const ENDPOINTS: Rule<readonly string[]> = (value) =>
   ENDPOINT_LIST(value instanceof Set ? [...value] : value);
@@ -119,14 +122,16 @@ const CA_TEXT: Rule<unknown> = (value) =>
     : null;
 
 /** The values with which a program may turn an option off. */
-const OFF = new Set<unknown>([false, 0, "false", "0", ""]);
+const OFF_VALUES = new Set<unknown>([false, 0, "false", "0", ""]);
 
 const TLS_OPTIONS = exactly<TlsOptions>({
   ca: (value) => PEM(value) ?? CA_TEXT(value),
   cert: PEM,
   key: PEM,
   serverName: optional((value) => (Array.isArray(value) ? arrayOf(STRING)(value) : STRING(value))),
-  insecureSkipVerify: nullable(rule("true or false", (value) => value === true || OFF.has(value))),
+  insecureSkipVerify: nullable(
+    rule("true or false", (value) => value === true || OFF_VALUES.has(value)),
+  ),
 });
 
 /** `true` means the same as `{}`. */
@@ -156,7 +161,7 @@ const CLIENT_OPTIONS = object<ClientOptions>(
 );
 
 function isUnsafeToIgnore(name: string, value: unknown): boolean {
-  if (value === null || OFF.has(value)) return false;
+  if (value === null || OFF_VALUES.has(value)) return false;
   // An object with `ca` is a misspelled `tls`.
   return SENSITIVE.test(name) || (isRecord(value) && "ca" in value);
 }
@@ -229,8 +234,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Returns those of a member's client URLs that this client may use. If all of the client's endpoints have TLS, URLs without TLS
-   * are returned only if the member has no other URL and the client has no password or token.
+   * Returns those of a member's client URLs that this client may use. If one of the client's endpoints has no TLS, that is all of
+   * them. Otherwise it is those with TLS. If the member has none with TLS, only a client without a password or token may use the
+   * others.
    */
   usableUrls(clientUrls: readonly string[]): readonly string[] {
     check("clientUrls", clientUrls, ENDPOINTS);

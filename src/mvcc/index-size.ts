@@ -1,4 +1,7 @@
-/** Estimates the memory of the index. The sizes of objects are those of V8 without pointer compression, as in Node.js. */
+/**
+ * Estimates the memory of the key index, for the member's metrics and its memory report. The sizes of objects are those of V8
+ * without pointer compression, as in Node.js.
+ */
 import type { TreeIndex } from "./tree-index.ts";
 import { LEAF_MAX, OPEN_END } from "./tree-node.ts";
 
@@ -15,6 +18,8 @@ const LEAF_OBJECT_BYTES = 1_000;
 const HISTORY_BYTES = 136;
 /** A revision in such an array, with its share of the spare places. */
 const REVISION_BYTES = 10;
+/** An element of a leaf's arrays `histories` and `cached`. */
+const POINTER_BYTES = 8;
 /** Histories are counted only in every Nth leaf, which keeps the walk at a few milliseconds for millions of keys. */
 const LEAVES_PER_SAMPLE = 16;
 
@@ -23,18 +28,19 @@ export function estimateIndexSize(index: TreeIndex, revisions: number): IndexSiz
   let bufferBytes = 0;
   let leafBytes = 0;
   let leavesWithHistories = 0;
-  let histories = 0;
+  let sampledHistories = 0;
   index.visit(OPEN_END, OPEN_END, (leaf) => {
     bufferBytes += LEAF_BUFFER_BYTES + leaf.keys.capacity + leaf.originBytes;
-    leafBytes +=
-      LEAF_OBJECT_BYTES + 8 * ((leaf.histories?.length ?? 0) + (leaf.cached?.length ?? 0));
+    const pointers = (leaf.histories?.length ?? 0) + (leaf.cached?.length ?? 0);
+    leafBytes += LEAF_OBJECT_BYTES + POINTER_BYTES * pointers;
     if (leaf.histories !== null && leavesWithHistories++ % LEAVES_PER_SAMPLE === 0) {
-      for (const history of leaf.histories) if (history !== null) histories++;
+      for (const history of leaf.histories) if (history !== null) sampledHistories++;
     }
     return true;
   });
-  const samples = Math.max(1, Math.ceil(leavesWithHistories / LEAVES_PER_SAMPLE));
-  const historyBytes = (histories / samples) * leavesWithHistories * HISTORY_BYTES;
+  const sampledLeaves = Math.max(1, Math.ceil(leavesWithHistories / LEAVES_PER_SAMPLE));
+  const historyBytes = (sampledHistories / sampledLeaves) * leavesWithHistories * HISTORY_BYTES;
+  // One revision of each key is already counted, in the key's slot.
   const revisionBytes = Math.max(0, revisions - index.keyCount) * REVISION_BYTES;
   const heapBytes = Math.round(leafBytes + historyBytes + revisionBytes);
   return { bytes: bufferBytes + heapBytes, heapBytes };

@@ -44,7 +44,7 @@ class MessageWriter {
   text = "";
   readonly #bytes: Buffer;
   readonly #escapeHtml: boolean;
-  #at = 0;
+  #offset = 0;
 
   constructor(bytes: Uint8Array, escapeHtml: boolean) {
     this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -58,7 +58,7 @@ class MessageWriter {
     // The repeated field whose JSON array is still open.
     let openList: FieldSpec | null = null;
     let separator = "";
-    while (this.#at < end) {
+    while (this.#offset < end) {
       // A tag has the wire type in its lowest three bits, and the field's number above them.
       const tag = Number(this.#varint());
       const field = fields.get(tag >>> 3);
@@ -79,7 +79,7 @@ class MessageWriter {
       separator = ",";
       if (field.type === "message") {
         const inner = assertDefined(MESSAGES[field.typeName ?? ""], "a message");
-        yield* this.message(inner, this.#at + (size ?? 0));
+        yield* this.message(inner, this.#offset + (size ?? 0));
       } else this.#scalar(field, size);
       if (this.text.length < PART_CHARACTERS) continue;
       const part = this.text;
@@ -92,8 +92,8 @@ class MessageWriter {
   /** Skips the field and returns true if it has the default value, which counts as unset. Some encoders write such fields. */
   #skipIfDefault(field: FieldSpec, size: number | null): boolean {
     if (size !== null) return size === 0 && field.type !== "message";
-    if (this.#bytes[this.#at] !== 0) return false;
-    this.#at++;
+    if (this.#bytes[this.#offset] !== 0) return false;
+    this.#offset++;
     return true;
   }
 
@@ -102,19 +102,19 @@ class MessageWriter {
       this.text += varintJson(field, this.#varint());
       return;
     }
-    const end = this.#at + size;
+    const end = this.#offset + size;
     if (field.type === "string" || field.type === "bytes") {
-      const bytes = this.#bytes.subarray(this.#at, end);
+      const bytes = this.#bytes.subarray(this.#offset, end);
       this.text +=
         field.type === "string"
           ? quoteJson(bytes.toString("utf8"), this.#escapeHtml)
           : `"${bytes.toString("base64")}"`;
-      this.#at = end;
+      this.#offset = end;
       return;
     }
     // A packed list.
     let separator = "";
-    while (this.#at < end) {
+    while (this.#offset < end) {
       this.text += separator + varintJson(field, this.#varint());
       separator = ",";
     }
@@ -127,14 +127,14 @@ class MessageWriter {
     let value = 0;
     let factor = 1;
     for (let count = 0; count < 4; count++) {
-      const byte = this.#bytes[this.#at++] ?? 0;
+      const byte = this.#bytes[this.#offset++] ?? 0;
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) return BigInt(value);
       factor *= 128;
     }
     let large = BigInt(value);
     for (let shift = 28n; shift < 70n; shift += 7n) {
-      const byte = this.#bytes[this.#at++] ?? 0;
+      const byte = this.#bytes[this.#offset++] ?? 0;
       large |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) break;
     }
@@ -162,25 +162,26 @@ function varintJson(field: FieldSpec, value: bigint): string {
   }
 }
 
-const FIELDS = new Map<AnyMessage, ReadonlyMap<number, FieldSpec>>();
+const FIELDS_CACHE = new Map<AnyMessage, ReadonlyMap<number, FieldSpec>>();
 
+/** Returns the fields of a message type by their numbers. */
 function fieldsOf(type: AnyMessage): ReadonlyMap<number, FieldSpec> {
-  let fields = FIELDS.get(type);
+  let fields = FIELDS_CACHE.get(type);
   if (fields === undefined) {
     fields = new Map(type.fields.map((field) => [field.number, field]));
-    FIELDS.set(type, fields);
+    FIELDS_CACHE.set(type, fields);
   }
   return fields;
 }
 
-const NAMES = new Map<string, ReadonlyMap<number, string>>();
+const ENUM_NAMES_CACHE = new Map<string, ReadonlyMap<number, string>>();
 
 function enumName(type: string, value: number): string | undefined {
-  let names = NAMES.get(type);
+  let names = ENUM_NAMES_CACHE.get(type);
   if (names === undefined) {
     const entries = Object.entries(assertDefined(ENUMS[type], "an enum"));
     names = new Map(entries.map(([name, number]) => [number, name]));
-    NAMES.set(type, names);
+    ENUM_NAMES_CACHE.set(type, names);
   }
   return names.get(value);
 }

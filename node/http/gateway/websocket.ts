@@ -103,6 +103,7 @@ export function rejectUpgrade(socket: Duplex, response: HttpResponse): void {
  */
 function toPost(head: HttpHead): HttpHead {
   const headers = new Map(head.headers);
+  // The header has the form `Bearer, TOKEN`.
   const [, token] = (headers.get("sec-websocket-protocol") ?? "").split(/Bearer,(.*)/s);
   if (token !== undefined) headers.set("authorization", `Bearer ${token.trim()}`);
   const cookie = /(?:^|;\s*)token=([^;]*)/.exec(headers.get("cookie") ?? "")?.[1];
@@ -114,7 +115,7 @@ class WebSocketStream implements HttpStream {
   readonly #webSocket: WebSocket;
   #receiver: HttpReceiver | null = null;
   /** `#onDrained` is called once at most this many bytes are queued. */
-  #drainedAt = 0;
+  #drainedBytesMax = 0;
   #onDrained: (() => void) | null = null;
   /** The last fragment of the current text message has not been sent yet. */
   #inMessage = false;
@@ -171,8 +172,8 @@ class WebSocketStream implements HttpStream {
   /** Calls back once the queue has shrunk to half of the caller's limit, as every `HttpStream` does. */
   onDrained(queueLimit: number, callback: () => void): void {
     if (!this.#isOpen) return;
-    this.#drainedAt = queueLimit / 2;
-    if (this.queuedBytes <= this.#drainedAt) callback();
+    this.#drainedBytesMax = queueLimit / 2;
+    if (this.queuedBytes <= this.#drainedBytesMax) callback();
     else this.#onDrained = callback;
   }
 
@@ -191,7 +192,7 @@ class WebSocketStream implements HttpStream {
 
   #onSent(): void {
     const callback = this.#onDrained;
-    if (callback === null || !this.#isOpen || this.queuedBytes > this.#drainedAt) return;
+    if (callback === null || !this.#isOpen || this.queuedBytes > this.#drainedBytesMax) return;
     this.#onDrained = null;
     callback();
   }

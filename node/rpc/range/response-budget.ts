@@ -1,6 +1,15 @@
-/** Limits the memory for large ranges and range streams. A large range waits until there is memory again; a stream slows down. */
+/**
+ * Limits the memory that all of a member's replies to large reads take together. There are two kinds of such reads:
+ *
+ * - A large range has one reply (range-reply.ts), which counts toward the limit through `take` and `give`. While the limit is
+ *   reached, further large ranges wait.
+ * - A range stream (KV.RangeStream) has many messages, and never waits for memory. As memory gets scarce, it sends smaller
+ *   messages, and reads fewer rows (key-value pairs) ahead of its client.
+ */
 
+/** The lowest result of `messageBytes`. */
 const MESSAGE_BYTES_MIN = 16 * 1024;
+/** The highest result of `nextAheadBytes`. */
 const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * A client that reads nothing for this long loses its reply if other ranges wait for the memory. The time equals the default
@@ -17,9 +26,7 @@ export interface OutgoingReply {
 }
 
 export class ResponseBudget {
-  /**
-   * Bytes of range stream messages that wait for clients. Not part of the limit, since a client may never read them.
-   */
+  /** Bytes of range stream messages that wait for clients. Not part of the limit, since a client may never read them. */
   streamedBytes = 0;
   /** Bytes of rows that range streams have read before their clients can receive them. */
   aheadBytes = 0;
@@ -27,8 +34,8 @@ export class ResponseBudget {
   readonly #stallMs: number;
   #bytes = 0;
   readonly #waiting: (() => void)[] = [];
-  /** Runs while ranges wait. */
-  #timer: NodeJS.Timeout | null = null;
+  /** Looks for stalled replies, and runs only while ranges wait. */
+  #stallTimer: NodeJS.Timeout | null = null;
   #isWakeQueued = false;
   readonly #outgoing = new Set<OutgoingReply>();
 
@@ -58,25 +65,27 @@ export class ResponseBudget {
     return Math.max(MESSAGE_BYTES_MIN, (this.#bytesMax / 2 - this.streamedBytes) / 16);
   }
 
-  /** How many bytes a range stream may read together before its client can receive them. */
+  /** How many bytes of rows a range stream may read ahead at a time: a quarter of the memory that is still unused. */
   nextAheadBytes(): number {
     const free = this.freeBytes - this.aheadBytes;
     return Math.max(0, Math.min(AHEAD_BYTES_MAX, free / 4));
   }
 
   /**
-   * Calls back once, in turn, when a reply may start. The callback must `take` its bytes at once, or else all waiting
-   * replies would start.
+   * Calls back once when a reply may start, in the order of the calls. The callback must `take` its bytes at once, or else all
+   * waiting replies would start.
    */
   onRoom(callback: () => void): void {
     this.#waiting.push(callback);
-    this.#timer ??= setInterval(() => this.#abortStalled(), this.#stallMs / 4);
+    this.#stallTimer ??= setInterval(() => this.#abortStalled(), this.#stallMs / 4);
   }
 
+  /** Counts memory that a reply now uses, even beyond the limit. */
   take(bytes: number): void {
     this.#bytes += bytes;
   }
 
+  /** Gives back memory that was taken, and lets waiting ranges start if that makes room. */
   give(bytes: number): void {
     this.#bytes -= bytes;
     if (this.#isWakeQueued || this.#waiting.length === 0 || this.freeBytes <= 0) return;
@@ -88,9 +97,9 @@ export class ResponseBudget {
   #wake(): void {
     while (this.freeBytes > 0 && this.#waiting.length > 0) this.#waiting.shift()?.();
     this.#isWakeQueued = false;
-    if (this.#waiting.length > 0 || this.#timer === null) return;
-    clearInterval(this.#timer);
-    this.#timer = null;
+    if (this.#waiting.length > 0 || this.#stallTimer === null) return;
+    clearInterval(this.#stallTimer);
+    this.#stallTimer = null;
   }
 
   /** Registers a complete reply. Until `removeOutgoing`, its client decides how long it occupies memory. */
@@ -103,7 +112,7 @@ export class ResponseBudget {
   }
 
   #abortStalled(): void {
-    const before = performance.now() - this.#stallMs;
-    for (const reply of this.#outgoing) if (reply.takenAtMs < before) reply.abort();
+    const cutoffMs = performance.now() - this.#stallMs;
+    for (const reply of this.#outgoing) if (reply.takenAtMs < cutoffMs) reply.abort();
   }
 }

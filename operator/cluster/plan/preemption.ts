@@ -1,10 +1,14 @@
 /**
- * Finds the reasons to interrupt a waiting operation: a newer spec, a recovery, an urgent repair, or other work after the
- * operation's deadline. Each function checks for one reason. The operation itself decides whether it yields.
+ * Only one operation runs at a time, so an operation that waits holds up all other work. While it waits, plan.ts calls the
+ * functions of this file. Each checks one reason to interrupt it: a newer spec, a recovery, an urgent repair, or other work after
+ * the operation's deadline.
  *
- * `interrupt` gets one of three causes, the most urgent first: "outage", "deadEnd" (the operation cannot continue), and
- * "otherWork". More operations yield to a more urgent cause. A decision shows that it would begin an operation by returning a
- * write of the journal.
+ * The operation itself decides whether it yields, and `interrupt` returns null if it does not. That depends on the cause. From
+ * the most urgent, to which the most operations yield, the causes are "outage", "deadEnd" (the operation cannot continue), and
+ * "otherWork".
+ *
+ * To learn whether other work is due, a function calls the decision (a `plan…` function) for that work. If the decision returns a
+ * write of the journal (an action of the kind "journal") with an operation in it, it would begin that operation.
  */
 import { type WaitReason, findCondition } from "../../api/conditions.ts";
 import { hasTrait } from "../../api/operations.ts";
@@ -36,7 +40,10 @@ function hasNewerSpec({ observed, journal }: ClusterView): boolean {
   return (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation;
 }
 
-/** Interrupts a waiting operation for a newer spec. A spec is accepted only between operations, and the wait might never end. */
+/**
+ * Interrupts a waiting operation for a newer spec, unless a task has asked for the operation. A spec is accepted only between
+ * operations, and the wait might never end.
+ */
 export function planSpecPreemption(
   view: ClusterView,
   operation: Operation,
@@ -51,9 +58,11 @@ export function planSpecPreemption(
 }
 
 /**
- * Interrupts a waiting operation for a recovery task. An operation that waits for lost members would otherwise block the task
- * forever. A task that was created during the outage interrupts the operation at once. An older task waits for `QuorumLost`,
- * because otherwise any election would start that task.
+ * Interrupts a waiting operation for a recovery task, while the member list cannot be read. An operation that waits for lost
+ * members would otherwise block the task forever.
+ *
+ * - A task that was created during the outage interrupts the operation at once.
+ * - An older task waits for the condition `QuorumLost`, because otherwise any election would start that task.
  */
 export function planRecoveryPreemption(
   view: ClusterView,
@@ -83,6 +92,7 @@ export function planRepairPreemption(
   operation: Operation,
   { message, stalled }: Wait,
 ): Action | null {
+  // A recovery that makes no progress may be replaced by another recovery task.
   if (operation.type === "RecoverQuorum" && (stalled || isLate(view, operation)))
     return planOtherRecovery(view, message);
   const repair =
@@ -90,9 +100,9 @@ export function planRepairPreemption(
     planCorruptionRepairStart(view) ??
     planSpaceRepairStart(view) ??
     planReplacementStart(view);
-  const urgent = repair?.kind === "journal" ? repair.document.operation : null;
-  if (urgent == null || subjectOf(urgent) === subjectOf(operation)) return null;
-  const why = `${urgent.type} is more urgent than this operation, which was waiting: ${message}`;
+  const urgentOperation = repair?.kind === "journal" ? repair.document.operation : null;
+  if (urgentOperation == null || subjectOf(urgentOperation) === subjectOf(operation)) return null;
+  const why = `${urgentOperation.type} is more urgent than this operation, which was waiting: ${message}`;
   return interrupt(view, operation, "otherWork", why);
 }
 
@@ -103,8 +113,8 @@ export function planRepairPreemption(
 function planOtherRecovery(view: ClusterView, message: string): Action | null {
   if (view.memberList !== null) return null;
   const { journal, observed } = view;
-  const ended = { ...journal, ...finished(journal, "Abandoned", message, observed.now) };
-  const action = planRecoveryTask({ ...view, journal: ended });
+  const journalAfterEnd = { ...journal, ...finished(journal, "Abandoned", message, observed.now) };
+  const action = planRecoveryTask({ ...view, journal: journalAfterEnd });
   const hasBegun = action?.kind === "journal" && action.document.operation !== null;
   // If the task waits or is rejected, it is planned again with the unchanged journal, so that the first recovery continues.
   return hasBegun ? action : planRecoveryTask(view);
@@ -138,8 +148,8 @@ export function planTurnOfAnother(
   }
   const why = `another operation took over; this one was waiting: ${message}`;
   const interruption = interrupt(view, operation, cause, why);
-  // An interruption that leaves the operation in the journal begins to undo it. An undo loses the work that was done, which is
-  // worth it only for a repair.
+  // Continue only if the interruption ends the operation at once. Otherwise the operation does not yield, or would first be
+  // undone. An undo loses the work that was done, which is worth it only for a repair.
   if (interruption?.kind !== "journal" || interruption.document.operation !== null) return null;
   // One write ends this operation and begins the other one. So the decisions see the journal without this operation, but with the
   // journal's revision that is stored now.
@@ -151,6 +161,7 @@ export function planTurnOfAnother(
     const action = decide(viewAfterEnd);
     if (action?.kind !== "journal") continue;
     const next = action.document.operation;
+    // The write may begin another operation or none, but must not begin the interrupted one again.
     if (next === null || subjectOf(next) !== subjectOf(operation)) return action;
   }
   return null;

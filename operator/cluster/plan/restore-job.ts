@@ -1,6 +1,6 @@
 /**
  * Plans the part of a restore in which no member runs. A Job fills the first member's volume from a file, a copied volume, or a
- * cluster.
+ * followed cluster, which is the one that `spec.follow` names.
  *
  * A restore in place, which is a restore into an existing cluster, has two stages with one Job each. `Build` writes the restored
  * data beside the old data, and can be canceled. `Replace` exchanges the two. If the operation has no `stage`, one Job does both.
@@ -35,8 +35,10 @@ import { REMEDIES } from "../model/remedies.ts";
 import { TASK_DELETED, firstMemberOf, isCanceled, startAgain } from "./restore-cancel.ts";
 import { planDetour, planRelay } from "./restore-relay.ts";
 
+/** The message for an attempt to restore a VolumeSnapshot in place. */
 export const ONLY_NEW = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
 
+/** Returns the next action: waits for the old pods to stop, creates the claim and the Job, and handles the Job's result. */
 export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed } = view;
   const { stage, step, nonce } = operation;
@@ -86,10 +88,10 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
     case "failed":
       return planFailedJob(view, operation, restore);
     case "succeeded":
-      // This write is the point of no return.
+      // Recording the stage `Replace` is the point of no return: the restore can no longer be canceled.
       if (stage === "Build")
         return proceed(view, operation, { step: "ReplaceData", stage: "Replace" });
-      return planCopyEnd(claim) ?? raiseFences(view, operation, restore.result);
+      return planCopyAnnotationRemoval(claim) ?? raiseFences(view, operation, restore.result);
     default:
       return unreachable(restore);
   }
@@ -101,7 +103,8 @@ function planFailedJob(
   { reason, message, harmless, lasting }: Extract<RestoreProgress, { readonly kind: "failed" }>,
 ): Action {
   const { stage, step, inPlace, isRelayed = false } = operation;
-  // The program of an earlier release has no stages, so one Job does both. The failed Job has just shown that its pod can start.
+  // The Job has run the program of an earlier release, which has no stages, so one Job does both. This needs no further check,
+  // because the failed Job has shown that its pod can start.
   if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
     return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build") return startAgain(view, operation, message);
@@ -109,9 +112,9 @@ function planFailedJob(
   if (reason === NODE_LOST)
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
   // A restore in place gives up only if the old data is certainly untouched (`harmless`). A new cluster has no old data, and
-  // gives up only if a retry cannot help (`lasting`).
+  // gives up only if a retry cannot help (`lasting`). Neither gives up if the user has since changed `spec.follow`.
   if ((inPlace ? harmless : lasting) && !hasNewFollowSettings(view, operation))
-    return fail(view, operation, reason, message);
+    return giveUp(view, operation, reason, message);
   // The Job could not reach the relay, which is a Job that serves the backup's claim to other nodes. Tries without the relay
   // again, because the network may block the relay, and there may now be a node that can mount both volumes.
   if (isRelayed && reason === "StoreUnreachable")
@@ -156,7 +159,7 @@ function planFromSource(
         ? { kind: "createClaim", ordinal: 0, copy: null }
         : withOrigin(view, operation, source.origin, "restoreJob");
     case "refused":
-      return fail(view, operation, source.reason, source.message);
+      return giveUp(view, operation, source.reason, source.message);
     case "missing":
       return stalled(source.reason, source.message);
     default:
@@ -174,7 +177,7 @@ function planCopiedClaim(
   claim: Claim | undefined,
   copy: VolumeCopy,
 ): Action {
-  if (operation.inPlace) return fail(view, operation, "BackupUnusable", ONLY_NEW);
+  if (operation.inPlace) return giveUp(view, operation, "BackupUnusable", ONLY_NEW);
   if (claim === undefined) return { kind: "createClaim", ordinal: 0, copy };
   const { name, uid = "", annotations } = claim.metadata;
   return annotations?.[COPY_ANNOTATION] === copy.name
@@ -186,7 +189,7 @@ function planCopiedClaim(
  * Removes the copy annotation, because the claim's data now belongs to this cluster and pods may use it. Returns null if there is
  * no annotation.
  */
-function planCopyEnd({ metadata }: Claim): Action | null {
+function planCopyAnnotationRemoval({ metadata }: Claim): Action | null {
   if (metadata.annotations?.[COPY_ANNOTATION] === undefined) return null;
   const change = { labels: {}, annotations: { [COPY_ANNOTATION]: null } };
   const { name, uid = "" } = metadata;
@@ -202,14 +205,15 @@ function planCopyEnd({ metadata }: Claim): Action | null {
  */
 function mayStillServe(view: ClusterView, { size }: Operation<"Restore">): boolean {
   const { pods, now } = view.observed;
-  const isStopping = [...pods.values()].some((pod) => !isOverdue(pod, now));
-  return isStopping || pods.has(firstMemberOf(view)) || pods.size >= quorumOf(size);
+  // A pod is overdue if it should be gone by now, which suggests that its machine is off. Any other pod may still be running.
+  const mayAnyPodRun = [...pods.values()].some((pod) => !isOverdue(pod, now));
+  return mayAnyPodRun || pods.has(firstMemberOf(view)) || pods.size >= quorumOf(size);
 }
 
 /**
  * Handles a restore that has failed. An existing cluster starts again with its old data. A new cluster has none, so it stalls.
  */
-function fail(
+function giveUp(
   view: ClusterView,
   operation: Operation<"Restore">,
   reason: WaitReason,
@@ -254,8 +258,10 @@ export function incarnationOf(journal: Journal, { inPlace }: Operation<"Restore"
 }
 
 /**
- * Returns the action that creates the Job `kind`. For a restore in place, it first records in the journal where the snapshot is.
- * So the file that was verified is the one that is restored, and a Job can be created again even if the QuorateBackup is deleted.
+ * Returns the action that creates the Job `kind`, which reads the snapshot at `origin`.
+ *
+ * A restore in place first records `origin` in the journal, and all its Jobs then use that record. This way, the file that was
+ * verified is the one that is restored, and a Job can be created again even if the QuorateBackup is deleted.
  */
 export function withOrigin(
   view: ClusterView,
@@ -279,7 +285,7 @@ export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const { operation } = journal;
   const [job] = observed.heldJobs;
   const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
-  // What a Job has written to a deleted claim is of no use.
+  // What a Job has written to a deleted claim is of no use. A `journal.size` of 0 means that the StatefulSet is scaled to zero.
   const isClaimDeleted = claim !== undefined && isTerminating(claim) && journal.size === 0;
   const isResultNeeded =
     operation?.type === "Restore" && operation.restored === null && !isClaimDeleted;
@@ -299,8 +305,8 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
     needed.push(restoreJobName(name, operation.nonce, operation.stage));
     if (operation.isRelayed === true) needed.push(relayJobName(name, operation.nonce));
   }
-  const isAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
-  const purposesToDelete = ["build", "relay", ...(isAbandoned ? ["restore"] : [])];
+  const wasRestoreAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
+  const purposesToDelete = ["build", "relay", ...(wasRestoreAbandoned ? ["restore"] : [])];
   return observed.jobs
     .filter(
       (job) =>

@@ -29,6 +29,7 @@ export interface Fetched {
 const PARALLEL = 16;
 
 export interface FetchOptions extends Wanted {
+  /** Prints a line of progress. */
   readonly log: (line: string) => void;
   /** Called with the size of the snapshot before anything is written. */
   readonly checkSpace?: (bytes: number) => Promise<void>;
@@ -48,11 +49,11 @@ export async function fetchFound(
   const { archive, signal, log, checkSpace } = options;
   const { base, manifest } = found;
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  const [present] = await readdir(folder);
-  if (present !== undefined)
+  const [existingName] = await readdir(folder);
+  if (existingName !== undefined)
     throw new TransferError(
       "Misconfigured",
-      `${folder} is not empty, it contains ${present}: choose another folder`,
+      `${folder} is not empty, it contains ${existingName}: choose another folder`,
     );
   try {
     const file = join(folder, "base.db");
@@ -88,13 +89,13 @@ export async function checkRestore(
   const { base, manifest } = found;
   const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
   const key = `${base.folder}/${manifest.file}`;
-  const read = await retryIfDamaged(
+  const verified = await retryIfDamaged(
     () => verifySnapshot(archive.objects, key, expected, signal),
     log,
   );
   // Reading the log also checks it, so the files can be discarded.
   for await (const _ of logAfter(found, options));
-  return { ...read, uri: archive.objects.uri(key) };
+  return { ...verified, uri: archive.objects.uri(key) };
 }
 
 /** A segment or the tail. */
@@ -113,10 +114,12 @@ async function* logAfter(
 ): AsyncGenerator<LogFile, void, undefined> {
   const { span, base, manifest } = found;
   const { archive, target, signal, log } = options;
+  // The index ranges of the segments to read. `span.run` is the part of the stored log that has no entry missing.
   const ranges = pathFromSnapshot(span.run.segments, base.index);
   const chain = new SegmentChain(base.index, manifest.term ?? 0);
-  // `point` follows the log as it is read. It `isPassed` once the log is beyond the target. It `isSettled` once later segments
-  // can no longer cast doubt on the times around the target, which may take a little more of the log.
+  // `point` looks for the target in the segments that are added to it:
+  // - `isPassed`: the log is beyond the target, so the restore applies no entry of a later segment.
+  // - `isSettled`: no later segment can cast doubt on the times around the target either. That may take a little more log.
   const point = new RestorePoint(target, base.index, manifest.revision);
   for (let at = 0; at < ranges.length && !point.isSettled; at += PARALLEL) {
     const downloads = ranges.slice(at, at + PARALLEL).map((range) => {
@@ -131,6 +134,7 @@ async function* logAfter(
       // supplies times, so the restore can do without it if it is damaged.
       const isNeeded = range.last > base.index && !point.isPassed;
       const file = await (isNeeded ? reading : reading.catch(nullIfDamaged));
+      // Such a damaged segment is null. After the target, it ends the reading. Before the target, it is skipped.
       if (file === null && point.isPassed) return checkReached(point, options);
       if (file === null) continue;
       point.add(addToChain(chain, file, archive.objects.uri(key)));
@@ -160,6 +164,7 @@ function addToChain(chain: SegmentChain, { segment }: SegmentFile, uri: string):
 
 /** Throws "NotFound" if the log that was read cannot restore the target. */
 function checkReached(point: RestorePoint, wanted: Wanted): void {
+  // Only a part of the log without missing entries was read.
   const hasGap = false;
   const shortfall = point.shortfall(hasGap);
   if (shortfall === null) return;

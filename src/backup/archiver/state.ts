@@ -1,5 +1,9 @@
 /**
- * Tracks what an archiver reports about itself, such as its lag and the spans, the periods that can be restored without a gap.
+ * Tracks the status of an archiver, the process that copies a cluster's log and snapshots to an object store. The status has the
+ * archiver's problems, its lag, and the times that can be restored.
+ *
+ * A span is a period that can be restored without a gap. It is timed if a restore can select a time in it, and not only a
+ * revision. The status shows only timed spans.
  *
  * The lag is measured with pings. The archiver regularly asks a member for the cluster's last index. Once the log is stored up to
  * that index, the ping is covered: the archive has everything that was written before it. The lag is the age of the last covered
@@ -57,7 +61,7 @@ export interface Seen {
  * The most pings that are remembered until their entries are stored. The limit is reached only while the object store is
  * unavailable.
  */
-const SEEN_MAX = 1_000;
+const UNCOVERED_PINGS_MAX = 1_000;
 
 export class ArchiveState {
   readonly #time: Pick<Time, "now" | "wall">;
@@ -65,19 +69,21 @@ export class ArchiveState {
   readonly #problems = new Map<Work, TransferFailure>();
   #spans: readonly Span[] = [];
   /** The pings that are not covered yet, the oldest first. */
-  #seen: Seen[] = [];
+  #uncoveredPings: Seen[] = [];
   /** The last ping whose entries are all stored. */
-  #covered: Seen | null = null;
-  /** The wall time of the last stored timestamp; 0 if none is known. */
-  #toMs = 0;
+  #lastCoveredPing: Seen | null = null;
+  /** The wall time of the last stored mark (a timestamp in the log); 0 if none is known. */
+  #lastMarkUnixMs = 0;
   /** Whether the entries being stored now continue the last span. False while the archive waits for a new snapshot. */
-  #isCurrent = true;
+  #isLastSpanCurrent = true;
   readonly progress: Progress;
+  /** The last log entry that is stored. */
   index = 0;
   revision = 0;
   provedAtMs: number | null = null;
   uploadedBytes = 0;
   failures = 0;
+  /** How often the cluster had dropped entries before the archiver could read them. */
   gaps = 0;
 
   constructor(time: Pick<Time, "now" | "wall">) {
@@ -99,16 +105,17 @@ export class ArchiveState {
 
   /** Whether what is stored now can be restored by its time. */
   get isRestorable(): boolean {
-    return this.#isCurrent && this.#spans.length > 0;
+    return this.#isLastSpanCurrent && this.#spans.length > 0;
   }
 
   /** Sets the spans. `isCurrent` says that the last span reaches the entries being stored now. */
   onSpans(spans: readonly Span[], isCurrent: boolean): void {
     this.#spans = spans.filter(({ isTimed }) => isTimed);
     const last = spans.at(-1);
-    this.#isCurrent = isCurrent && last?.isTimed === true;
+    this.#isLastSpanCurrent = isCurrent && last?.isTimed === true;
     if (last === undefined || !isCurrent) return;
-    if (this.#toMs === 0 && last.isTimed) this.#toMs = last.toMs;
+    // Until `onStored` has reported a mark, the end of the last span supplies the time and the revision.
+    if (this.#lastMarkUnixMs === 0 && last.isTimed) this.#lastMarkUnixMs = last.toMs;
     if (this.revision === 0) this.revision = last.revision;
   }
 
@@ -118,54 +125,59 @@ export class ArchiveState {
     this.provedAtMs = typeof provedAt === "string" ? Date.parse(provedAt) : null;
   }
 
-  /** Forgets the progress in the previous log. The archiver starts on a log that is already stored up to the entry `index`. */
+  /**
+   * Called when the archiver starts on a log, or continues after a gap. That log is already stored up to the entry `index`.
+   * Forgets the earlier progress.
+   */
   enter(index: number): void {
     this.index = index;
     this.revision = 0;
-    this.#isCurrent = false;
-    this.#seen = [];
-    this.#covered = null;
+    this.#isLastSpanCurrent = false;
+    this.#uncoveredPings = [];
+    this.#lastCoveredPing = null;
   }
 
   /** Records that everything up to the entry `index` is stored. `mark` is the last stored timestamp, with its revision. */
   onStored(index: number, mark: Omit<Mark, "index"> | null): void {
     this.index = Math.max(this.index, index);
     if (mark !== null) {
-      if (mark.isUntimed !== true) this.#toMs = mark.unixMs;
+      if (mark.isUntimed !== true) this.#lastMarkUnixMs = mark.unixMs;
       this.revision = mark.revision;
     }
-    this.#cover();
+    this.#coverPings();
   }
 
   /** Records the answer to a ping. */
   onSeen(seen: Seen): void {
-    if (this.#seen.length < SEEN_MAX) this.#seen.push(seen);
-    this.#cover();
+    if (this.#uncoveredPings.length < UNCOVERED_PINGS_MAX) this.#uncoveredPings.push(seen);
+    this.#coverPings();
   }
 
   /** Until when nothing was written after the last stored entry; null if something was, or the time is unknown. */
   get idleUnixMs(): number | null {
-    const isIdle = this.#seen.length === 0 && this.#covered?.index === this.index;
-    return isIdle ? (this.#covered?.unixMs ?? null) : null;
+    const isIdle = this.#uncoveredPings.length === 0 && this.#lastCoveredPing?.index === this.index;
+    return isIdle ? (this.#lastCoveredPing?.unixMs ?? null) : null;
   }
 
   get lagSeconds(): number {
-    const since = this.#covered?.atMs ?? this.#startedMs;
-    const lagMs = this.#time.now() - since;
+    const coveredAtMs = this.#lastCoveredPing?.atMs ?? this.#startedMs;
+    const lagMs = this.#time.now() - coveredAtMs;
     // Before the archiver has caught up for the first time, the archive may be older than the process.
-    const isOlder = this.#covered === null && this.#toMs > 0;
-    return Math.max(lagMs, isOlder ? this.#time.wall() - this.#toMs : 0) / 1000;
+    const mayPredateProcess = this.#lastCoveredPing === null && this.#lastMarkUnixMs > 0;
+    const lastMarkAgeMs = mayPredateProcess ? this.#time.wall() - this.#lastMarkUnixMs : 0;
+    return Math.max(lagMs, lastMarkAgeMs) / 1000;
   }
 
   status(): ArchiveStatus {
     const first = this.#spans[0];
     const { lagSeconds, provedAtMs } = this;
     const [problem = null] = this.#problems.values();
-    const lastMs = this.#spans.at(-1)?.toMs ?? 0;
-    const toMs = this.#isCurrent ? Math.max(lastMs, this.#toMs, this.idleUnixMs ?? 0) : lastMs;
+    const lastSpanEndMs = this.#spans.at(-1)?.toMs ?? 0;
+    const toMs = this.#isLastSpanCurrent
+      ? Math.max(lastSpanEndMs, this.#lastMarkUnixMs, this.idleUnixMs ?? 0)
+      : lastSpanEndMs;
     return {
-      // Rounded up, since the text has no fractions of a second.
-      restorableFrom: first === undefined ? null : timeText(first.fromMs + 999),
+      restorableFrom: first === undefined ? null : spanStartText(first.fromMs),
       restorableTo: first === undefined ? null : timeText(toMs),
       revision: this.revision,
       index: this.index,
@@ -176,12 +188,12 @@ export class ArchiveState {
     };
   }
 
-  /** Removes the pings whose entries are now stored from `#seen`, and keeps the last of them as `#covered`. */
-  #cover(): void {
-    const stored = this.#seen.findLastIndex(({ index }) => index <= this.index);
-    if (stored < 0) return;
-    this.#covered = this.#seen[stored] ?? null;
-    this.#seen = this.#seen.slice(stored + 1);
+  /** Drops the pings whose entries are now stored, and remembers the last of them. */
+  #coverPings(): void {
+    const position = this.#uncoveredPings.findLastIndex(({ index }) => index <= this.index);
+    if (position < 0) return;
+    this.#lastCoveredPing = this.#uncoveredPings[position] ?? null;
+    this.#uncoveredPings = this.#uncoveredPings.slice(position + 1);
   }
 }
 
@@ -194,8 +206,13 @@ export function gapsBetween(spans: readonly Span[]): ArchiveStatus["gaps"] {
   let reachedMs: number | null = null;
   for (const { fromMs, toMs } of spans.filter(({ isTimed }) => isTimed)) {
     if (reachedMs !== null && fromMs > reachedMs)
-      gaps.push({ from: timeText(reachedMs), to: timeText(fromMs + 999) });
+      gaps.push({ from: timeText(reachedMs), to: spanStartText(fromMs) });
     reachedMs = Math.max(reachedMs ?? 0, toMs);
   }
   return gaps;
+}
+
+/** Formats the start of a span. The text has no fractions of a second, so it is rounded up to a time that can be restored. */
+function spanStartText(fromMs: number): string {
+  return timeText(fromMs + 999);
 }

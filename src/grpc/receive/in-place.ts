@@ -1,7 +1,8 @@
 /**
- * Reads TCP sockets into one buffer that all connections share. By default node:net allocates 64 KiB of native memory for each
- * read, which fragments the heap. The option `onread` avoids that, but accepted sockets do not offer it: so this replaces the
- * socket by a new one over the same handle. A TLS socket is given the fields that the option sets.
+ * Reads the sockets of gRPC connections into one buffer that they all share. By default, node:net allocates 64 KiB of native
+ * memory for each read, which fragments the heap. Its option `onread` avoids that, but cannot be set on a socket that a server
+ * has accepted. So a plain socket is replaced by a new one over the same handle, which has the option. A TLS socket instead gets
+ * the private fields that the option would set.
  */
 import type { Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -15,7 +16,7 @@ const READ_BYTES = 64 * 1024;
  * single turn could read up to 2 MiB from each connection, and pause everything else.
  */
 const SLICE_MS = 4;
-const shared: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
+const sharedBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
 /** The time of the first read in this turn that filled the buffer, which is the sign of a large request; 0 if there was none. */
 let fullSinceMs = 0;
 /** The version of Node whose private symbols `decryptInPlace` was tested with. A later version may give them another meaning. */
@@ -55,23 +56,24 @@ export function readInPlace(
     handle,
     allowHalfOpen,
     onread: {
-      buffer: shared,
+      buffer: sharedBuffer,
       callback: (size: number, buffer: Uint8Array): boolean => {
         const isFull = size === READ_BYTES;
         if (isFull) noteFullRead();
         onBytes((buffer as Buffer).subarray(0, size));
         if (!isFull || performance.now() - fullSinceMs < SLICE_MS) return true;
         // Resume in the next turn, unless the socket was paused meanwhile. A network thread, which reads sockets for the main
-        // thread, pauses all its sockets when it cannot pass on more data. If this socket read on, the others would stay paused.
-        setImmediate(() => own.isPaused() || own.resume());
+        // thread, pauses all its sockets until it has passed on its backlog. If this socket kept reading, it could keep that
+        // backlog from ending, and the others would stay paused.
+        setImmediate(() => replacement.isPaused() || replacement.resume());
         return false; // Stops reading.
       },
     },
   };
-  const own = new PlainSocket(options);
-  (own as unknown as Accepted)._server = old._server;
+  const replacement = new PlainSocket(options);
+  (replacement as unknown as Accepted)._server = old._server;
   old._server = null;
-  return own;
+  return replacement;
 }
 
 /**
@@ -82,13 +84,14 @@ export function decryptInPlace(socket: TLSSocket, onBytes: (chunk: Buffer) => vo
   if (!process.versions.node.startsWith(KNOWN_NODE)) return;
   // Emits the buffered bytes, which would otherwise arrive after later ones.
   while (socket.read() !== null);
-  const fields = Object.getOwnPropertySymbols(socket);
-  const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
-    fields.find(({ description }) => description === name),
+  const symbols = Object.getOwnPropertySymbols(socket);
+  const [bufferKey, callbackKey] = ["kBuffer", "kBufferCb"].map((name) =>
+    symbols.find(({ description }) => description === name),
   );
   const handle = (socket as unknown as Accepted)._handle;
-  if (buffer === undefined || callback === undefined || handle?.useUserBuffer === undefined) return;
-  Reflect.set(socket, buffer, shared);
-  Reflect.set(socket, callback, (size: number) => onBytes(shared.subarray(0, size)));
-  handle.useUserBuffer(shared);
+  if (bufferKey === undefined || callbackKey === undefined || handle?.useUserBuffer === undefined)
+    return;
+  Reflect.set(socket, bufferKey, sharedBuffer);
+  Reflect.set(socket, callbackKey, (size: number) => onBytes(sharedBuffer.subarray(0, size)));
+  handle.useUserBuffer(sharedBuffer);
 }

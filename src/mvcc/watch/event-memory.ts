@@ -1,6 +1,11 @@
 /**
- * Provides the memory for encoded events until they are delivered. The memory is reused, because the page faults of fresh memory
- * cost more than reading, checking, and sending a large event.
+ * Provides the memory for encoded watch events until they are delivered. One block is reused, because the page faults of fresh
+ * memory cost more than reading, checking, and sending a large event. A round of events has these steps:
+ *
+ * - `take` provides the memory for each event.
+ * - `place` puts the event's records (encoded key-value pairs) there. A record that is in a value file only gets its space.
+ * - `read` or `readNow` fills those spaces from disk.
+ * - After the events are delivered, `reset` makes the block available again.
  */
 import type { ValueRead } from "../../backend/backend.ts";
 import type { EventRecord, History } from "../change.ts";
@@ -11,23 +16,27 @@ const BLOCK_BYTES = 2 * 1024 * 1024;
 export class EventMemory {
   readonly #block: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   #takenBytes = 0;
-  readonly #reads: ValueRead[] = [];
+  readonly #pendingReads: ValueRead[] = [];
 
   /** Size of the events since `reset`. */
   get takenBytes(): number {
     return this.#takenBytes;
   }
 
+  /** Whether some placed records still have to be read from disk. */
   get hasUnread(): boolean {
-    return this.#reads.length > 0;
+    return this.#pendingReads.length > 0;
   }
 
-  /** Whether `readNow` may be used for an event of this size. That bounds the time for which it blocks the event loop. */
+  /**
+   * Whether an event of this size still fits into the block. A caller that will use `readNow` checks this first, which bounds the
+   * time for which `readNow` blocks the event loop.
+   */
   hasRoom(bytes: number): boolean {
     return this.#takenBytes + bytes <= BLOCK_BYTES;
   }
 
-  /** Memory for an event, valid until `reset`. */
+  /** Returns memory for an event, valid until `reset`. An event that does not fit into the block gets fresh memory. */
   take(bytes: number): Uint8Array {
     const at = this.#takenBytes;
     this.#takenBytes += bytes;
@@ -35,22 +44,25 @@ export class EventMemory {
     return new Uint8Array(this.#block.buffer, at, bytes);
   }
 
-  /** Copies a record into an event. If the record is still on disk, the next `read` or `readNow` fills it in. */
+  /**
+   * Copies a record into the event `into`, at the offset `at`. If the record is still on disk, the next `read` or `readNow` fills
+   * it in.
+   */
   place(record: EventRecord, into: Uint8Array, at: number): void {
     if (record instanceof Uint8Array) into.set(record, at);
-    else this.#reads.push({ main: record.main, sub: record.sub, into, at });
+    else this.#pendingReads.push({ main: record.main, sub: record.sub, into, at });
   }
 
-  /** Reads the unread records of the events, whose changes begin at the revision `from`. */
+  /** Reads the placed records that are still on disk. `from` is the revision at which the events begin. */
   async read(history: History, from: number): Promise<void> {
     // In the order of revisions, neighbors in a file share a read.
-    const reads = this.#reads.splice(0).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
+    const reads = this.#pendingReads.splice(0).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
     if (reads.length > 0) await history.readRecords(reads, from);
   }
 
   /** Like `read`, but synchronous. Returns false if a read might have to wait for the disk. */
   readNow(history: History): boolean {
-    return this.#reads.splice(0).every((read) => history.readRecordNow(read));
+    return this.#pendingReads.splice(0).every((read) => history.readRecordNow(read));
   }
 
   /** Called when no event is needed any more. */

@@ -6,7 +6,9 @@
 import type { ShownEvent, ShownVitals } from "../events-report.ts";
 
 export interface Evidence {
+  /** When the evidence was gathered. */
   readonly unixMs: number;
+  /** The start of the period that `doctor` examines. */
   readonly sinceUnixMs: number;
   /** If no member returns the member list, the endpoints that the user gave stand for the members. */
   readonly members: readonly MemberEvidence[];
@@ -90,10 +92,11 @@ export interface Link {
   readonly roundTripMs: number | null;
 }
 
+/** Counts since the member's process started. */
 export interface Totals {
   readonly startedUnixMs: number;
   readonly leaderChanges: number;
-  /** One in a hundred durable writes of the WAL took longer. */
+  /** The 99th percentile of the duration of durable writes to the WAL. */
   readonly walWriteMs: number;
 }
 
@@ -104,6 +107,7 @@ export interface Alarm {
   readonly type: "nospace" | "corrupt" | "freeze";
 }
 
+/** The hashes of the members' data at one revision. */
 export interface Hashes {
   readonly revision: number;
   /** Only the members with the same compact revision, since only their hashes can be compared. */

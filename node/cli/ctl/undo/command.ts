@@ -51,14 +51,16 @@ export const UNDO_COMMAND = command({
   // After a signal, the command reports its progress and saves the unwritten values to a file.
   atSignal: "cleansUp",
   async run(ctl, [name]) {
-    const point = pointOf(ctl.flags);
-    if (ctl.flags.deletion !== null && point !== null)
+    // The revision or time to go back to; null without --revision and --at.
+    const target = pointOf(ctl.flags);
+    if (ctl.flags.deletion !== null && target !== null)
       throw badArgs("--deletion names its own revision: remove --revision or --at");
-    // Require a fixed target. The default target is the latest deletion, so a second run would undo the first run's deletions.
-    if (ctl.flags["delete-new"] && point === null)
+    // --delete-new deletes keys, and the default target is the revision before the latest deletion. Without a fixed target,
+    // running the same command again would therefore bring back the keys that it has just deleted.
+    if (ctl.flags["delete-new"] && target === null)
       throw badArgs("--delete-new needs --revision or --at. --dry-run alone finds the revision");
     const { key } = await keyOf(ctl, name, ctl.flags.prefix);
     const { undo } = await import("./run.ts");
-    return await undo(ctl, key, point);
+    return await undo(ctl, key, target);
   },
 });

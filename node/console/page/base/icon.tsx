@@ -1,6 +1,7 @@
-/** Line drawings on a grid of 24 by 24. */
+/** The console's icons. Each is an SVG path, drawn as lines on a grid of 24 by 24. */
 import type { VNode } from "preact";
 
+/** Returns the path of a circle around (x, y), as two half arcs. */
 const ring = (x: number, y: number, radius: number): string =>
   `M${x - radius} ${y}a${radius} ${radius} 0 1 0 ${2 * radius} 0a${radius} ${radius} 0 1 0 ${-2 * radius} 0`;
 
