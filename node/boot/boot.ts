@@ -54,13 +54,13 @@ export interface BootStart {
 
 export class Boot {
   readonly #options: BootOptions;
-  readonly #path: string;
+  readonly #bootFilePath: string;
   readonly #dataDir: DataDir;
   readonly #hosts: string = readHosts();
   #timer: NodeJS.Timeout | null = null;
   #polling = false;
   /** Stops the running member. */
-  #stop: ((graceful: boolean) => Promise<void>) | null = null;
+  #stopRunningMember: ((graceful: boolean) => Promise<void>) | null = null;
   /** The state of the disk. It is cached once a member has run, so that a disk that may be slow is not read every second. */
   #disk: BootDisk | null = null;
   /** The nonce (the unique ID) of the ticket by which this process forces a new cluster. */
@@ -71,7 +71,7 @@ export class Boot {
   constructor(options: BootOptions) {
     const { config, directory } = options;
     this.#options = options;
-    this.#path = bootFilePath(directory, config.name);
+    this.#bootFilePath = bootFilePath(directory, config.name);
     this.#dataDir = new DataDir(config.dataDir, config.walDir);
   }
 
@@ -81,7 +81,7 @@ export class Boot {
    */
   async open<T>(open: (start: BootStart) => Promise<T>): Promise<T> {
     for (;;) {
-      const start = await this.#next();
+      const start = await this.#prepareStart();
       let pauseMs = POLL_MS;
       if (start !== null) {
         this.#reportIdentity(WITHOUT_LOG_END);
@@ -91,7 +91,7 @@ export class Boot {
           return await open(start);
         } catch (error) {
           this.close();
-          this.#onFailure(error);
+          this.#onOpenFailure(error);
           if (error instanceof ForceNewError) pauseMs = FORCE_RETRY_MS;
         }
       }
@@ -104,9 +104,10 @@ export class Boot {
    * `stop` first transfers leadership.
    */
   run(member: LiveMember, stop: (graceful: boolean) => Promise<void>): void {
+    // A copy from another namespace runs only after it has forced a new cluster, and then no longer counts as a copy.
     this.#options.status.copyOf = null;
     this.#options.status.run(member);
-    this.#stop = stop;
+    this.#stopRunningMember = stop;
     this.#disk = { identity: member.identity, removed: this.#dataDir.isRemoved, foreign: null };
   }
 
@@ -127,18 +128,18 @@ export class Boot {
   }
 
   /** Reads the boot file and the disk once. Returns how to open the member, or null if the member may not start yet. */
-  async #next(): Promise<BootStart | null> {
+  async #prepareStart(): Promise<BootStart | null> {
     const { status, logger } = this.#options;
     const decision = await this.#decide();
     switch (decision.kind) {
       case "start":
         return { bootstrap: null, force: null };
       case "await":
-        this.#report("AwaitingTicket", decision.reason);
+        this.#reportNotServing("AwaitingTicket", decision.reason);
         return null;
       case "fenced":
         if (status.phase !== "Fenced") this.#reportIdentity(WITH_LOG_END);
-        this.#report("Fenced", decision.reason);
+        this.#reportNotServing("Fenced", decision.reason);
         return null;
       case "forceNew": {
         const { nonce, incarnation } = decision.ticket;
@@ -147,25 +148,31 @@ export class Boot {
         return { bootstrap: null, force: { nonce, fenceIncarnation: incarnation } };
       }
       default:
-        return await this.#create(decision);
+        return await this.#prepareNewMember(decision);
     }
   }
 
-  async #create(
+  /** Prepares the first start on an empty disk, which creates or joins a cluster. Returns null if that is not possible yet. */
+  async #prepareNewMember(
     decision: Extract<BootDecision, { kind: "bootstrap" | "join" }>,
   ): Promise<BootStart | null> {
     const { config, dial, logger } = this.#options;
     const { mode, nonce, incarnation } = decision.ticket;
     const outcome = await bootstrapByTicket(decision, config, dial);
     if (outcome.kind === "waiting") {
-      this.#report(outcome.refused ? "AwaitingTicket" : "Starting", outcome.reason);
+      // If the ticket contradicts the cluster (`refused`), the member needs another ticket. Otherwise the cluster is only not
+      // ready yet.
+      this.#reportNotServing(outcome.refused ? "AwaitingTicket" : "Starting", outcome.reason);
       return null;
     }
     logger.info({ mode, nonce, incarnation }, "boot ticket allows this member to start");
     return { bootstrap: outcome.bootstrap, force: null };
   }
 
-  /** Reads the boot file and decides what the member may do. If the file is invalid, the member may not start. */
+  /**
+   * Reads the boot file and decides what the member may do. If the file is invalid, the member may not start. Also updates
+   * `#fileError`, and `status.copyOf`, which names the namespace from which the pod or its disk was copied.
+   */
   async #decide(): Promise<BootDecision> {
     const { config, status } = this.#options;
     const pod = { advertised: config.advertisePeerUrls[0] ?? "", hosts: this.#hosts };
@@ -174,7 +181,7 @@ export class Boot {
     let file: BootFile = EMPTY_BOOT_FILE;
     let fileError: string | null = null;
     try {
-      file = await readBootFile(this.#path);
+      file = await readBootFile(this.#bootFilePath);
     } catch (error) {
       fileError = QuorateError.from(error).message;
     }
@@ -195,7 +202,8 @@ export class Boot {
     try {
       const decision = await this.#decide();
       // An invalid file does not stop a running member, unless the cluster has removed the member.
-      if (this.#fileError === null || this.#disk?.removed === true) await this.#apply(decision);
+      if (this.#fileError === null || this.#disk?.removed === true)
+        await this.#enforceDecision(decision);
     } catch (error) {
       this.#options.logger.warn(
         { reason: QuorateError.from(error).message },
@@ -207,7 +215,7 @@ export class Boot {
   }
 
   /** Stops the member or restarts the process if the current phase no longer fits the decision. */
-  async #apply(decision: BootDecision): Promise<void> {
+  async #enforceDecision(decision: BootDecision): Promise<void> {
     const { status } = this.#options;
     switch (status.phase) {
       case "Running":
@@ -220,16 +228,16 @@ export class Boot {
         }
         break;
       case "Fenced":
-        if (decision.kind === "fenced") this.#report("Fenced", decision.reason);
+        if (decision.kind === "fenced") this.#reportNotServing("Fenced", decision.reason);
         else this.#restart();
         break;
       default: {
-        // The member is being opened, which cannot be canceled. If the file now asks for something else, the process restarts,
-        // and then follows the new file at once. The ticket that is already being carried out is no reason to restart.
-        const isUnderWay =
+        // The member is being opened, which cannot be canceled. So if the file now fences the member, or has another ticket that
+        // forces a new cluster, the process restarts and then follows the new file at once.
+        const isTicketInProgress =
           decision.kind === "forceNew" && decision.ticket.nonce === this.#forceNonce;
         const forbidsStart = decision.kind === "fenced" || decision.kind === "forceNew";
-        if (forbidsStart && !isUnderWay) this.#restart();
+        if (forbidsStart && !isTicketInProgress) this.#restart();
       }
     }
   }
@@ -237,11 +245,11 @@ export class Boot {
   async #stopMember(phase: "Fenced" | "Starting", reason: string, graceful = false): Promise<void> {
     const { status, probes, logger } = this.#options;
     logger.warn({ phase, reason }, "member is no longer serving");
-    // The status keeps showing the member's last state after the member has stopped.
+    // Make the status keep the member's last state, to show it after the member has stopped. The next line sets the reason.
     status.freeze("");
     status.set(phase, reason);
     probes.use(null); // the boot status answers the probes again
-    await this.#stop?.(graceful);
+    await this.#stopRunningMember?.(graceful);
   }
 
   #restart(): void {
@@ -254,23 +262,23 @@ export class Boot {
   }
 
   /** Handles a failed attempt to open the member. Rethrows `error` unless a later attempt may succeed. */
-  #onFailure(error: unknown): void {
-    const known = QuorateError.from(error);
+  #onOpenFailure(error: unknown): void {
+    const failure = QuorateError.from(error);
     if (error instanceof ForceNewError) {
       this.#reportIdentity(WITH_LOG_END);
-      this.#report("Fenced", known.message);
+      this.#reportNotServing("Fenced", failure.message);
       return;
     }
-    if (known.message.startsWith(REMOVED_REFUSAL)) {
-      this.#dataDir.markRemoved(known.message);
+    if (failure.message.startsWith(REMOVED_REFUSAL)) {
+      this.#dataDir.markRemoved(failure.message);
       return;
     }
     // While the disk is still empty, a new ticket may correct a configuration error.
-    if (known.code !== "configuration" || this.#dataDir.hasMember) throw error;
-    this.#report("AwaitingTicket", known.message);
+    if (failure.code !== "configuration" || this.#dataDir.hasMember) throw error;
+    this.#reportNotServing("AwaitingTicket", failure.message);
   }
 
-  #report(phase: "AwaitingTicket" | "Fenced" | "Starting", reason: string): void {
+  #reportNotServing(phase: "AwaitingTicket" | "Fenced" | "Starting", reason: string): void {
     const { status, logger } = this.#options;
     if (phase === "AwaitingTicket") status.identify(null);
     if (status.set(phase, reason)) logger.warn({ phase, reason }, "member is not serving");

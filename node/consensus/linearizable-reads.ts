@@ -1,10 +1,10 @@
 /**
- * Batches linearizable reads. All reads that arrive in one turn of the Raft loop share a read index, which is the commit index
- * that the member must apply before it serves them (Ongaro's thesis, section 6.4).
+ * Batches linearizable reads for `raft-loop.ts`. All reads that arrive in one turn of that loop share a read index, which is the
+ * commit index that the member must apply before it serves them (Ongaro's thesis, section 6.4).
  *
- * A batch moves from `#collecting` to `#asked` when its read index is requested, and to `#confirmed` when the index arrives. If
- * the leader is lost before that, the batch moves to `#held`, and later requests a new read index. That is always correct, since
- * none of its reads has been served yet.
+ * A batch moves from `#collecting` to `#awaitingIndex` when its read index is requested, and to `#confirmed` when the index
+ * arrives. If the leader is lost before that, the batch moves to `#awaitingLeader`, and later requests a new read index. That is
+ * always correct, since none of its reads has been served yet.
  */
 import { assertDefined } from "../../src/base/assert.ts";
 import { NumberMap } from "../../src/base/number-map.ts";
@@ -21,6 +21,7 @@ export interface ReadWaiter {
   onStalled?(): void;
 }
 
+/** Reads that share a read index. Each of the `ReadTimes` is 0 until the batch reaches that stage. */
 interface Batch extends ReadTimes {
   waiters: ReadWaiter[];
   readonly deadline: number;
@@ -40,14 +41,14 @@ export class LinearizableReads {
   readonly #timeoutMs: number;
   #collecting: Batch | null = null;
   /** Batches that were sent to Raft, by request number. Each batch keeps its own deadline. */
-  #asked = new NumberMap<readonly Batch[]>();
+  #awaitingIndex = new NumberMap<readonly Batch[]>();
   /** Batches that lost their leader and wait for the next one. */
-  #held: Batch[] = [];
+  #awaitingLeader: Batch[] = [];
   /** Batches that wait until their index is applied. Indexes ascend. */
   #confirmed: Confirmed[] = [];
   #nextRequest = 1;
   #stopped = false;
-  /** Batches that got no read index in time. */
+  /** Batches that got no read index before their deadline, or before the member stopped. */
   failedCount = 0;
   /** Batches that waited longer than `SLOW_MS` for their read index. */
   slowCount = 0;
@@ -62,8 +63,8 @@ export class LinearizableReads {
 
   /** Batches that wait for a read index, or for a leader. */
   get waitingCount(): number {
-    let count = this.#held.length + (this.#collecting === null ? 0 : 1);
-    for (const batches of this.#asked.values()) count += batches.length;
+    let count = this.#awaitingLeader.length + (this.#collecting === null ? 0 : 1);
+    for (const batches of this.#awaitingIndex.values()) count += batches.length;
     return count;
   }
 
@@ -85,23 +86,23 @@ export class LinearizableReads {
 
   /** Combines all waiting batches into one read request and returns its number; null if no batch waits. */
   takeUnsent(now: number): number | null {
-    const batches = this.#held;
+    const batches = this.#awaitingLeader;
     if (this.#collecting !== null) batches.push(this.#collecting);
     if (batches.length === 0) return null;
     this.#collecting = null;
-    this.#held = [];
+    this.#awaitingLeader = [];
     for (const batch of batches) if (batch.askedAtMs === 0) batch.askedAtMs = now;
     const request = this.#nextRequest++;
-    this.#asked.set(request, batches);
+    this.#awaitingIndex.set(request, batches);
     return request;
   }
 
   /** Keeps the batches of a request that Raft could not confirm. They are requested again once there is a leader. */
   hold(request: number): void {
-    const batches = this.#asked.get(request);
+    const batches = this.#awaitingIndex.get(request);
     if (batches === undefined) return;
-    this.#asked.delete(request);
-    this.#held.push(...batches);
+    this.#awaitingIndex.delete(request);
+    this.#awaitingLeader.push(...batches);
   }
 
   /**
@@ -109,9 +110,9 @@ export class LinearizableReads {
    * milliseconds, or null if no batch waits for this request any more.
    */
   confirm(request: number, index: Index, now: number): number | null {
-    const batches = this.#asked.get(request);
+    const batches = this.#awaitingIndex.get(request);
     if (batches === undefined) return null; // timed out, or requested again under another number
-    this.#asked.delete(request);
+    this.#awaitingIndex.delete(request);
     let longest = 0;
     for (const batch of batches) {
       batch.confirmedAtMs = now;
@@ -151,12 +152,12 @@ export class LinearizableReads {
 
   /** Fails the batches that have no read index by their deadline, and counts the slow ones. */
   expire(now: number): void {
-    for (const [request, batches] of this.#asked.entries()) {
-      const left = batches.filter((batch) => this.#keepUnlessLate(batch, now));
-      if (left.length === 0) this.#asked.delete(request);
-      else if (left.length < batches.length) this.#asked.set(request, left);
+    for (const [request, batches] of this.#awaitingIndex.entries()) {
+      const remaining = batches.filter((batch) => this.#keepUnlessLate(batch, now));
+      if (remaining.length === 0) this.#awaitingIndex.delete(request);
+      else if (remaining.length < batches.length) this.#awaitingIndex.set(request, remaining);
     }
-    this.#held = this.#held.filter((batch) => this.#keepUnlessLate(batch, now));
+    this.#awaitingLeader = this.#awaitingLeader.filter((batch) => this.#keepUnlessLate(batch, now));
     const collecting = this.#collecting;
     if (collecting === null) return;
     // A waiter may add a read as soon as it learns of the failure. That read must start a new batch.
@@ -166,17 +167,18 @@ export class LinearizableReads {
 
   stop(): void {
     this.#stopped = true;
-    const batches = [...this.#asked.values()].flat().concat(this.#held);
+    const batches = [...this.#awaitingIndex.values()].flat().concat(this.#awaitingLeader);
     if (this.#collecting !== null) batches.push(this.#collecting);
     for (const batch of batches) this.#fail(batch, "stopped");
     for (const { batch } of this.#confirmed) {
       for (const waiter of batch.waiters) waiter.onReadFailure("stopped");
     }
-    this.#asked = new NumberMap();
-    this.#held = [];
+    this.#awaitingIndex = new NumberMap();
+    this.#awaitingLeader = [];
     this.#confirmed = [];
   }
 
+  /** Returns whether the batch may keep waiting. Fails it if its deadline has passed, and counts it once if it is slow. */
   #keepUnlessLate(batch: Batch, now: number): boolean {
     if (!batch.slow && batch.askedAtMs > 0 && now - batch.askedAtMs >= SLOW_MS) {
       batch.slow = true;

@@ -1,6 +1,7 @@
 /**
- * Discovery by a service, the registry: each member of a new cluster registers itself, and waits until all members have. The
- * cluster's keys in the registry are below its discovery token. The user writes the number of members there beforehand.
+ * Implements discovery by a service, the registry, which takes the place of --initial-cluster. Each member of a new cluster
+ * registers itself, and waits until all members have. The cluster's keys in the registry are below its discovery token. The user
+ * writes the number of members there beforehand.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
@@ -29,21 +30,22 @@ export interface Registry {
 const POLL_MS = 500;
 const BACKOFF: Backoff = { firstMs: POLL_MS, longestMs: 30_000 };
 
-/** Registers `own`, and resolves with the values of all members once the cluster is complete. */
+/** Registers this member (`own`), and resolves with the `name=peer-url` values of all members once the cluster is complete. */
 export async function joinRegistry(
   registry: Registry,
   own: Registered,
   logger: Logger,
 ): Promise<string[]> {
-  const text = await retry(() => registry.size(), logger);
-  const size = Number(text ?? Number.NaN);
+  const sizeText = await retry(() => registry.size(), logger);
+  const size = Number(sizeText ?? Number.NaN);
   if (!Number.isSafeInteger(size) || size <= 0) {
-    const found = text === null ? "is not set" : `is '${text}'`;
+    const found = sizeText === null ? "is not set" : `is '${sizeText}'`;
     reject(`the size of the cluster ${found}: write it to _config/size below the token`);
   }
-  const before = await retry(() => registry.members(), logger);
-  const isRegistered = before.some(({ id }) => id === own.id);
-  if (!isRegistered && before.length < size) await retry(() => registry.register(own), logger);
+  const earlierMembers = await retry(() => registry.members(), logger);
+  const isRegistered = earlierMembers.some(({ id }) => id === own.id);
+  const hasRoom = earlierMembers.length < size;
+  if (!isRegistered && hasRoom) await retry(() => registry.register(own), logger);
   let loggedCount = -1;
   for (;;) {
     // More members than `size` may register at the same time. The first ones form the cluster.
@@ -119,7 +121,7 @@ interface Node {
   readonly nodes?: readonly Node[];
 }
 
-const REQUEST_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
 /** Uses the discovery service of etcd 3.5 and older, which has the v2 API. */
 export class UrlRegistry implements Registry {
@@ -152,7 +154,7 @@ export class UrlRegistry implements Registry {
   /** Sends a request to the service. Returns the node in the answer, or null if the key does not exist. */
   async #request(path: string, init: RequestInit = {}): Promise<Node | null> {
     const url = `${this.#url}${path}`;
-    const answer = await fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_MS) });
+    const answer = await fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
     if (answer.status === 404) return null;
     if (!answer.ok) throw new QuorateError("unavailable", `${url} answers ${answer.status}`);
     const body = (await answer.json()) as { readonly node?: Node };

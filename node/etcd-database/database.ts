@@ -1,4 +1,7 @@
-/** Writes a member's store as an etcd database file, from front to back. */
+/**
+ * Writes a member's store as an etcd database file (bbolt), for the Snapshot RPC and for `quorate revert`. The file is produced
+ * from front to back, so that it can be streamed.
+ */
 import { BoltWriter } from "../../src/bbolt/writer.ts";
 import type { UnreadRecord } from "../../src/mvcc/change.ts";
 import type { EtcdExport } from "./export.ts";
@@ -12,14 +15,14 @@ export class EtcdDatabase {
   readonly #writer: BoltWriter<UnreadRecord>;
 
   /** Computes the sizes of all buckets, so that the size of the file is known before anything is written. */
-  static async open(from: EtcdExport): Promise<EtcdDatabase> {
+  static async open(source: EtcdExport): Promise<EtcdDatabase> {
     const plans = [];
-    for (const name of ETCD_BUCKETS) plans.push(await from.plan(name));
-    return new EtcdDatabase(from, new BoltWriter(plans));
+    for (const name of ETCD_BUCKETS) plans.push(await source.plan(name));
+    return new EtcdDatabase(source, new BoltWriter(plans));
   }
 
-  private constructor(from: EtcdExport, writer: BoltWriter<UnreadRecord>) {
-    this.#export = from;
+  private constructor(source: EtcdExport, writer: BoltWriter<UnreadRecord>) {
+    this.#export = source;
     this.#writer = writer;
   }
 
@@ -43,6 +46,7 @@ export class EtcdDatabase {
       }
       writer.end();
     }
+    // Each call of `finish` writes a part of what follows the buckets, and the last one returns true.
     while (!writer.finish()) yield await this.#take();
     yield await this.#take();
   }
@@ -53,6 +57,7 @@ export class EtcdDatabase {
    */
   async #take(): Promise<Buffer> {
     const { bytes, gaps } = this.#writer.take();
+    // `main` and `sub` are the two parts of the record's revision.
     const reads = gaps.map(({ value: { main, sub }, at }) => ({ main, sub, into: bytes, at }));
     if (reads.length > 0) await this.#export.read(reads);
     return bytes;

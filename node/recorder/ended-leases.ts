@@ -1,5 +1,7 @@
 /**
- * Keeps the leases that have ended recently. One member explains each end, which means that it determines the reason. That member
+ * Keeps the leases that have ended recently, so that a user can ask why a lease or a lock ended.
+ *
+ * The member that proposed the lease's revocation "explains" the end, which means that it determines the reason. That member
  * counts the end, logs it, and stores it as an event, which survives a restart. Its peers keep a copy in memory, in case that
  * member is down when a client asks.
  */
@@ -26,7 +28,7 @@ const KEPT_PER_REASON = 500;
 /** The most ends a second that get their own log line. One more line counts the others. */
 const LINES_PER_SECOND = 10;
 /** The most revocations a second that are stored as events. A busy lock causes thousands. */
-const STORED_PER_SECOND = 10;
+const STORED_REVOCATIONS_PER_SECOND = 10;
 const SECOND_MS = 1_000;
 const DIGEST_BYTES = 8;
 /** An event stores the digests of at most this many keys and lock names, instead of the keys themselves. */
@@ -41,7 +43,8 @@ export interface KeptEnd {
   readonly digests: readonly Uint8Array[] | null;
 }
 
-interface Ring {
+/** The last `KEPT_PER_REASON` ends that have one reason, in the order in which they were added. */
+interface RecentEnds {
   readonly ends: ExplainedEnd[];
   /** The time of the newest end that was dropped; 0 if none was. */
   droppedUnixMs: number;
@@ -56,32 +59,37 @@ export class EndedLeases {
   /** The ends that this member has explained since its start. */
   readonly counts: Map<EndReason, number> = new Map(END_REASONS.map((reason) => [reason, 0]));
   readonly #context: EndsContext;
-  readonly #rings = new Map<EndReason, Ring>();
+  readonly #recentByReason = new Map<EndReason, RecentEnds>();
   #secondBeganMs = Number.NEGATIVE_INFINITY;
-  /** The ends in this second that count toward `LINES_PER_SECOND` and `STORED_PER_SECOND`, including those beyond the limits. */
-  #linesThisSecond = 0;
-  #storedThisSecond = 0;
+  /** The ends in this second that count toward the two limits per second, including those beyond the limits. */
+  #logAttemptsThisSecond = 0;
+  #storeAttemptsThisSecond = 0;
 
   constructor(context: EndsContext) {
     this.#context = context;
   }
 
   /**
-   * Records an end that this member has explained, and returns whether the peers should get a copy. They get none of routine
-   * expiries, where no client is known or none tried to renew the lease. Those are too many, and of no interest later.
+   * Records an end that this member has explained, and returns whether the peers should get a copy. Every end is counted and kept
+   * in memory. The rest depends on the reason:
+   * - A revocation is copied, and stored as an event if the lease had keys.
+   * - A routine expiry, where no client is known or none tried to renew the lease, is neither copied nor stored. Those are too
+   *   many, and of no interest later.
+   * - Any other expiry is copied, stored, and logged.
    */
   record(end: ExplainedEnd): boolean {
     const { reason, lease } = end;
     this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1);
     this.#keep(end);
     if (reason === "revoked") {
-      if (lease.keyCount > 0 && this.#storedThisSecond++ < STORED_PER_SECOND) this.#store(end);
+      if (lease.keyCount > 0 && this.#storeAttemptsThisSecond++ < STORED_REVOCATIONS_PER_SECOND)
+        this.#store(end);
       return true;
     }
     const isRoutineExpiry = reason === "neverRenewed" || lease.holder === null;
     if (isRoutineExpiry) return false;
     this.#store(end);
-    if (this.#linesThisSecond++ < LINES_PER_SECOND) this.#log(end);
+    if (this.#logAttemptsThisSecond++ < LINES_PER_SECOND) this.#log(end);
     return true;
   }
 
@@ -95,20 +103,20 @@ export class EndedLeases {
   /** Resets the limits on log lines and stored events once a second. */
   tick(nowMs: number): void {
     if (nowMs - this.#secondBeganMs < SECOND_MS) return;
-    if (this.#linesThisSecond > LINES_PER_SECOND)
+    if (this.#logAttemptsThisSecond > LINES_PER_SECOND)
       this.#context.logger.warn(
-        { leases: this.#linesThisSecond - LINES_PER_SECOND },
+        { leases: this.#logAttemptsThisSecond - LINES_PER_SECOND },
         "more leases ended",
       );
     this.#secondBeganMs = nowMs;
-    this.#linesThisSecond = 0;
-    this.#storedThisSecond = 0;
+    this.#logAttemptsThisSecond = 0;
+    this.#storeAttemptsThisSecond = 0;
   }
 
   /** Yields the ends since the given time, in no order. Ends from before a restart appear once the events are loaded. */
   *since(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
     const idsInMemory = new Set<string>();
-    for (const end of [...this.#rings.values()].flatMap(({ ends }) => ends)) {
+    for (const end of [...this.#recentByReason.values()].flatMap(({ ends }) => ends)) {
       if (end.unixMs < sinceUnixMs) continue;
       idsInMemory.add(idOf(end));
       yield { end, digests: null };
@@ -117,27 +125,28 @@ export class EndedLeases {
       const { lease, ...stored } = decodeLeaseEnd(detail);
       if (lease === null) continue; // an event that only counts ends that were left out
       const end = { ...stored, reason: toEndReason(stored.reason), lease: { ...lease, keys: [] } };
+      // In a stored event, `lease.keys` holds digests: see `#store`.
       if (!idsInMemory.has(idOf(end))) yield { end, digests: lease.keys };
     }
   }
 
   /** The time of the newest end with this reason that was dropped from memory; 0 if none was. */
   droppedUnixMs(reason: EndReason): number {
-    return this.#rings.get(reason)?.droppedUnixMs ?? 0;
+    return this.#recentByReason.get(reason)?.droppedUnixMs ?? 0;
   }
 
   #keep(end: ExplainedEnd): void {
-    const ring = this.#rings.get(end.reason) ?? { ends: [], droppedUnixMs: 0 };
-    if (ring.ends.length === 0) this.#rings.set(end.reason, ring);
+    const recent = this.#recentByReason.get(end.reason) ?? { ends: [], droppedUnixMs: 0 };
+    if (recent.ends.length === 0) this.#recentByReason.set(end.reason, recent);
     // Copy the keys, since each would otherwise keep a whole pool of buffers, or a peer's message, in memory.
     const lease = { ...end.lease, keys: end.lease.keys.map((key) => new Uint8Array(key)) };
-    if (ring.ends.push({ ...end, lease }) > KEPT_PER_REASON)
-      ring.droppedUnixMs = ring.ends.shift()?.unixMs ?? 0;
+    if (recent.ends.push({ ...end, lease }) > KEPT_PER_REASON)
+      recent.droppedUnixMs = recent.ends.shift()?.unixMs ?? 0;
   }
 
   #store(end: ExplainedEnd): void {
     const { lease } = end;
-    const keys = namesOf(lease).slice(0, DIGESTS_MAX).map(digestOf);
+    const digests = namesOf(lease).slice(0, DIGESTS_MAX).map(digestOf);
     this.#context.events.add({
       kind: "leaseEnded",
       cause: end.reason,
@@ -151,7 +160,7 @@ export class EndedLeases {
       user: lease.holder?.user ?? "",
       peer: end.faultyMember,
       totalMs: end.outageMs,
-      detail: encodeLeaseEnd({ ...end, lease: { ...lease, keys } }),
+      detail: encodeLeaseEnd({ ...end, lease: { ...lease, keys: digests } }),
     });
   }
 
@@ -175,7 +184,10 @@ export class EndedLeases {
   }
 }
 
-/** Returns the keys of the lease. A key that is in the queue of a lock is followed by the name of that lock. */
+/**
+ * Returns the names by which a user can look the lease up: its keys, and the locks that it holds or waits for. A client queues
+ * for the lock `jobs` with the key `jobs/LEASE_ID`, so that key yields both `jobs/LEASE_ID` and `jobs`.
+ */
 export function namesOf({ id, keys }: LeaseInfo): Uint8Array[] {
   return keys.flatMap((key) => {
     const lock = lockNameOf(toKey(key), id);
@@ -183,7 +195,7 @@ export function namesOf({ id, keys }: LeaseInfo): Uint8Array[] {
   });
 }
 
-/** Returns a function that tells whether the lease had this key, or a key in the queue of this lock. */
+/** Returns a function that tells whether `name` is one of the keys or locks of an ended lease. */
 export function matcherOf(name: Uint8Array): (kept: KeptEnd) => boolean {
   const digest = digestOf(name);
   return ({ end, digests }) =>

@@ -1,6 +1,7 @@
 /**
- * The record that a member keeps about the holder of a lease: the client that was granted the lease, or last renewed it. The
- * record is not replicated, and its times are from this member's `performance.now()`.
+ * The record that a member keeps about the holder of a lease: the client that was granted the lease, or last renewed it. When the
+ * lease ends, `lease-verdict.ts` uses the record to tell why. The record is not replicated, and its times are from this member's
+ * `performance.now()`.
  */
 import type { LeaseView } from "../../src/lease/lessor.ts";
 
@@ -8,25 +9,28 @@ import type { LeaseView } from "../../src/lease/lessor.ts";
  * The share of the TTL after which a client gives its lease up. It is less than 1, because clients count from the moment at which
  * they sent a renewal.
  */
-const GIVES_UP_AT = 0.9;
+const GIVE_UP_TTL_SHARE = 0.9;
 /** Renewals that arrive within this share of the TTL after a late one may have been queued before the client gave up. */
-const QUEUED_FOR = 0.1;
-/** Grants share one time and one holder if they are closer together than both this and a hundredth of their TTL. */
+const QUEUED_RENEWAL_TTL_SHARE = 0.1;
+/** Grants share one holder, and so one time, if they are less than 1% of their TTL apart, and also less than this. */
 const SHARED_MS_MAX = 1_000;
 
+/** A period of time. */
 export interface Span {
   readonly fromMs: number;
   toMs: number;
 }
 
+/** A client's connection to this member or to a peer. */
 export class ClientConnection {
   /** The member to which the client is connected; 0 for clients of older members, which do not report their clients. */
   readonly member: bigint;
   readonly address: string;
   /** The common name of the client's certificate. Empty if it has none, or if the client is connected to another member. */
   readonly name: string;
+  /** When the connection was closed; null while it is open. */
   closedMs: number | null = null;
-  #lastGrant: Holder | null = null;
+  #lastGrantHolder: Holder | null = null;
 
   constructor(member: bigint, address: string, name: string) {
     this.member = member;
@@ -39,23 +43,24 @@ export class ClientConnection {
    * take next to no memory.
    */
   holderOfGrant(user: string, ttlMs: number, nowMs: number): Holder {
-    const last = this.#lastGrant;
+    const last = this.#lastGrantHolder;
     const isNear =
       last !== null && Math.abs(nowMs - last.lastMs) < Math.min(SHARED_MS_MAX, ttlMs / 100);
     if (isNear && last.user === user) return last;
     const isKept = false;
-    this.#lastGrant = new Holder(this, user, nowMs, isKept);
-    return this.#lastGrant;
+    this.#lastGrantHolder = new Holder(this, user, nowMs, isKept);
+    return this.#lastGrantHolder;
   }
 }
 
 export class Holder {
   connection: ClientConnection;
   user: string;
+  /** When the lease was granted; null if this member does not know. */
   readonly grantedMs: number | null;
   /**
-   * Whether a client keeps the lease alive, or has tried to. Until then, several leases may share the holder, so the holder must
-   * not change.
+   * Whether a client has tried to renew the lease, with or without success. If so, this holder belongs to that lease alone. If
+   * not, several leases may share it, so it must not change: `keptHolderOf` first gives the lease a holder of its own.
    */
   readonly isKept: boolean;
   renewedMs: number | null = null;
@@ -66,7 +71,10 @@ export class Holder {
    * renewal shows that the client has not given up.
    */
   lapse: Span | null = null;
-  /** The last round of news to the peers (lease-news.ts) for which the lease was queued; -1 if there was none. */
+  /**
+   * A member sends news about leases to its peers in numbered rounds (lease-news.ts). This is the last round for which the lease
+   * was queued; -1 if there was none.
+   */
   round = -1;
 
   constructor(
@@ -86,10 +94,16 @@ export class Holder {
     return this.renewedMs ?? this.grantedMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Notes a renewal. A renewal that comes too late sets `lapse`, and one that comes clearly after that clears it again. */
+  /**
+   * Notes a renewal, and updates `lapse`. For example, with a TTL of 10 s and a previous renewal at 0 s:
+   * - A renewal at 9.5 s is overdue, so the lapse is from 0 s to 9.5 s.
+   * - Another one at 10 s leaves the lapse, because the client may have sent it before it gave up.
+   * - Another one at 12 s shows that the client has not given up, and clears the lapse.
+   */
   renew(connection: ClientConnection, user: string, ttlMs: number, nowMs: number): void {
     if (this.isOverdue(ttlMs, nowMs)) this.lapse = { fromMs: this.lastMs, toMs: nowMs };
-    else if (this.lapse !== null && nowMs > this.lapse.toMs + QUEUED_FOR * ttlMs) this.lapse = null;
+    else if (this.lapse !== null && nowMs > this.lapse.toMs + QUEUED_RENEWAL_TTL_SHARE * ttlMs)
+      this.lapse = null;
     this.connection = connection;
     this.user = user;
     this.renewedMs = nowMs;
@@ -100,7 +114,7 @@ export class Holder {
    * Whether the client must assume that it has lost the lease. The lease may still exist, since a new leader restarts the TTL.
    */
   isOverdue(ttlMs: number, nowMs: number): boolean {
-    return Number.isFinite(this.lastMs) && nowMs - this.lastMs >= GIVES_UP_AT * ttlMs;
+    return Number.isFinite(this.lastMs) && nowMs - this.lastMs >= GIVE_UP_TTL_SHARE * ttlMs;
   }
 }
 

@@ -1,4 +1,4 @@
-/** Records alarms, and a disk that is full or nearly so. */
+/** Adds to the member's history of events when an alarm is raised or cleared, and while the disk is full or nearly so. */
 import type { AlarmCause } from "../../src/api/event-kinds.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
@@ -12,29 +12,37 @@ const LOW_BYTES = 4 * 1024 ** 3;
 
 export class SpaceEvents {
   readonly #context: RecorderContext;
-  readonly #space: Condition;
+  readonly #lowSpace: Condition;
   #alarms: readonly AlarmMember[];
 
   constructor(context: RecorderContext) {
     this.#context = context;
-    this.#space = new Condition(context.events);
+    this.#lowSpace = new Condition(context.events);
     this.#alarms = context.machine.alarms.list();
   }
 
   /** Called once a second. */
   tick(): void {
-    const before = this.#alarms;
+    const previousAlarms = this.#alarms;
     this.#alarms = this.#context.machine.alarms.list();
-    this.#addMissing("alarmRaised", this.#alarms, before);
-    this.#addMissing("alarmCleared", before, this.#alarms);
-    const { freeBytes: bytes, totalBytes: limitBytes, isFull } = this.vitals();
-    if (!isFull && bytes >= Math.min(LOW_BYTES, limitBytes * LOW_SHARE)) {
-      this.#space.end();
+    this.#recordAlarms("alarmRaised", this.#alarms, previousAlarms);
+    this.#recordAlarms("alarmCleared", previousAlarms, this.#alarms);
+    const { freeBytes, totalBytes, isFull } = this.vitals();
+    // A disk of unknown size has 0 for both numbers, and so counts as having enough.
+    const hasEnoughSpace = freeBytes >= Math.min(LOW_BYTES, totalBytes * LOW_SHARE);
+    if (!isFull && hasEnoughSpace) {
+      this.#lowSpace.end();
       return;
     }
     const cause = isFull ? "full" : "low";
-    const episode = this.#space.holds({ kind: "diskSpace", cause, bytes, limitBytes });
-    episode.bytes = Math.min(episode.bytes, bytes);
+    // While the cause stays the same, this is one event with a duration, an episode. It shows the least free space that was seen.
+    const episode = this.#lowSpace.holds({
+      kind: "diskSpace",
+      cause,
+      bytes: freeBytes,
+      limitBytes: totalBytes,
+    });
+    episode.bytes = Math.min(episode.bytes, freeBytes);
   }
 
   vitals(): Pick<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
@@ -50,13 +58,14 @@ export class SpaceEvents {
     };
   }
 
-  #addMissing(
+  /** Adds an event of this kind for each of `alarms` that is not in `except`. */
+  #recordAlarms(
     kind: "alarmRaised" | "alarmCleared",
     alarms: readonly AlarmMember[],
-    others: readonly AlarmMember[],
+    except: readonly AlarmMember[],
   ): void {
     for (const one of alarms) {
-      if (others.some(({ alarm, memberId }) => alarm === one.alarm && memberId === one.memberId))
+      if (except.some(({ alarm, memberId }) => alarm === one.alarm && memberId === one.memberId))
         continue;
       const cause = causeOf(one);
       this.#context.events.add({ kind, cause, peer: cause === "freeze" ? 0n : one.memberId });
@@ -64,6 +73,7 @@ export class SpaceEvents {
   }
 }
 
+/** A cluster is frozen for a switch by a CORRUPT alarm with a special member id, which belongs to no member. */
 function causeOf({ alarm, memberId }: AlarmMember): AlarmCause {
   if (isFreezeId(memberId)) return "freeze";
   if (alarm === AlarmType.nospace) return "nospace";

@@ -31,13 +31,15 @@ export interface RequestStream {
   onClose(): void;
 }
 
-/** A request that only the leader can answer. Other members send it there with the RPC `via` of the service Peer. */
+/** A request that only the leader can answer. */
 export interface LeaderRpc<Request, Response> {
+  /** The RPC of the service Peer with which other members send the request to the leader. */
   readonly via: MethodSpec<Request, Response>;
   /** Only a read is repeated after a lost connection. */
   readonly kind: "read" | "write";
   /** How long another member waits for the leader, if the usual few seconds are too short. */
   readonly deadlineMs?: number;
+  /** Computes the response, on the leader. */
   readonly run: (leader: RpcContext, request: Request) => Promise<Response>;
   /** Checks or completes the leader's response, on the member that the client has called. */
   readonly finish?: (
@@ -95,6 +97,7 @@ export interface Admission<Request> {
   readonly needsNoUser?: (request: Request) => boolean;
 }
 
+/** An RPC whose row states the permission that it needs. */
 interface Guarded<Request> extends Admission<Request> {
   readonly access: Access<Request>;
 }
@@ -109,15 +112,18 @@ interface Handler {
  * rejects it.
  */
 interface Proposing<Request> extends Admission<Request> {
+  /** The name of a command that takes this request. If `Request` is `unknown`, as in `AnyRow`, any name is allowed. */
   readonly proposes: unknown extends Request ? CommandName : CommandOf<Request>;
 }
 
 /**
- * An RPC whose `access` needs fewer permissions than its entry does. The member vouches for such a caller: the handler uses
- * `vouchedFor` to propose the entry as the member's own where necessary.
+ * An RPC that proposes an entry, but has its own `access`, which needs fewer permissions than the entry does. For example, a
+ * lease grant needs no permission, but an entry is rejected if it names a certificate that is not a user. For such a caller, the
+ * handler proposes the entry as the member's own (`vouchedFor`).
  */
 type Vouching<Request> = Proposing<Request> & Guarded<Request>;
 
+/** The forms that the row of a unary RPC can have. The first three have a handler, and differ in what decides the permission. */
 type UnaryRow<Request, Response> =
   | (Guarded<Request> & Handler)
   | (Proposing<Request> & Handler)
@@ -126,15 +132,16 @@ type UnaryRow<Request, Response> =
   | (keyof Response extends "header" ? Proposing<Request> : never)
   // Any member takes the call, and the leader answers it.
   | (Guarded<Request> & { readonly onLeader: LeaderRpc<Request, Response> })
-  // Calls other RPCs on behalf of the client.
+  // Calls other RPCs of this member on behalf of the client, through `local`.
   | (Guarded<Request> & {
       readonly compose: (local: LocalCalls, call: UnaryCall, message: Uint8Array) => void;
     })
   // Served to anyone, in any state of the member.
   | { readonly always: (parts: ListenerParts, call: UnaryCall, message: Uint8Array) => void };
 
+/** The forms that the row of a streaming RPC can have. */
 type StreamRow<Request> =
-  // Checked before any message, and again when users or roles change. So the check cannot depend on a request.
+  // The permission is checked before any message, and again when users or roles change. So it cannot depend on a request.
   | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (
@@ -143,7 +150,8 @@ type StreamRow<Request> =
         parts: ListenerParts,
       ) => StreamReceiver;
     })
-  // Checks each message itself. The stream moves to a peer while this member cannot serve it.
+  // The handler checks each message itself. The stream moves to a peer while this member cannot serve it. `position` tells where
+  // to continue a stream that has moved.
   | {
       readonly withoutQuorum?: true;
       readonly access: Unchecked;
@@ -157,10 +165,13 @@ type StreamRow<Request> =
   | (Guarded<Request> & {
       readonly answer: (context: RpcContext, call: StreamCall) => RequestStream;
     })
+  // Served to anyone, in any state of the member.
   | { readonly alwaysOpen: (parts: ListenerParts, call: StreamCall) => StreamReceiver };
 
+/** The row of any RPC, for code that handles all rows alike. */
 export type AnyRow = OneOf<UnaryRow<unknown, { header: unknown }> | StreamRow<unknown>>;
 
+/** The row of the RPC that `Spec` describes. */
 export type Row<Spec> =
   Spec extends MethodSpec<infer Request, infer Response, infer Kind>
     ? OneOf<Kind extends "unary" ? UnaryRow<Request, Response> : StreamRow<Request>>
@@ -175,7 +186,10 @@ type CommandOf<Request> = {
     : never;
 }[CommandName];
 
-/** Like `Union`, but an object of one variant must not have the fields of another variant. */
+/**
+ * Like `Union`, but an object of one variant must not have the fields of another variant. `Union extends unknown` is always true,
+ * and makes the compiler handle each variant separately, while `All` remains the whole union.
+ */
 type OneOf<Union, All = Union> = Union extends unknown
   ? Union & { readonly [Key in Exclude<KeysOf<All>, keyof Union>]?: never }
   : never;

@@ -14,7 +14,8 @@ export interface MemberLogger extends Logger {
   flush(): void;
 }
 
-const LEVELS: Readonly<Record<string, string>> = { panic: "fatal" };
+/** --log-level accepts the level "panic", as etcd does. It is treated as "fatal". */
+const LEVEL_ALIASES: Readonly<Record<string, string>> = { panic: "fatal" };
 
 /**
  * `outputs` has the values of --log-outputs: `default` and `stderr` are the standard error, `stdout` the standard
@@ -25,9 +26,7 @@ export function openLogger(
   outputs: readonly string[],
   format: LogFormat | null = null,
 ): MemberLogger {
-  const opened = outputs.map(
-    (name) => new LogOutput(name === "stdout" ? 1 : /^(stderr|default)$/.test(name) ? 2 : name),
-  );
+  const opened = outputs.map((name) => new LogOutput(descriptorOrPathOf(name)));
   const targets = opened.map((output): Pick<LogOutput, "write"> => {
     const isConsole = format === null ? isatty(output.descriptor) : format === "console";
     return isConsole ? { write: (line) => output.write(toConsoleLine(line)) } : output;
@@ -36,7 +35,7 @@ export function openLogger(
     for (const target of targets) target.write(line);
   };
   return {
-    ...openLog(LEVELS[level] ?? level, { write }, plain),
+    ...openLog(LEVEL_ALIASES[level] ?? level, { write }, withHexIds),
     get dropped() {
       return opened.reduce((sum, { dropped }) => sum + dropped, 0);
     },
@@ -44,8 +43,14 @@ export function openLogger(
   };
 }
 
+/** Returns the file descriptor for the name of a standard stream. Any other name is the path of a file. */
+function descriptorOrPathOf(name: string): number | string {
+  if (name === "stdout") return 1;
+  return /^(stderr|default)$/.test(name) ? 2 : name;
+}
+
 /** Prints ids, which are of type bigint, in hexadecimal, as etcd's tools do. */
-function plain(fields: object): object {
+function withHexIds(fields: object): object {
   const out: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
     out[name] = typeof value === "bigint" ? value.toString(16) : value;

@@ -1,4 +1,7 @@
-/** Declares the types and reasons of the conditions of all custom resources, and merges new conditions into a status. Pure. */
+/**
+ * Declares the types and reasons of the conditions of all custom resources, and merges new conditions into a status. The
+ * functions have no side effects.
+ */
 import type { EVENT_REASONS } from "./event-reasons.ts";
 import type { Condition, QuorateBackupStatus } from "./gen/types.ts";
 import type { OperationType } from "./operations.ts";
@@ -47,7 +50,7 @@ export type Reason =
 export type ConditionType = ClusterConditionType | "Complete" | "Failed";
 export type ConditionStatus = Condition["status"];
 
-/** The current value of a condition. `message` says what to do. */
+/** What a reconcile has found for one condition, before `setConditions` adds the transition time. `message` says what to do. */
 export interface Observation<Type = ConditionType, Why = Reason> {
   readonly type: Type;
   readonly status: ConditionStatus;
@@ -90,7 +93,8 @@ export function conditionsFor(
 }
 
 function statusOf(holds: boolean | null): ConditionStatus {
-  return holds === null ? "Unknown" : holds ? "True" : "False";
+  if (holds === null) return "Unknown";
+  return holds ? "True" : "False";
 }
 
 /** The reason that conditions have while reconciles keep failing. They keep it until a whole reconcile has succeeded. */
@@ -98,7 +102,8 @@ export const RECONCILE_FAILED = "ReconcileFailed";
 
 /** Limit of the schema. Longer messages are truncated, because the API server would reject the whole status. */
 const MESSAGE_LENGTH_MAX = 32_768;
-const REASON = /^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$/;
+/** The form that Kubernetes requires of a reason. */
+const REASON_PATTERN = /^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$/;
 
 /**
  * Returns every observation in the given order, then the conditions of `previous` that were not observed. `lastTransitionTime`
@@ -110,17 +115,18 @@ export function setConditions(
   observedGeneration: number,
   now: string,
 ): Condition[] {
-  const before = new Map(previous?.map((each) => [each.type, each]));
+  // The previous conditions by type. Each observation removes its own.
+  const unobserved = new Map(previous?.map((each) => [each.type, each]));
   const current = observations.map((observation): Condition => {
     const { type, status, reason, message } = observation;
-    if (!REASON.test(reason))
+    if (!REASON_PATTERN.test(reason))
       throw new RangeError(`invalid reason "${reason}" of the condition ${type}`);
-    const known = before.get(type);
-    before.delete(type);
+    const stored = unobserved.get(type);
+    unobserved.delete(type);
     // A report of failing reconciles stays, because this reconcile may still fail after it has written the status.
     // operator/runtime/failures.ts removes the report once a reconcile has succeeded.
-    if (known?.reason === RECONCILE_FAILED && reason !== RECONCILE_FAILED) return known;
-    const lastTransitionTime = known?.status === status ? known.lastTransitionTime : now;
+    if (stored?.reason === RECONCILE_FAILED && reason !== RECONCILE_FAILED) return stored;
+    const lastTransitionTime = stored?.status === status ? stored.lastTransitionTime : now;
     return {
       type,
       status,
@@ -130,7 +136,7 @@ export function setConditions(
       message: truncate(message),
     };
   });
-  return [...current, ...before.values()];
+  return [...current, ...unobserved.values()];
 }
 
 function truncate(message: string): string {

@@ -1,4 +1,7 @@
-/** Brings a user of the store, its roles and its permissions to the desired state. */
+/**
+ * Creates, updates, and removes the users in a cluster's store for which a QuorateUser exists. Each such user has a role of its
+ * own, which holds the permissions from the spec, and may have further roles that already exist.
+ */
 import type { Auth, Permission } from "../../src/client/auth.ts";
 import { PermissionType } from "../../src/client/auth.ts";
 import { toWireRange } from "../../src/client/bytes.ts";
@@ -17,24 +20,30 @@ export function userOfRole(role: string): string | null {
   return role.startsWith(OWN_ROLE_PREFIX) ? role.slice(OWN_ROLE_PREFIX.length) : null;
 }
 
-/** Creates or updates a user. The role's permissions are set first, so that a new user gets them together with the role. */
+/**
+ * Creates or updates a user. An existing user keeps its password unless `renewsCredential` is true. The permissions of the user's
+ * own role are set first, so that a new user gets them together with the role.
+ */
 export async function setUser(
   auth: Auth,
   user: StoreUser,
   renewsCredential: boolean,
 ): Promise<void> {
   const { name, ownRole, password } = user;
-  const known = await auth.roles();
-  const missing = user.roles.filter((role) => !known.includes(role));
+  const existingRoles = await auth.roles();
+  const missing = user.roles.filter((role) => !existingRoles.includes(role));
   if (missing.length > 0)
     throw new Error(`the cluster has no role ${missing.join(", ")}: create it, or remove it here`);
-  if (!known.includes(ownRole)) await auth.addRole(ownRole);
+  if (!existingRoles.includes(ownRole)) await auth.addRole(ownRole);
   await setPermissions(auth, ownRole, user.permissions);
   const exists = (await auth.users()).includes(name);
-  if (!exists) await auth.addUser(name, password);
-  // A user who logs in only with certificates gets the empty password, which removes the stored hash, so that no password is
-  // accepted. The user is not deleted and recreated instead, because that would end the calls of the user's applications.
-  else if (renewsCredential) await auth.changePassword(name, password ?? "");
+  if (!exists) {
+    await auth.addUser(name, password);
+  } else if (renewsCredential) {
+    // A user who logs in only with certificates gets the empty password, which removes the stored hash, so that no password is
+    // accepted. The user is not deleted and recreated instead, because that would end the calls of the user's applications.
+    await auth.changePassword(name, password ?? "");
+  }
   await setRoles(auth, name, [ownRole, ...user.roles]);
 }
 
@@ -49,17 +58,19 @@ async function setPermissions(
   role: string,
   wanted: readonly StorePermission[],
 ): Promise<void> {
-  const held = new Map((await auth.permissionsOf(role)).map((each) => [rangeId(each), each]));
-  const kept = new Set<string>();
+  const heldByRangeId = new Map(
+    (await auth.permissionsOf(role)).map((each) => [rangeId(each), each]),
+  );
+  const wantedRangeIds = new Set<string>();
   for (const { access, range } of wanted) {
     const id = rangeId(toWireRange(range));
-    kept.add(id);
-    if (held.get(id)?.permType !== PermissionType[access])
+    wantedRangeIds.add(id);
+    if (heldByRangeId.get(id)?.permType !== PermissionType[access])
       await auth.grantPermission(role, access, range);
   }
   // Old permissions are revoked last, so that a client never loses access that both the old and the new permissions grant.
-  for (const [id, { key, rangeEnd }] of held)
-    if (!kept.has(id))
+  for (const [id, { key, rangeEnd }] of heldByRangeId)
+    if (!wantedRangeIds.has(id))
       await auth.revokePermission(role, rangeEnd.length === 0 ? key : { from: key, end: rangeEnd });
 }
 

@@ -1,5 +1,9 @@
 /**
- * Implements the commands that the operator carries out. Each creates a QuorateTask or a QuorateBackup, or sets `spec.paused`.
+ * Implements the commands of `kubectl quorate` that ask the operator to do something. Each creates a QuorateTask or a
+ * QuorateBackup, or sets `spec.paused`.
+ *
+ * A command's `rejects` lists flags of other commands that are errors for it, and are not just ignored with a warning.
+ * `clusterOf` throws if the cluster does not exist, and some commands call it only for that check.
  */
 import * as flag from "../../src/process/flag.ts";
 import type {
@@ -73,12 +77,13 @@ export const ASK_COMMANDS = [
     rejects: ["to"],
     async run(session, flags, [name]) {
       const { backup, at, revision } = flags;
-      const [moment, ...others] = [
+      const restorePoints = [
         ...(backup === null ? [] : [backup]),
         ...(at === null ? [] : [at]),
         ...(revision === null ? [] : [`revision ${revision}`]),
       ];
-      if (moment === undefined || others.length > 0)
+      const [moment] = restorePoints;
+      if (moment === undefined || restorePoints.length > 1)
         throw usageError(
           "specify one restore point: --backup BACKUP (a QuorateBackup), or --at TIME or --revision REVISION in the cluster's archive",
         );
@@ -148,18 +153,18 @@ export const ASK_COMMANDS = [
       const members = (cluster.status?.members ?? []).toSorted(byNewestLog);
       const { survivor } = flags;
       if (survivor === null) {
-        const found = members.map(
+        const candidates = members.map(
           ({ name: pod, phase, ...log }) => `${pod} (${phase}, ${lastEntryOf(log)})`,
         );
         throw usageError(
-          `specify the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${found.join(", ")}`,
+          `specify the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${candidates.join(", ")}`,
         );
       }
-      const named = members.find((member) => member.name === survivor);
+      const chosen = members.find((member) => member.name === survivor);
       const [newest] = members;
-      if (named !== undefined && newest !== undefined && byNewestLog(newest, named) < 0)
+      if (chosen !== undefined && newest !== undefined && byNewestLog(newest, chosen) < 0)
         session.note(
-          `${newest.name} has newer data (${lastEntryOf(newest)}) than ${survivor} (${lastEntryOf(named)})`,
+          `${newest.name} has newer data (${lastEntryOf(newest)}) than ${survivor} (${lastEntryOf(chosen)})`,
         );
       if (!flags["acknowledge-data-loss"])
         throw usageError(
@@ -184,14 +189,14 @@ export const ASK_COMMANDS = [
   }),
 ];
 
-type Log = Pick<MemberStatus, "raftTerm" | "raftIndex">;
+type LastEntry = Pick<MemberStatus, "raftTerm" | "raftIndex">;
 
 /** Sorts the newest log first, as in Raft: by the term, then the index of the last entry. Members without a report come last. */
-function byNewestLog(a: Log, b: Log): number {
+function byNewestLog(a: LastEntry, b: LastEntry): number {
   return (b.raftTerm ?? -1) - (a.raftTerm ?? -1) || (b.raftIndex ?? -1) - (a.raftIndex ?? -1);
 }
 
-function lastEntryOf({ raftTerm, raftIndex }: Log): string {
+function lastEntryOf({ raftTerm, raftIndex }: LastEntry): string {
   return raftIndex === undefined
     ? "last entry unknown"
     : `last entry ${raftIndex} of term ${raftTerm ?? "unknown"}`;
@@ -203,15 +208,16 @@ async function setPaused(session: Session, name: string, paused: boolean): Promi
   session.out(`${name} ${paused ? "is paused" : "is resumed"}\n`);
 }
 
+/** Creates a QuorateTask, and waits until it is done unless --no-wait is set. */
 async function runTask(
   session: Session,
   flags: Globals,
   cluster: string,
-  word: string,
+  commandName: string,
   action: Action,
 ): Promise<void> {
   await clusterOf(session, cluster);
-  const name = nameFor(session, cluster, word);
+  const name = nameFor(session, cluster, commandName);
   await session.api.create<KubeObject & { spec: QuorateTaskSpec }>(QUORATE_TASK, {
     apiVersion: apiVersion(QUORATE_TASK),
     kind: QUORATE_TASK.kind,
@@ -223,13 +229,13 @@ async function runTask(
   session.out(flags["no-wait"] ? `${name}\n` : `${name} is done\n`);
 }
 
-/** Returns a name for a task or a backup. The name contains the current time in UTC, to the second, to make it unique. */
-function nameFor(session: Session, cluster: string, word: string): string {
+/** Returns a name for a task or a backup, such as `kv-defrag-20261219101459`. The current time in UTC makes it unique. */
+function nameFor(session: Session, cluster: string, commandName: string): string {
   const stamp = new Date(session.time.wall()).toISOString().slice(0, 19).replaceAll(/[-:T]/g, "");
-  const end = `-${word}-${stamp}`;
-  const room = REQUEST_NAME_MAX - end.length;
-  if (cluster.length <= room) return `${cluster}${end}`;
+  const suffix = `-${commandName}-${stamp}`;
+  const prefixLengthMax = REQUEST_NAME_MAX - suffix.length;
+  if (cluster.length <= prefixLengthMax) return `${cluster}${suffix}`;
   // The cluster's name is shortened. The digest tells it apart from other clusters whose names begin in the same way.
   const digest = digestOf(cluster).slice(0, 4);
-  return `${cluster.slice(0, room - digest.length)}${digest}${end}`;
+  return `${cluster.slice(0, prefixLengthMax - digest.length)}${digest}${suffix}`;
 }

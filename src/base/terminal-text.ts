@@ -8,7 +8,10 @@ const COLUMNS_DEFAULT = 80;
 /** The explanation of a command or flag moves below the name if it would have fewer columns than this beside the name. */
 const EXPLANATION_COLUMNS_MIN = 30;
 const EXPLANATION_INDENT = "      ";
-/** A line of prose that is longer than this is taken to continue in the next line. `fitText` joins the two before wrapping. */
+/**
+ * Help texts have line breaks within their paragraphs. A line of prose that is longer than this is taken to end at such a break,
+ * so `fitText` joins it with the next line before wrapping.
+ */
 const PROSE_COLUMNS = 100;
 
 /** The width of the terminal that the stream writes to; null if it is not a terminal. */
@@ -27,18 +30,19 @@ export function helpLine(name: string, nameColumns: number, explanation: string)
 export function fitText(text: string, columns: number | null): string {
   if (columns === null) return text;
   const lines: string[] = [];
-  let continues = false;
+  let previousLineContinues = false;
   for (const line of text.split("\n")) {
     const isProse = /^\S/.test(line) && !line.includes("  ");
-    lines.push(continues && isProse ? `${lines.pop() ?? ""} ${line}` : line);
-    continues = isProse && line.length > PROSE_COLUMNS;
+    lines.push(previousLineContinues && isProse ? `${lines.pop() ?? ""} ${line}` : line);
+    previousLineContinues = isProse && line.length > PROSE_COLUMNS;
   }
   return lines.flatMap((line) => fitLine(line, columns)).join("\n");
 }
 
 function fitLine(line: string, columns: number): string[] {
   if (line.length <= columns) return [line];
-  // `lead` is the name with the spaces before its explanation, or only the indentation if the line has no explanation.
+  // `lead` is everything before the explanation: in "  --name   the member's name", it is "  --name   ". If the line has no
+  // explanation, `lead` is only its indentation.
   const [lead = ""] = /^ *\S.*? {2,}/.exec(line) ?? /^ */.exec(line) ?? [];
   const rest = line.slice(lead.length);
   const indented = (indent: string): string[] =>
@@ -49,6 +53,7 @@ function fitLine(line: string, columns: number): string[] {
     const [first = "", ...more] = indented(" ".repeat(lead.length));
     return [lead + first.slice(lead.length), ...more];
   }
+  // Too little room is left beside the name, so the explanation goes below it.
   const name = lead.trim() === "" ? [] : fitLine(lead.trimEnd(), columns);
   return [...name, ...indented(EXPLANATION_INDENT)];
 }
@@ -97,20 +102,30 @@ export function fitTable(
   gap: number,
 ): readonly Table[] {
   if (columns === null) return [{ head: [titles], body: rows }];
-  const upright = narrowed([titles, ...rows], columns, gap, longestWord);
-  if (upright !== null) return [upright];
+  const table = narrowTable([titles, ...rows], columns, gap, longestWord);
+  return table === null ? transposedTables(titles, rows, columns, gap) : [table];
+}
+
+/**
+ * Returns tables that have the titles in their first column, and one of `rows` in each further column. Each table takes as many
+ * of the rows as fit. If even one row does not fit, its words are broken. If that fails too, the table stays too wide.
+ */
+function transposedTables(
+  titles: Row,
+  rows: readonly Row[],
+  columns: number,
+  gap: number,
+): Table[] {
   const transposed = (some: readonly Row[]): Row[] =>
     titles.map((title, at) => [title, ...some.map((row) => row[at] ?? "")]);
   const tables: Table[] = [];
-  // Each table takes as many of the rows as fit. If even one row does not fit, its words are broken. If that fails too, the table
-  // stays too wide.
   for (let from = 0, count = 1; from < rows.length; from += count) {
-    const tableOfNext = (length: number): Table | null =>
-      narrowed(transposed(rows.slice(from, from + length)), columns, gap, longestWord);
+    const tableOfNextRows = (length: number): Table | null =>
+      narrowTable(transposed(rows.slice(from, from + length)), columns, gap, longestWord);
     count = 1;
-    while (from + count < rows.length && tableOfNext(count + 1) !== null) count++;
+    while (from + count < rows.length && tableOfNextRows(count + 1) !== null) count++;
     const single = transposed(rows.slice(from, from + 1));
-    const table = tableOfNext(count) ?? narrowed(single, columns, gap, oneCharacter);
+    const table = tableOfNextRows(count) ?? narrowTable(single, columns, gap, oneCharacter);
     tables.push(table ?? { head: single.slice(0, 1), body: single.slice(1) });
   }
   return tables;
@@ -130,7 +145,7 @@ function longestWord(cell: string): number {
  * Wraps the cells so that the table fits, or returns null if it cannot fit. Narrows the widest columns first, but no column below
  * the `widthMin` of any of its cells.
  */
-function narrowed(
+function narrowTable(
   rows: readonly Row[],
   columns: number,
   gap: number,

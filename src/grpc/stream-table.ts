@@ -1,8 +1,9 @@
 /**
- * The streams of one connection: opens them, and handles their HEADERS, DATA and RST_STREAM frames.
+ * Keeps the streams of one HTTP/2 connection of the server. `connection.ts` passes their HEADERS, DATA and RST_STREAM frames
+ * here. Each request becomes a `Call` if it is gRPC, and an `HttpExchange` otherwise.
  *
- * A request's "head" is its parsed headers. "Held" bytes are the memory of requests that have not arrived completely, which is
- * limited both for the connection and for the server.
+ * A request's "head" is its parsed headers, and `head.method` is the gRPC method that it calls. "Held" bytes are the memory of
+ * requests that have not arrived completely, which is limited both for the connection and for the server.
  */
 import type { PeerCertificate } from "node:tls";
 import { NumberMap } from "../base/number-map.ts";
@@ -41,10 +42,11 @@ export interface StreamTableHost {
   readonly certificate: PeerCertificate | null;
   readonly secure: boolean;
   onAllClosed(): void;
-  reconnect(ageMsLeast: number): boolean;
+  /** Asks the client to use a new connection if this one is at least `ageMsMin` old. Returns whether it did. */
+  reconnect(ageMsMin: number): boolean;
 }
 
-/** Larger headers are not kept for the next request. */
+/** Larger headers are not kept for the next request, since they could stay in memory as long as the connection lives. */
 const HEAD_KEPT_BYTES_MAX = 16_384;
 /** Caps the votes for `usualHead`, so that this many calls of another method are enough to replace it. */
 const USUAL_VOTES_MAX = 32;
@@ -81,10 +83,10 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   readonly #streams: NumberMap<Stream> = new NumberMap();
   readonly #closedStreams: ClosedStreams = new ClosedStreams();
   /** The headers of the last request: the next one usually repeats them. Null if they are too large to keep. */
-  #head: RequestHead | null = null;
+  #lastHead: RequestHead | null = null;
   #heldBytes = 0;
   /** Number of handlers that still run although the client has canceled their call. */
-  #abandoned = 0;
+  #abandonedHandlers = 0;
 
   constructor(host: StreamTableHost, engine: Engine, writer: ConnectionWriter, abuse: AbuseMeter) {
     const { limits } = engine;
@@ -110,8 +112,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     return this.#host.remoteAddress;
   }
 
-  reconnect(ageMsLeast: number): boolean {
-    return this.#host.reconnect(ageMsLeast);
+  reconnect(ageMsMin: number): boolean {
+    return this.#host.reconnect(ageMsMin);
   }
 
   get secure(): boolean {
@@ -139,6 +141,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     }
   }
 
+  /** Called about once a second, for the periodic work of flow control. */
   sweep(nowMs: number): void {
     this.intake.sweep(nowMs, this.#heldBytes);
   }
@@ -171,14 +174,16 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     return true;
   }
 
+  /** Counts a handler that still runs after its call was canceled (1), or that has then ended (-1). */
   onAbandoned(delta: 1 | -1): void {
-    this.#abandoned += delta;
+    this.#abandonedHandlers += delta;
   }
 
   onError(error: unknown, where: string): void {
     this.engine.options.onError(error, where);
   }
 
+  /** Called when a stream is closed. `reset` is the code to send in RST_STREAM, or null if both sides have ended normally. */
   onFinished(stream: Stream, reset: ErrorCode | null): void {
     if (reset !== null) {
       writeReset(this.#writer.output, stream.id, reset);
@@ -233,21 +238,15 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     const stream = new Stream(this.#writer, streamId, this.initialWindowBytes, endStream);
     const { names, values, count } = decoder;
     if (decoder.listBytes > this.engine.limits.headerListBytesMax) {
-      if (isGrpcList(names, values, count)) {
-        this.rejectStream(streamId, ErrorCode.frameSizeError);
-        return;
-      }
-      this.#open(stream);
-      const endsReply = true;
-      stream.writeHeaders(HEADERS_TOO_LARGE, endsReply);
+      this.#rejectLargeHeaders(stream, isGrpcList(names, values, count));
       return;
     }
-    let head = this.#head;
+    // A request that repeats the previous headers shares their head, so only a new head counts as held bytes.
+    let head = this.#lastHead;
     let fitsInMemory = true;
     if (head === null || !repeatsHead(head, names, values, count)) {
       head = buildHead(this.engine.options.router, decoder);
-      // Large headers are not kept as long as the connection lives.
-      this.#head = decoder.listBytes <= HEAD_KEPT_BYTES_MAX ? head : null;
+      this.#lastHead = decoder.listBytes <= HEAD_KEPT_BYTES_MAX ? head : null;
       fitsInMemory = this.hold(stream, decoder.listBytes);
     }
     stream.contentLength = head.contentLength;
@@ -260,15 +259,27 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       return;
     }
     this.#open(stream);
-    const isHeadKept = head === this.#head;
+    const isHeadKept = head === this.#lastHead;
     const isGrpcMethod = head.method !== null;
-    if (isHeadKept && isGrpcMethod) this.#vote(head);
+    if (isHeadKept && isGrpcMethod) this.#voteForUsualHead(head);
+    // A shared head has the grpc-timeout of an earlier request, so this request's value comes from the decoder.
     const timeout = head.timeoutAt < 0 ? undefined : values[head.timeoutAt];
     this.#serve(stream, head, timeout);
   }
 
+  /** Rejects a request whose headers exceed the limit. A gRPC call is reset, and any other request gets the HTTP status 431. */
+  #rejectLargeHeaders(stream: Stream, isGrpc: boolean): void {
+    if (isGrpc) {
+      this.rejectStream(stream.id, ErrorCode.frameSizeError);
+      return;
+    }
+    this.#open(stream);
+    const endsReply = true;
+    stream.writeHeaders(HEADERS_TOO_LARGE, endsReply);
+  }
+
   /** Counts a call in the vote for `usualHead`. */
-  #vote(head: RequestHead): void {
+  #voteForUsualHead(head: RequestHead): void {
     if (this.#usualVotes === 0 || head.method === this.usualHead?.method) {
       this.usualHead = head;
       if (this.#usualVotes < USUAL_VOTES_MAX) this.#usualVotes++;
@@ -281,6 +292,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       stream.consumer = exchange;
       exchange.begin();
     } else if (head.method === null) {
+      // The gRPC method is unknown. Such a head always has an error.
       if (head.error !== null) rejectCall(stream, head.error.status, head.error.text);
       return;
     } else {
@@ -298,7 +310,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
    * allocated.
    */
   #findLimitError(): ErrorCode | null {
-    if (this.#abandoned >= this.engine.limits.abusiveFramesPerSecondMax) {
+    if (this.#abandonedHandlers >= this.engine.limits.abusiveFramesPerSecondMax) {
       throw new ConnectionError(
         ErrorCode.enhanceYourCalm,
         "too many canceled calls are still running",
@@ -362,6 +374,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     else this.intake.onTaken(stream);
   }
 
+  /** Ends the client's half of the stream, after its trailers. */
   #endRemote(stream: Stream): void {
     if (stream.contentLength !== null && stream.bodyBytes !== stream.contentLength) {
       this.failStream(stream, ErrorCode.protocolError);

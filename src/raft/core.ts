@@ -47,7 +47,7 @@ export type StepOutcome =
   | "noLeader"
   /** Too many bytes are uncommitted: try again later. */
   | "overBudget"
-  /** Another membership change is not applied yet, or may not be. */
+  /** An earlier membership change is not applied yet. A new leader assumes one until it has applied the log that it inherited. */
   | "membershipPending"
   /** Leadership is being transferred. */
   | "transferring"
@@ -72,6 +72,7 @@ export interface FollowerRole {
   forward: Proposal[];
 }
 
+/** Reads that a follower has sent to the leader in one request. `requests` has the numbers by which the caller knows them. */
 export interface RequestedReads {
   readonly requests: readonly number[];
   /** `Core.ticks` when they were sent. */
@@ -81,7 +82,10 @@ export interface RequestedReads {
 export interface CandidateRole {
   readonly kind: "preCandidate" | "candidate";
   readonly votes: Map<MemberId, boolean>;
-  /** The campaign began because the leader seems dead, so other members are about to begin theirs. */
+  /**
+   * The campaign began before the election timeout, because the leader seems dead. Other members are then about to begin theirs
+   * too.
+   */
   readonly isEarly: boolean;
 }
 
@@ -109,10 +113,10 @@ export interface LeaderRole {
    */
   readonly termStart: Index;
   /**
-   * Whether this member's vote for itself is known to be durable. With other voters it is, because vote requests are sent only
-   * after that. A sole voter elects itself at once. If it sent entries and crashed before its term is on disk, it could later
-   * fill the same term with other entries. So it sends nothing until `termStart` is durable, which includes the hard state before
-   * it.
+   * Whether this member's vote for itself is known to be durable. The leader sends nothing until it is.
+   * - With other voters, it is durable from the start, because vote requests are sent only after the vote is on disk.
+   * - A sole voter elects itself at once. If it sent entries and crashed before its term is on disk, it could later fill the same
+   *   term with other entries. So it waits until `termStart` is durable, which includes the hard state before it.
    */
   voteDurable: boolean;
   /** The progress of all members but this one. `others` holds the same objects, in the order of the membership. */
@@ -127,8 +131,8 @@ export interface LeaderRole {
   /** Index of the last entry that may change the membership. At most one such entry is not applied. */
   pendingMembershipIndex: Index;
   /**
-   * Index of an entry of this term that was appended after the latest known suspension (see `Core.suspended`). A suspended member
-   * can be reinstated once every voter has this entry.
+   * Index of the empty entry that this leader last appended: at the start of its term, or when it learned of a suspension (see
+   * `Core.suspended`). A suspended member can be reinstated once every voter has this entry.
    */
   suspensionIndex: Index;
   /** Data bytes of this term's entries that are not yet handed out as committed. */
@@ -168,7 +172,7 @@ export class Core {
   removed: boolean;
   /**
    * The members that have forgotten votes or entries, because they run on an empty or older disk. This member may be one of them.
-   * They count toward a quorum only if all voters agree (`suspension.ts`).
+   * A quorum is either a majority of the voters that includes none of them, or all voters (`suspension.ts`).
    */
   readonly suspended: Set<MemberId> = new Set();
   /** Ticks since start. */
@@ -190,6 +194,7 @@ export class Core {
   readsLost: number[] = [];
   /** The leader whose heartbeat must be answered with the next Ready; NO_MEMBER if none. */
   heartbeatFrom: MemberId = NO_MEMBER;
+  /** The `ReadBatch.context` of that heartbeat, which the answer echoes. */
   heartbeatContext = 0;
   /** The role may have messages to send with the next Ready. */
   dirty = false;

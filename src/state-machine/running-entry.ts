@@ -1,7 +1,9 @@
 /**
- * An entry that takes several turns of the event loop to apply, because it changes many keys or needs records from the disk. A
- * record holds the value and the lease of one version of a key. The entry's work is a generator, which yields the versions whose
- * records it needs, or undefined to pause.
+ * A log entry that the state machine needs several turns of the event loop to apply, because it changes many keys or needs
+ * records from the disk. A record holds the value and the lease of one version of a key.
+ *
+ * The entry's work is a generator with two phases. First it reads: it yields the versions whose records it needs, and continues
+ * with those records. Then it makes its changes, and yields undefined to pause between them.
  */
 import type { Store } from "../mvcc/store.ts";
 import type { Version } from "../mvcc/version.ts";
@@ -19,8 +21,8 @@ export class RunningEntry {
    * The versions whose records the next step needs. They need no protection from compaction: each stays the newest version of its
    * key until this entry continues, and a compaction never removes the newest version.
    */
-  #needed: readonly Version[] | undefined;
-  #loaded: readonly Uint8Array[] | undefined;
+  #neededVersions: readonly Version[] | undefined;
+  #loadedRecords: readonly Uint8Array[] | undefined;
 
   constructor(entry: LogEntry, work: Work<Reply>, store: Store) {
     this.entry = entry;
@@ -30,20 +32,23 @@ export class RunningEntry {
 
   /** Whether the next step needs records from the disk. If so, the entry has not changed anything yet. */
   get needsRecords(): boolean {
-    return this.#needed !== undefined;
+    return this.#neededVersions !== undefined;
   }
 
+  /** Reads the records that the next step needs, so that `step` does not block. */
   async load(): Promise<void> {
-    this.#loaded = await this.#store.records(this.#needed ?? []);
+    this.#loadedRecords = await this.#store.records(this.#neededVersions ?? []);
   }
 
   /** Runs the next step, and returns the reply, or null if work remains. Blocks to read records that `load` has not loaded. */
   step(): Reply | null {
-    const records = this.#loaded ?? this.#needed?.map((version) => this.#store.recordSync(version));
-    this.#loaded = undefined;
+    const records =
+      this.#loadedRecords ??
+      this.#neededVersions?.map((version) => this.#store.recordSync(version));
+    this.#loadedRecords = undefined;
     const step = this.#work.next(records ?? NO_RECORDS);
     if (step.done === true) return step.value;
-    this.#needed = step.value;
+    this.#neededVersions = step.value;
     return null;
   }
 }

@@ -6,12 +6,13 @@ import { asCalled } from "../../runtime/program.ts";
 const DEFAULT_ENDPOINTS: ReadonlySet<string> = new Set(["127.0.0.1:2379", "localhost:2379"]);
 
 export interface Greeting {
-  /** A sentence without the full stop. */
+  /** The opening sentence without its period, such as "Member a is ready". */
   readonly ready: string;
   readonly clientUrls: readonly string[];
   /** Further flags that a client needs. Null if they are unknown: no example is printed then. */
   readonly clientFlags: readonly string[] | null;
   readonly dataDir: string;
+  /** The closing sentence, which says how to stop the members. */
   readonly stop: string;
 }
 
@@ -39,9 +40,11 @@ export function needsNpx(): boolean {
 /** A shell command that runs this program with these arguments. */
 export function commandLine(args: readonly string[]): string {
   const line = asCalled(["quorate", ...args.map(shellWord)].join(" "));
+  // If the program was started under one of etcd's names, the line may begin with such a name instead, which gets no `npx`.
   return needsNpx() && line.startsWith("quorate") ? `npx ${line}` : line;
 }
 
+/** Quotes the text for a POSIX shell, unless all its characters are safe without quotes. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -11,10 +11,11 @@ import { GLOBAL_FLAGS } from "./globals.ts";
 import { ctlWith, findCommand, type Found } from "./tool.ts";
 
 /**
- * If the first flag of a pair is on the command line, the environment variable of the second flag is ignored. Otherwise that
- * variable would win over the command line, because the second flag takes precedence when both are set.
+ * Pairs of flags of which the second takes precedence if both are set. The command line must still win over the environment, so
+ * if the first flag is on the command line, the variable of the second is ignored. For example, --endpoints disables
+ * ETCDCTL_DISCOVERY_SRV.
  */
-const OVERRULING = [
+const COMPETING_FLAGS = [
   ["endpoints", "discovery-srv"],
   ["user", "auth-jwt-token"],
 ] as const;
@@ -42,8 +43,8 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
 }
 
 /**
- * Runs the command that `find` returns, or prints the help text that `find` returns. `globals` are the flags that every command
- * takes. Resolves with the exit code that etcd's tools would use, or with ENDED_BY_SIGNAL.
+ * Runs a command of `quorate ctl` or of `etcdutl`. `find` returns the command, or a help text to print instead. `globals` are the
+ * flags that every command of the tool takes. Resolves with the exit code that etcd's tools would use, or with ENDED_BY_SIGNAL.
  */
 export async function runTool(
   globals: FlagTable,
@@ -63,21 +64,26 @@ export async function runTool(
     const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...globals };
     // The line is parsed twice, because its flags determine which environment variables apply.
     const { isOnLine } = parseLine(table, rest);
-    const overruled: readonly string[] = OVERRULING.flatMap(([flag, variable]) =>
-      isOnLine(flag) ? variable : [],
+    const overruledFlags: readonly string[] = COMPETING_FLAGS.flatMap(([first, second]) =>
+      isOnLine(first) ? second : [],
     );
-    const names = Object.keys(GLOBAL_FLAGS).filter((name) => !overruled.includes(name));
-    const variables = variablesOf(io.environment, names);
+    const flagsFromEnvironment = Object.keys(GLOBAL_FLAGS).filter(
+      (name) => !overruledFlags.includes(name),
+    );
+    const variables = variablesOf(io.environment, flagsFromEnvironment);
     const line = parseLine(table, rest, variables);
     context = await Context.open(line, io, command);
+    // `misuse` is etcdctl's message for a wrong number of arguments. A command without it takes any number.
     if (command.misuse !== undefined && !fitsUsage(command, line.args))
       throw badArgs(command.misuse);
     // A signal may have arrived while the modules were loaded.
     io.signal.throwIfAborted();
     const running = Promise.resolve(command.run(context, line.args));
+    // By default, a signal ends the command at once. A command with `atSignal` handles the signal itself, and is waited for.
     const ended = atSignal === undefined ? unlessAborted(running, io.signal) : running;
     return (await ended) ?? Exit.success;
   } catch (thrown) {
+    // With "completes", a signal is the normal way to end the command, so its errors are still reported.
     if (io.signal.aborted && atSignal !== "completes") return ENDED_BY_SIGNAL;
     const message = messageOf(thrown);
     if (message !== "") io.stderr.write(`Error: ${message}\n`);
@@ -98,6 +104,6 @@ async function loadCommand(args: readonly string[]): Promise<Found | string> {
   const load = FREQUENT_COMMANDS.get(takeWord(GLOBAL_FLAGS, args).word ?? "");
   if (load === undefined) return findCommand((await import("./commands.ts")).CTL, args);
   const commands = await load();
-  const abbreviated = commands; // the name of each frequent command may be abbreviated
-  return findCommand(ctlWith(commands, abbreviated), args);
+  const commandsThatAllowAbbreviation = commands;
+  return findCommand(ctlWith(commands, commandsThatAllowAbbreviation), args);
 }

@@ -1,4 +1,7 @@
-/** Fields of a cluster's spec for TLS. */
+/**
+ * Declares the schema of `spec.tls` of a QuorateCluster. A field's `value` is a default that the API server stores in the object.
+ * An `implied` default is not stored, and only the operator applies it. The rules are written in CEL.
+ */
 import { choice, int32, list, object, string } from "./node.ts";
 import type { ObjectNode, StringNode } from "./node.ts";
 import { hostNames } from "./cluster-access.ts";
@@ -12,17 +15,17 @@ import {
 } from "./shared.ts";
 
 /**
- * Returns the schema of an optional duration. `least` is cert-manager's own minimum. Without this rule, the user would see
+ * Returns the schema of an optional duration. `minimum` is cert-manager's own minimum. Without this rule, the user would see
  * cert-manager's error only later, in a condition.
  */
-function optionalDuration(doc: string, least: string): StringNode {
+function optionalDuration(doc: string, minimum: string): StringNode {
   return string(doc, {
     pattern: DURATION,
     maxLength: 32,
     rules: [
       {
-        rule: `!${isDuration("self")} || duration(self) >= duration('${least}')`,
-        message: `must be a duration of at least ${least}`,
+        rule: `!${isDuration("self")} || duration(self) >= duration('${minimum}')`,
+        message: `must be a duration of at least ${minimum}`,
       },
     ],
   });
@@ -116,6 +119,7 @@ function certManager(): ObjectNode {
     {
       rules: [
         {
+          // A malformed duration passes this rule, because the pattern of its own field rejects it. 2160h is 90 days.
           rule: `!has(self.renewBefore) || !${isDuration("self.renewBefore")} || (has(self.duration) ? !${isDuration("self.duration")} || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))`,
           message: "renewBefore must be shorter than duration, which is 2160h if absent",
         },

@@ -1,7 +1,9 @@
 /**
  * Fences a member at a user's request. The member stops serving, while the pod, the volume, and the files stay for inspection.
- * The fence is a field of the boot file, which is the file in which the operator tells a member whether it may run. The fence
- * does not apply to a new disk for the member.
+ *
+ * The operator does this by setting `fencedByUser` in the member's boot file, which tells a member whether it may run. That field
+ * is separate from the file's `fence`, which says which data the member may have. If the member is replaced, it gets a new boot
+ * file without the field.
  */
 import type { Action } from "../model/action.ts";
 import { withBootFile } from "../model/journal.ts";
@@ -30,7 +32,7 @@ export function fencedMembers(annotations: Readonly<Record<string, string>> = {}
  * themselves.
  */
 export function planFencing(view: ClusterView): Action | null {
-  const name = openFences(view).find((each) => reasonNotToFence(view, each) === null);
+  const name = membersToFence(view).find((each) => reasonNotToFence(view, each) === null);
   if (name === undefined) return null;
   const file = { ...bootFileOf(view, name), fencedByUser: true } as const;
   return write(view, { boot: withBootFile(view.journal, name, file) });
@@ -44,14 +46,18 @@ export function planUnfencing(view: ClusterView): Action | null {
     (each) => isFencedByUser(journal, each) && !wanted.has(each),
   );
   if (name === undefined) return null;
+  // Write the boot file without `fencedByUser`.
   const { ticket, fence } = bootFileOf(view, name);
   return write(view, { boot: withBootFile(journal, name, { ticket, fence }) });
 }
 
-/** Explains why requested fences cannot be set. Returns null if all can, or while an operation has to finish first. */
+/**
+ * Explains why requested fences cannot be set. Returns null if all can, while an operation has to finish first, or while the
+ * cluster is scaled to 0 pods.
+ */
 export function fenceRefusal(view: ClusterView): string | null {
   if (view.journal.operation !== null || view.journal.size === 0) return null;
-  const refused = openFences(view).flatMap((name) => {
+  const refused = membersToFence(view).flatMap((name) => {
     const reason = reasonNotToFence(view, name);
     return reason === null ? [] : [`${cannotFence(name)}: ${reason}`];
   });
@@ -64,7 +70,7 @@ export function cannotFence(member: string): string {
 }
 
 /** Returns the members that the annotation names and that are not fenced yet. */
-function openFences({ journal, observed }: ClusterView): string[] {
+function membersToFence({ journal, observed }: ClusterView): string[] {
   return fencedMembers(observed.cluster.metadata.annotations).filter(
     (name) => !isFencedByUser(journal, name),
   );
@@ -75,7 +81,7 @@ function reasonNotToFence(view: ClusterView, name: string): string | null {
   const slot = slotOf(view, name);
   if (slot?.member == null) return "it is not a member";
   if (slot.member.isLearner) return "it has not joined yet";
-  return view.voters.length >= 3 && canRestart(view, slot)
-    ? null
-    : "too few of the other members are healthy for a quorum";
+  // `canRestart` exempts clusters with fewer than three voters, although they have no quorum without this member.
+  const keepsQuorum = view.voters.length >= 3 && canRestart(view, slot);
+  return keepsQuorum ? null : "too few of the other members are healthy for a quorum";
 }

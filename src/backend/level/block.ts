@@ -1,6 +1,9 @@
 /**
- * Iterates over the records in a block of a table, without allocating objects (see doc/table_format.md of LevelDB). A block ends
- * with its restart points, which are offsets for a binary search. This reader does not use them.
+ * Iterates over the records in a block of a LevelDB table file (see doc/table_format.md of LevelDB). Unlike LevelDB's own
+ * iterator, this allocates no objects, which matters when a member reads very many records, as it does at startup.
+ *
+ * A block ends with its restart points, which are 4-byte offsets for a binary search, and then their number. This reader does not
+ * use them.
  */
 import { QuorateError } from "../../base/errors.ts";
 import { KEY_TAIL_BYTES, type LiveTable } from "./manifest.ts";
@@ -27,6 +30,7 @@ export class BlockReader {
   /** Where the records of the block end and its restart points begin. */
   #end = 0;
 
+  /** Moves to the beginning of a block, which lies in `bytes`. `table` is only for error messages. */
   enter(table: LiveTable, bytes: Buffer, block: BlockHandle): void {
     this.#table = table;
     this.bytes = bytes;
@@ -47,8 +51,10 @@ export class BlockReader {
     this.valueFrom = keyFrom + fresh;
     this.valueEnd = this.valueFrom + valueLength;
     const length = shared + fresh;
-    const isWhole = this.valueEnd <= this.#end && shared <= this.keyLength + KEY_TAIL_BYTES;
-    if (!isWhole || length < KEY_TAIL_BYTES) throw this.#damaged("cannot read a record");
+    const fitsInBlock = this.valueEnd <= this.#end;
+    const sharedBytesExist = shared <= this.keyLength + KEY_TAIL_BYTES;
+    if (!fitsInBlock || !sharedBytesExist || length < KEY_TAIL_BYTES)
+      throw this.#damaged("cannot read a record");
     if (length > this.key.length) this.key = Buffer.concat([this.key], 2 * length);
     const { key } = this;
     for (let at = 0; at < fresh; at++) key[shared + at] = bytes[keyFrom + at] as number;
@@ -60,6 +66,7 @@ export class BlockReader {
 
   /** The sequence number of the current record. Of two records with the same key, the one with the higher number is valid. */
   get sequence(): number {
+    // The key's tail has one byte for the type, and then the sequence number in seven bytes, little-endian.
     const tail = this.keyLength;
     return this.key.readUIntLE(tail + 1, 3) + this.key.readUInt32LE(tail + 4) * 2 ** 24;
   }
@@ -85,6 +92,7 @@ export function damaged(table: LiveTable | null, problem: string): QuorateError 
   return new QuorateError("corruption", `${table?.path ?? "a table"} is damaged: ${problem}`);
 }
 
+/** Reads a varint, and returns its value and the offset after it. Returns null if it is cut off, or longer than seven bytes. */
 export function readVarint(
   bytes: Buffer,
   from: number,
@@ -105,8 +113,8 @@ export function readVarint(
 export function entriesEnd(bytes: Buffer, block: BlockHandle, fail: () => QuorateError): number {
   const end = block.offset + block.size;
   if (block.size < 4 || end > bytes.length) throw fail();
-  const restarts = bytes.readUInt32LE(end - 4);
-  const entries = end - 4 - 4 * restarts;
-  if (entries < block.offset) throw fail();
-  return entries;
+  const restartCount = bytes.readUInt32LE(end - 4);
+  const restartsFrom = end - 4 - 4 * restartCount;
+  if (restartsFrom < block.offset) throw fail();
+  return restartsFrom;
 }

@@ -30,7 +30,7 @@ export interface Resume {
 /** A running archiver stores something within this time, unless its --interval is longer. */
 export const QUIET_MS = 45_000;
 /** The most segments that are read in search of the last mark. */
-const UNMARKED_MAX = 8;
+const MARK_SEARCH_SEGMENTS_MAX = 8;
 
 /** Finds the newest history of the cluster, or else the folder for its first one. */
 export async function findPlace(
@@ -46,42 +46,49 @@ export async function findPlace(
   return { folder: newest?.folder ?? `${archive.folder}/${id}`, history: newest ?? null };
 }
 
-/** Returns the folder for a new history of the same cluster, whose log does not continue the one in `folder`. */
+/**
+ * Returns the folder for a new history of the same cluster, whose log does not continue the one in `folder`. The folders of the
+ * cluster with the ID `3f` are `3f`, `3f-2`, `3f-3`, and so on.
+ */
 export function folderAfter(folder: string): string {
-  const [, first = folder, number = "1"] = /^(.*\/[0-9a-f]+)-(\d+)$/.exec(folder) ?? [];
-  return `${first}-${Number(number) + 1}`;
+  const [, firstFolder = folder, number = "1"] = /^(.*\/[0-9a-f]+)-(\d+)$/.exec(folder) ?? [];
+  return `${firstFolder}-${Number(number) + 1}`;
 }
 
 /**
- * Rejects with "StoreConflict" if another cluster is being archived in the archive's folder. A cluster that is new there would
- * mistake the other one for its predecessor. If another history was written recently, waits until it has been quiet for
- * `QUIET_MS`, and checks whether it has changed. `ended` is a history that the caller has written itself and that is ignored, or
- * null.
+ * Called before a new history begins. Rejects with "StoreConflict" if another archiver is still writing to the archive's folder,
+ * because the new history would mistake that archiver's history for its predecessor.
+ *
+ * A running archiver normally writes within `QUIET_MS`. So if a history was written more recently than that, this waits for the
+ * rest of that time, and checks whether any history has changed. `ownFolder` is the folder of a history that the caller has
+ * written itself, which is ignored; null if there is none.
  */
 export async function assertFolderIsFree(
   archive: ArchiveStore,
-  ended: string | null,
+  ownFolder: string | null,
   time: Time,
   signal: AbortSignal,
 ): Promise<void> {
-  const others = async (): Promise<readonly History[]> =>
-    (await archive.inventory(signal)).filter(({ folder }) => folder !== ended);
-  const before = await others();
+  const listOtherHistories = async (): Promise<readonly History[]> =>
+    (await archive.inventory(signal)).filter(({ folder }) => folder !== ownFolder);
+  const historiesBefore = await listOtherHistories();
   // Without other histories, this is -Infinity, and there is no wait.
-  const lastMs = Math.max(...before.map(({ modifiedMs }) => modifiedMs ?? time.wall()));
-  const waitMs = Math.min(QUIET_MS, lastMs + QUIET_MS - time.wall());
+  const lastWriteMs = Math.max(
+    ...historiesBefore.map(({ modifiedMs }) => modifiedMs ?? time.wall()),
+  );
+  const waitMs = Math.min(QUIET_MS, lastWriteMs + QUIET_MS - time.wall());
   if (waitMs <= 0) return;
   await sleep(time, waitMs, signal);
-  const known = new Set(before.flatMap(({ keys }) => keys));
-  const living = (await others()).find(
+  const keysBefore = new Set(historiesBefore.flatMap(({ keys }) => keys));
+  const changedHistory = (await listOtherHistories()).find(
     ({ folder, keys, modifiedMs }) =>
-      keys.some((key) => !known.has(key)) ||
-      (modifiedMs ?? 0) > (before.find((each) => each.folder === folder)?.modifiedMs ?? 0),
+      keys.some((key) => !keysBefore.has(key)) ||
+      (modifiedMs ?? 0) > (historiesBefore.find((each) => each.folder === folder)?.modifiedMs ?? 0),
   );
-  if (living === undefined) return;
+  if (changedHistory === undefined) return;
   throw new TransferError(
     "StoreConflict",
-    `the cluster ${living.clusterId} is being archived in ${archive.objects.uri(archive.folder)}: give this one another folder (--path, or spec.archive.path), or stop the other archiver if this cluster has replaced that one`,
+    `the cluster ${changedHistory.clusterId} is being archived in ${archive.objects.uri(archive.folder)}: give this one another folder (--path, or spec.archive.path), or stop the other archiver if this cluster has replaced that one`,
   );
 }
 
@@ -94,19 +101,21 @@ export async function findResume(
   history: History,
   signal: AbortSignal,
 ): Promise<(Resume & { readonly isDamaged: boolean }) | null> {
-  const newest = history.segments.toSorted((a, b) => b.last - a.last).slice(0, UNMARKED_MAX);
-  const [last] = newest;
-  if (last === undefined) return null;
-  const tailMarks = (await archive.tail(history, last.last, signal))?.segment.marks ?? [];
+  const newestRanges = history.segments
+    .toSorted((a, b) => b.last - a.last)
+    .slice(0, MARK_SEARCH_SEGMENTS_MAX);
+  const [lastRange] = newestRanges;
+  if (lastRange === undefined) return null;
+  const tailMarks = (await archive.tail(history, lastRange.last, signal))?.segment.marks ?? [];
   let mark = tailMarks.at(-1) ?? null;
   let position: LogPosition | null = null;
-  for (const range of newest) {
+  for (const range of newestRanges) {
     const segment = await archive.segment(history.folder, range, signal).catch(nullIfDamaged);
-    if (range === last) position = segment?.head.last ?? null;
+    if (range === lastRange) position = segment?.head.last ?? null;
     mark ??= segment?.marks.at(-1) ?? null;
     if (mark !== null) break;
   }
   // If the last segment is damaged, its name still tells the index of its last entry, but not the term or the hash.
-  const unknown = { index: last.last, term: 0, hash: UNKNOWN_HASH };
-  return { position: position ?? unknown, mark, tailMarks, isDamaged: position === null };
+  const positionFromName = { index: lastRange.last, term: 0, hash: UNKNOWN_HASH };
+  return { position: position ?? positionFromName, mark, tailMarks, isDamaged: position === null };
 }

@@ -1,11 +1,14 @@
 /**
- * Computes the periods that an archive can restore, called spans. An archive has a history for each cluster's log, which is
- * stored in files called segments. A run is a stretch of that log in which no entry is missing, and yields at most one span. The
- * span lasts from the first mark after a snapshot (a base) to the last mark of the run.
+ * Computes the periods to which an archive can restore a cluster. The terms are:
+ * - history: the archived log of one cluster. It is stored in files called segments, each with a range of entries.
+ * - run: a stretch of a history in which no entry is missing.
+ * - base: a snapshot from which a run can be restored.
+ * - mark: a record that an entry was the cluster's last one at a certain time. If no clock could be trusted, the mark is untimed,
+ *   and tells only the revision.
+ * - tail: a segment without entries, which may have the newest marks.
+ * - span: the period that a run can restore, from the first mark after a base to the last mark of the run. A run has at most one.
  *
- * A mark says that an entry was the cluster's last one at a certain time. If no clock could be trusted, the mark is untimed, and
- * tells only the revision. The newest marks may be in a tail, a segment without entries. A damaged file removes only the times
- * that depend on that file.
+ * A damaged file removes only the times that depend on that file.
  */
 import type { Mark } from "../../archive/segment.ts";
 import { pathFromSnapshot } from "../../archive/segment-names.ts";
@@ -28,9 +31,10 @@ export interface Span {
 }
 
 /**
- * The most segments that are read in search of a mark. After a longer stretch without times, the archiver takes a new snapshot.
+ * The most segments that are read in search of the first mark after a snapshot. If the log has no times for longer than that, the
+ * archiver takes a new snapshot.
  */
-const SEARCHED_MAX = 32;
+const SEARCHED_SEGMENTS_MAX = 32;
 /** A mark with this time or an earlier one has no real time. */
 const PLACEHOLDER_MS = 1;
 
@@ -41,14 +45,15 @@ export async function restorableSpans(
   signal: AbortSignal,
 ): Promise<readonly Span[]> {
   const found: { readonly span: Span; readonly orderMs: number }[] = [];
-  // The spans of one cluster stay in the order of its log, whatever the clocks have said.
-  const latest = new Map<string, number>();
+  // A span is sorted by its start, but never before an earlier span of the same cluster. So the spans of one cluster stay in the
+  // order of its log, even if a clock went back.
+  const orderMsByCluster = new Map<string, number>();
   for (const history of histories.toSorted((a, b) => a.number - b.number)) {
     for (const run of runsOf(history)) {
       const span = await spanOf(archive, history, run, signal);
       if (span === null) continue;
-      const orderMs = Math.max(span.fromMs, latest.get(history.clusterId) ?? 0);
-      latest.set(history.clusterId, orderMs);
+      const orderMs = Math.max(span.fromMs, orderMsByCluster.get(history.clusterId) ?? 0);
+      orderMsByCluster.set(history.clusterId, orderMs);
       found.push({ span, orderMs });
     }
   }
@@ -70,14 +75,14 @@ export async function firstMark(
   const isWanted = (mark: Mark): boolean =>
     mark.index >= index && (needed === "revision" || mark.isUntimed !== true);
   const path = pathFromSnapshot(run.segments, index);
-  for (const range of path.slice(0, SEARCHED_MAX)) {
+  for (const range of path.slice(0, SEARCHED_SEGMENTS_MAX)) {
     const segment = await archive.segment(history.folder, range, signal).catch(nullIfDamaged);
     // A damaged segment that ends with the snapshot is harmless, because a restore needs none of its entries.
     if (segment === null && range.last > index) return null;
     const mark = segment?.marks.find(isWanted);
     if (mark !== undefined) return mark;
   }
-  if (path.length > SEARCHED_MAX) return null;
+  if (path.length > SEARCHED_SEGMENTS_MAX) return null;
   return (await archive.tail(history, run.last, signal))?.segment.marks.find(isWanted) ?? null;
 }
 
@@ -91,16 +96,21 @@ async function spanOf(
   run: Run,
   signal: AbortSignal,
 ): Promise<Span | null> {
-  const end = run.bases.length === 0 ? null : await lastMark(archive, history, run, signal);
-  if (end === null) return null;
-  let untimed: Span | null = null;
+  const endMark = run.bases.length === 0 ? null : await lastMark(archive, history, run, signal);
+  if (endMark === null) return null;
+  let untimedSpan: Span | null = null;
   for (const base of run.bases) {
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
-    if (manifest === null || base.index > end.index) continue;
-    const createdMs = estimateCreatedMs(Date.parse(manifest.created), base.modifiedMs, end.unixMs);
-    const { revision } = end;
-    // The oldest usable snapshot provides the first revision, even if the times begin with a later snapshot.
-    untimed ??= {
+    if (manifest === null || base.index > endMark.index) continue;
+    const createdMs = estimateCreatedMs(
+      Date.parse(manifest.created),
+      base.modifiedMs,
+      endMark.unixMs,
+    );
+    const { revision } = endMark;
+    // The oldest usable snapshot gives the span to return if no times are found. It also provides the first revision of a timed
+    // span, even if the times begin with a later snapshot.
+    untimedSpan ??= {
       history,
       run,
       fromMs: createdMs,
@@ -109,18 +119,22 @@ async function spanOf(
       firstRevision: manifest.revision,
       revision,
     };
-    const first = await firstMark(archive, history, run, base.index, signal);
+    const startMark = await firstMark(archive, history, run, base.index, signal);
     // A first mark that is later than the last mark came from a clock that was ahead, and is not used.
-    if (first !== null && first.unixMs <= end.unixMs)
-      return { ...untimed, fromMs: first.unixMs, toMs: end.unixMs, isTimed: true };
+    if (startMark !== null && startMark.unixMs <= endMark.unixMs)
+      return { ...untimedSpan, fromMs: startMark.unixMs, toMs: endMark.unixMs, isTimed: true };
   }
-  return untimed;
+  return untimedSpan;
 }
 
 /**
- * Estimates when a snapshot without timed marks was made, which decides the order of its cluster among others. Some clock was
- * wrong at that time, so the result is the median of the archiver's time, the object store's time, and the log's last time. If
- * the log never had a time, the object store's time is used.
+ * Estimates when a snapshot was made, for a span without timed marks. The result decides where the span is sorted among those of
+ * other clusters. Marks are untimed if some clock was wrong, so no single source is trusted, and the result is the median of:
+ * - `archiverMs`, the time that the archiver wrote into the snapshot's manifest;
+ * - `storeMs`, the time at which the object store received the snapshot;
+ * - `logMs`, the time of the run's last mark.
+ *
+ * If the object store tells no time, the archiver's is used. Otherwise, if the log never had a time, the object store's is used.
  */
 function estimateCreatedMs(archiverMs: number, storeMs: number | null, logMs: number): number {
   if (storeMs === null) return archiverMs;
@@ -128,6 +142,7 @@ function estimateCreatedMs(archiverMs: number, storeMs: number | null, logMs: nu
   return [archiverMs, storeMs, logMs].toSorted((a, b) => a - b)[1] ?? storeMs;
 }
 
+/** Returns the newest mark of the run, from its tail or else from the newest readable segment that has one; null if none has. */
 async function lastMark(
   archive: ArchiveStore,
   history: History,

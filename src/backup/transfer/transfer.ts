@@ -65,10 +65,10 @@ import { RunningCluster } from "./running.ts";
 import { verifySnapshot, retryIfDamaged } from "./verify.ts";
 
 /** The flags that name the data to restore or verify: a snapshot, or a point in an archive. */
-const STORED = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE, ...RELAYED };
-type Stored = FlagValues<typeof STORED>;
+const STORED_DATA_FLAGS = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE, ...RELAYED };
+type StoredDataOptions = FlagValues<typeof STORED_DATA_FLAGS>;
 
-const ABORTS = {
+const ABORT_MESSAGES = {
   Interrupted: "the transfer was interrupted by a signal",
   DeadlineExceeded: "the transfer exceeded its deadline",
 };
@@ -105,15 +105,15 @@ const restore = command(
   {
     words: "restore",
     help: "creates a member's data from a snapshot, an archive or a running cluster",
-    flags: { ...MEMBER, ...FOLLOW, ...STORED },
+    flags: { ...MEMBER, ...FOLLOW, ...STORED_DATA_FLAGS },
   },
   async (options, io) => {
     if (options.follow !== null) return await copyRunning(options, options.follow, io);
     using store = await openSource(options);
     if (isFromArchive(options)) {
-      const wanted = wantedOf(options, archiveIn(store, options), io);
+      const fetchOptions = wantedOf(options, archiveIn(store, options), io);
       const fetch: StoredLog["fetch"] = (folder, checkSpace) =>
-        fetchArchive({ ...wanted, checkSpace }, folder);
+        fetchArchive({ ...fetchOptions, checkSpace }, folder);
       const snapshot = { fetch, flags: targetFlags(options) };
       return await runRestore({ snapshot, ...destinationOf(options, io) });
     }
@@ -127,17 +127,17 @@ const verify = command(
   {
     words: "verify",
     help: "reads and checks the files that a restore would use",
-    flags: { ...STORED, ...CHECK },
+    flags: { ...STORED_DATA_FLAGS, ...CHECK },
   },
   async (options, io): Promise<TransferResult> => {
     using store = await openSource(options);
     if (options["check-program"]) await checkRestoresArchives(options.quorate, io.signal);
-    const read = await timed(io, async () =>
+    const checked = await timed(io, async () =>
       isFromArchive(options)
         ? await checkRestore(wantedOf(options, archiveIn(store, options), io))
         : await checkSnapshot(options, store, io),
     );
-    const { uri, sizeBytes, storedBytes, storedSha256: sha256, seconds } = read;
+    const { uri, sizeBytes, storedBytes, storedSha256: sha256, seconds } = checked;
     return { kind: "verify", uri, sizeBytes, storedBytes, sha256, seconds };
   },
 );
@@ -214,6 +214,7 @@ const relay = command(
       host === null ? { port } : { port, host },
     );
     log(`serving ${store.uri("")} on port ${server.port}`);
+    // The promise never settles, so the relay serves until a signal or the deadline aborts the command.
     return await untilAborted(signal, () => new Promise<never>(() => {}));
   },
 );
@@ -245,7 +246,7 @@ export async function runTransfer(
   try {
     const given = scanOptions(args);
     resultFile = resultPathOf(given);
-    result = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORTS);
+    result = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORT_MESSAGES);
   } catch (thrown) {
     result = toFailure(thrown);
   }
@@ -256,17 +257,21 @@ export async function runTransfer(
 }
 
 /** Without the key of a snapshot, the source is the archive of a cluster. */
-function isFromArchive({ key, cluster }: Stored): boolean {
+function isFromArchive({ key, cluster }: StoredDataOptions): boolean {
   return key === null && cluster !== null;
 }
 
-async function checkSnapshot(options: Stored, store: ObjectStore, { signal, log }: TransferIo) {
+async function checkSnapshot(
+  options: StoredDataOptions,
+  store: ObjectStore,
+  { signal, log }: TransferIo,
+) {
   const key = required(options, "key");
-  const read = await retryIfDamaged(async () => {
+  const checked = await retryIfDamaged(async () => {
     const { expected } = await snapshotInfoOf(options, store, key, signal);
     return await verifySnapshot(store, key, expected, signal);
   }, log);
-  return { ...read, uri: store.uri(key) };
+  return { ...checked, uri: store.uri(key) };
 }
 
 /** Restores a member from a running cluster. The restored cluster then follows the running cluster. */
@@ -284,6 +289,7 @@ async function copyRunning(
   try {
     return await runRestore({
       ...destination,
+      // `running` poses as an object store whose only object is a fresh snapshot, so it needs no key.
       snapshot: { store: running, key: "", describe },
       member: { ...destination.member, follow },
     });
@@ -319,7 +325,7 @@ function destinationOf(
 
 /** Returns the expected hashes and size of a snapshot, from the flags and from the snapshot's manifest, if it has one. */
 async function snapshotInfoOf(
-  { sha256 }: Stored,
+  { sha256 }: StoredDataOptions,
   store: ObjectStore,
   key: string,
   signal: AbortSignal,

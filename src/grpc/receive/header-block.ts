@@ -1,3 +1,7 @@
+/**
+ * Assembles HTTP/2 header blocks, for both the server and the client. A header block is the compressed headers of one request or
+ * response. It arrives in a HEADERS frame, which CONTINUATION frames may follow (RFC 9113 section 4.3).
+ */
 import { ConnectionError, ErrorCode, Flag, readUint32, unpaddedEnd } from "../frame.ts";
 
 /** Called with each complete header block, which is valid until the call returns. */
@@ -24,11 +28,12 @@ export class HeaderBlockReader {
   readonly #sink: HeaderBlockSink;
   readonly #bytesMax: number;
   readonly #continuationsMax: number;
+  // These five fields describe the unfinished block.
   #streamId = 0;
   #endStream = false;
   #continuations = 0;
   #parts: Buffer[] = [];
-  #bytes = 0;
+  #partsBytes = 0;
   /** Whether the last HEADERS frame made its stream depend on itself, which is an error. */
   selfDependent = false;
 
@@ -45,25 +50,27 @@ export class HeaderBlockReader {
 
   onHeaders(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
     const isPadded = (flags & Flag.padded) !== 0;
-    let at = isPadded ? from + 1 : from;
-    const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
+    // The frame consists of the length of its padding (one byte), the priority, the header block, and the padding. All but the
+    // block are optional.
+    let blockFrom = isPadded ? from + 1 : from;
+    const blockEnd = isPadded ? unpaddedEnd(bytes, from, end) : end;
     this.selfDependent = false;
     if ((flags & Flag.priority) !== 0) {
-      if (stop - at >= PRIORITY_BYTES)
-        this.selfDependent = (readUint32(bytes, at) & 0x7fff_ffff) === streamId;
-      at += PRIORITY_BYTES;
+      if (blockEnd - blockFrom >= PRIORITY_BYTES)
+        this.selfDependent = (readUint32(bytes, blockFrom) & 0x7fff_ffff) === streamId;
+      blockFrom += PRIORITY_BYTES;
     }
-    if (at > stop)
+    if (blockFrom > blockEnd)
       throw new ConnectionError(ErrorCode.protocolError, "padding longer than its frame");
     const endStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) {
-      this.#sink.onHeaderBlock(streamId, endStream, bytes, at, stop);
+      this.#sink.onHeaderBlock(streamId, endStream, bytes, blockFrom, blockEnd);
       return;
     }
     this.#streamId = streamId;
     this.#endStream = endStream;
     this.#continuations = 0;
-    this.#keep(bytes, at, stop);
+    this.#keep(bytes, blockFrom, blockEnd);
   }
 
   onContinuation(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
@@ -75,25 +82,25 @@ export class HeaderBlockReader {
     }
     this.#keep(bytes, from, end);
     if ((flags & Flag.endHeaders) === 0) return;
-    const block = Buffer.concat(this.#parts, this.#bytes);
+    const block = Buffer.concat(this.#parts, this.#partsBytes);
     this.drop();
     this.#sink.onHeaderBlock(streamId, this.#endStream, block, 0, block.length);
   }
 
   /** Drops the unfinished block, if there is one. */
   drop(): void {
-    if (this.#bytes > 0) this.#sink.onBlockKept(-this.#bytes);
+    if (this.#partsBytes > 0) this.#sink.onBlockKept(-this.#partsBytes);
     this.#parts = [];
-    this.#bytes = 0;
+    this.#partsBytes = 0;
     this.#streamId = 0;
   }
 
   #keep(bytes: Buffer, from: number, end: number): void {
     const size = end - from;
-    if (this.#bytes + size > this.#bytesMax || !this.#sink.onBlockKept(size)) {
+    if (this.#partsBytes + size > this.#bytesMax || !this.#sink.onBlockKept(size)) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "the header block is too large");
     }
-    this.#bytes += size;
+    this.#partsBytes += size;
     this.#parts.push(Buffer.from(bytes.subarray(from, end)));
   }
 }
