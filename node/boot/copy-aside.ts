@@ -1,4 +1,8 @@
-/** Copies the data directory of a stopped member. */
+/**
+ * Copies the data of a member that is not running. A member that is forced to become a new cluster first keeps a copy of its old
+ * data (force-new.ts). That step and a restore from a data directory also copy the store alone, to convert it without changing
+ * the original.
+ */
 import { constants, existsSync } from "node:fs";
 import { copyFile, link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -13,13 +17,13 @@ const WRITTEN_ONCE = /\.(?:ldb|sst|values)$/;
  * LevelDB files that a copy does not need. The lock belongs to one directory, and `LOG` has only diagnostics. LevelDB's own
  * write-ahead log, the `.log` files, is deleted before each open, because the member's WAL takes its place.
  */
-const NOT_COPIED = /^(?:LOCK|LOG(?:\.old)?|\d+\.log)$/;
+const UNNEEDED_STORE_FILES = /^(?:LOCK|LOG(?:\.old)?|\d+\.log)$/;
 /** Files of the member's directory that are copied. */
-const COPIED = /^(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR)$/;
+const MEMBER_FILES = /^(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR)$/;
 /** Disk space that must stay free beside the copy, for the member to continue. */
 const RESERVE_BYTES = 64 * 1024 * 1024;
 
-interface Item {
+interface FileToCopy {
   readonly from: string;
   /** Path below the copy's directory. */
   readonly to: string;
@@ -29,7 +33,8 @@ interface Item {
 
 /**
  * Copies the member's directory and its log to `<data-dir>/member.before-<label>`, completely and durably, or not at
- * all. Keeps an existing copy. Rejects with "resourceExhausted" if the disk has no space for it.
+ * all. Keeps an existing copy. Resolves to the path of the copy. Rejects with "resourceExhausted" if the disk has no space for
+ * it.
  */
 export async function copyAside(dataDir: DataDir, label: string): Promise<string> {
   const target = join(dataDir.root, `member.before-${label}`);
@@ -38,13 +43,14 @@ export async function copyAside(dataDir: DataDir, label: string): Promise<string
   await rm(partial, { recursive: true, force: true });
   await mkdir(partial, { mode: 0o700 });
   const store = dataDir.storePath();
-  const names = (await readdir(dataDir.member)).filter((name) => COPIED.test(name));
-  const items = [
-    ...(await itemsOf(dataDir.member, "", (name) => names.includes(name))),
-    ...(await itemsOf(store, basename(store), (name) => !NOT_COPIED.test(name))),
-    ...(await itemsOf(dataDir.wal, "wal", () => true)),
+  const names = (await readdir(dataDir.member)).filter((name) => MEMBER_FILES.test(name));
+  const filesToCopy = [
+    ...(await listFiles(dataDir.member, "", (name) => names.includes(name))),
+    ...(await listFiles(store, basename(store), (name) => !UNNEEDED_STORE_FILES.test(name))),
+    ...(await listFiles(dataDir.wal, "wal", () => true)),
   ];
-  const bytes = items.reduce((sum, item) => sum + (item.writtenOnce ? 0 : item.bytes), 0);
+  // A file that is written once is expected to become a hard link, which takes no space.
+  const bytes = filesToCopy.reduce((sum, file) => sum + (file.writtenOnce ? 0 : file.bytes), 0);
   const { free } = await diskSizeOf(dataDir.root);
   if (free < bytes + RESERVE_BYTES) {
     await rm(partial, { recursive: true });
@@ -53,7 +59,7 @@ export async function copyAside(dataDir: DataDir, label: string): Promise<string
       `no disk space for a copy of the data: ${bytes + RESERVE_BYTES} bytes are needed below ${dataDir.root}, ${free} are free`,
     );
   }
-  await copyItems(items, partial);
+  await copyFiles(filesToCopy, partial);
   await rename(partial, target);
   await syncDirectory(dataDir.root);
   return target;
@@ -61,28 +67,29 @@ export async function copyAside(dataDir: DataDir, label: string): Promise<string
 
 /** Copies the closed store `from` into the empty directory `to`. The copy is durable when this resolves. */
 export async function copyStore(from: string, to: string): Promise<void> {
-  await copyItems(await itemsOf(from, "", (name) => !NOT_COPIED.test(name)), to);
+  await copyFiles(await listFiles(from, "", (name) => !UNNEEDED_STORE_FILES.test(name)), to);
 }
 
-async function itemsOf(
+/** Lists the wanted files in `directory`, without subdirectories. `to` is their folder within the copy. */
+async function listFiles(
   directory: string,
   to: string,
   wanted: (name: string) => boolean,
-): Promise<Item[]> {
-  const items: Item[] = [];
+): Promise<FileToCopy[]> {
+  const filesToCopy: FileToCopy[] = [];
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     if (!entry.isFile() || !wanted(entry.name)) continue;
     const from = join(directory, entry.name);
     const { size } = await stat(from);
     const writtenOnce = WRITTEN_ONCE.test(entry.name);
-    items.push({ from, to: join(to, entry.name), bytes: size, writtenOnce });
+    filesToCopy.push({ from, to: join(to, entry.name), bytes: size, writtenOnce });
   }
-  return items;
+  return filesToCopy;
 }
 
-async function copyItems(items: readonly Item[], target: string): Promise<void> {
+async function copyFiles(filesToCopy: readonly FileToCopy[], target: string): Promise<void> {
   const folders = new Set([target]);
-  for (const { from, to, writtenOnce } of items) {
+  for (const { from, to, writtenOnce } of filesToCopy) {
     const path = join(target, to);
     const folder = dirname(path);
     if (!folders.has(folder)) await mkdir(folder, { recursive: true, mode: 0o700 });

@@ -25,7 +25,10 @@ export interface FileSettings {
   /** File and line of each value, by flag name, for error messages. */
   readonly places: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
-  /** The keys with which an older etcd named a trusted CA. Each has its place in the file, and the flag that replaces it. */
+  /**
+   * The entries that name a trusted CA with a key of an older etcd, such as `ca-file`, and are therefore ignored. `key` includes
+   * the place in the file, and `flag` is the flag to use instead.
+   */
   readonly outdated: readonly { readonly key: string; readonly flag: string }[];
 }
 
@@ -47,10 +50,10 @@ interface Entry {
   readonly line: number;
   readonly value: Yaml.Node | null;
   /**
-   * Why etcd would skip this entry even if its key were known, such as a later entry with the same key. Null if there is no
-   * reason.
+   * Why etcd would skip this entry even if its key were known, as the end of a sentence, such as "is replaced by a later name".
+   * Null if the entry is not skipped.
    */
-  readonly skipped: string | null;
+  readonly skipReason: string | null;
   /** Whether the entry is in a template. */
   readonly isTemplate: boolean;
 }
@@ -64,8 +67,8 @@ export function readYaml(file: string, text: string): FileSettings {
   for (const entry of entriesOf(file, text)) {
     const { path, line, value } = entry;
     const place = `line ${line} of ${file}`;
-    const flag = flagOf(path);
-    if (entry.skipped !== null) {
+    const flag = findFlag(path);
+    if (entry.skipReason !== null) {
       unread.push(entry);
       continue;
     }
@@ -92,7 +95,7 @@ export function readYaml(file: string, text: string): FileSettings {
       warnings.push(`${place}: ${path} is accepted, but has no effect`);
       continue;
     }
-    const flagValue = textOf(flag, value, `${place}: ${path}`, warnings);
+    const flagValue = toFlagValue(flag, value, `${place}: ${path}`, warnings);
     if (flagValue === null) continue;
     const name = currentName(ACCEPTED_FLAGS, flag);
     if (name !== flag) warnings.push(`${place}: ${path} is a key of an older etcd: write ${name}`);
@@ -125,43 +128,50 @@ function outdatedCaKeys(file: string, unread: readonly Entry[]): FileSettings["o
  * documents after the first. Throws "configuration" instead if the member would be less protected than the file seems to say.
  */
 function explainUnread(file: string, entry: Entry, values: FileSettings["values"]): string {
-  const { path, line, skipped } = entry;
+  const { path, line, skipReason } = entry;
   const place = `line ${line} of ${file}`;
+  // The advice is the end of the warning, such as ": write log-level". It may be empty.
   const olderKeyAdvice = OLDER_KEYS.get(path.toLowerCase());
   if (olderKeyAdvice !== undefined)
     return `${place}: ${path} is a key of an older etcd, and is ignored${olderKeyAdvice}`;
-  const meant = flagOf(path) ?? nearestOf(path.slice(0, PATH_LENGTH_MAX));
+  const meantFlag = findFlag(path) ?? guessFlag(path.slice(0, PATH_LENGTH_MAX));
   const problem =
-    skipped === null
-      ? `unknown key ${path}: did you mean ${keyOf(meant, path)}?`
-      : `${path}, which ${skipped}`;
+    skipReason === null
+      ? `unknown key ${path}: did you mean ${suggestKey(meantFlag, path)}?`
+      : `${path}, which ${skipReason}`;
   // The keys of a template are checked where the template is reused, so they are harmless here. That does not hold if the
   // template's name looks like a misspelled section of etcd.
-  const isHarmlessTemplate = entry.isTemplate && skipped === null && !resemblesSection(path);
-  if (!isHarmlessTemplate && isAboutSecurity(path, meant) && !isInEffect(entry, meant, values))
+  const isHarmlessTemplate = entry.isTemplate && skipReason === null && !resemblesSection(path);
+  const weakensSecurity =
+    !isHarmlessTemplate &&
+    isAboutSecurity(path, meantFlag) &&
+    !isSafeToIgnore(entry, meantFlag, values);
+  if (weakensSecurity)
     throw new QuorateError(
       "configuration",
-      `${place}: ${skipped === null ? problem : `${path} ${skipped}: move it, or remove it`}`,
+      `${place}: ${skipReason === null ? problem : `${path} ${skipReason}: move it, or remove it`}`,
     );
   return `${place}: ignoring ${problem}`;
 }
 
 /** Returns whether ignoring the entry is harmless, because the member is as protected as if the entry had set `flag`. */
-function isInEffect(
-  { path, value, skipped }: Entry,
+function isSafeToIgnore(
+  { path, value, skipReason }: Entry,
   flag: string,
   values: FileSettings["values"],
 ): boolean {
-  // In `{key:value}` and `{key=value}`, YAML takes the value for a part of the key.
+  // YAML reads `{key:value}` and `{key=value}` as one key without a value, so such an entry only seems to be empty.
   if (/[:=]/.test(path)) return false;
   // A repeated key is harmless if the later entry leaves the flag turned on.
-  const isReplaced = skipped !== null && skipped !== IN_SECOND_DOCUMENT;
-  if (isReplaced && !["", "false"].includes(values.get(flag) ?? "")) return true;
+  const isReplaced = skipReason !== null && skipReason !== IN_SECOND_DOCUMENT;
+  const isTurnedOn = !["", "false"].includes(values.get(flag) ?? "");
+  if (isReplaced && isTurnedOn) return true;
   // An empty value asks for nothing. A list with nested items cannot be compared with the flag's value.
   if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
   if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
-  const wanted = textOf(flag, value, "", []) ?? "";
+  const wanted = toFlagValue(flag, value, "", []) ?? "";
   const actual = values.get(flag) ?? FLAG_NAMES.get(flag)?.default ?? "";
+  // The entry asks for nothing, for the value that the flag has anyway, or to turn off a flag that is not set.
   if (wanted === "" || wanted === actual || (wanted === "false" && actual === "")) return true;
   // Setting a trusted CA makes the member require client certificates, even without `client-cert-auth`.
   const trustedCaFlag = flag.replace(/client-cert-auth$/, "trusted-ca-file");
@@ -185,7 +195,10 @@ const SECTION_KEYS: Readonly<Record<string, FlagName | null>> = {
   "discovery-config.client.secure.server-name": null,
   "grpc-additional-server-options": null,
 };
-/** etcd's sections. A key in a section sets the flag whose name is the prefix followed by the key. */
+/**
+ * etcd's sections. A key in a section sets the flag whose name is the prefix followed by the key. For example,
+ * `peer-transport-security.cert-file` sets `peer-cert-file`. A nested section comes before the section that contains it.
+ */
 const SECTION_PREFIXES: readonly (readonly [section: string, prefix: string])[] = [
   ["client-transport-security.", ""],
   ["peer-transport-security.", "peer-"],
@@ -204,7 +217,7 @@ const SECTIONS: ReadonlySet<string> = new Set(
  * Returns the name of the flag that a key sets. Returns undefined for an unknown key, and null for a key of etcd that has no flag
  * here. Ignores case, as etcd does.
  */
-function flagOf(written: string): string | null | undefined {
+function findFlag(written: string): string | null | undefined {
   const path = written.toLowerCase();
   if (Object.hasOwn(SECTION_KEYS, path)) return SECTION_KEYS[path];
   const section = SECTION_PREFIXES.find(([start]) => path.startsWith(start));
@@ -228,16 +241,16 @@ function sectionOf(path: string): readonly [section: string, prefix: string] {
 }
 
 /** Returns the name of the flag that an unknown key was most likely meant to set. */
-function nearestOf(path: string): string {
+function guessFlag(path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = path.slice(path.lastIndexOf(".") + 1).toLowerCase();
   // Some users write the flag's full name in the section, including the prefix that the section already implies.
   const isFlag = key.startsWith(prefix) && FLAG_NAMES.has(key);
-  return flagOf(section + key) ?? (isFlag ? key : nearestFlag(prefix + key));
+  return findFlag(section + key) ?? (isFlag ? key : nearestFlag(prefix + key));
 }
 
 /** Returns the key that sets the flag `name`, as the user should write it in place of `path`. */
-function keyOf(name: string, path: string): string {
+function suggestKey(name: string, path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = name.slice(name.startsWith(prefix) ? prefix.length : 0);
   return path.toLowerCase().startsWith(section) ? key : section + key;
@@ -250,7 +263,7 @@ function entriesOf(file: string, text: string): Entry[] {
     entriesOfDocument({ file, document, counter, reused: reusedNodes(document) }, text, {
       prefix: "",
       depth: 1,
-      skipped: at === 0 ? null : IN_SECOND_DOCUMENT,
+      skipReason: at === 0 ? null : IN_SECOND_DOCUMENT,
       isTemplate: false,
     }),
   );
@@ -292,7 +305,7 @@ interface Source {
 }
 
 /** What the entries of a section have in common. */
-interface Scope extends Pick<Entry, "skipped" | "isTemplate"> {
+interface Scope extends Pick<Entry, "skipReason" | "isTemplate"> {
   readonly prefix: string;
   readonly depth: number;
 }
@@ -311,8 +324,8 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
     const name = names[at] ?? "";
     const isMerge = name === "<<";
     const isRepeated = !isMerge && lastIndexByName.get(name) !== at;
-    const skipped =
-      scope.skipped ?? (isRepeated ? `is replaced by a later ${prefix}${name}` : null);
+    const skipReason =
+      scope.skipReason ?? (isRepeated ? `is replaced by a later ${prefix}${name}` : null);
     // If several sections are merged, the first one wins. So they are yielded in reverse order.
     const nodesOrAliases = isMerge && yaml().isSeq(value) ? value.items.toReversed() : [value];
     for (const written of nodesOrAliases) {
@@ -323,7 +336,7 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
       }
       if (!yaml().isMap(node)) {
         const path = prefix + name;
-        yield { path, line, value: yaml().isNode(node) ? node : null, skipped, isTemplate };
+        yield { path, line, value: yaml().isNode(node) ? node : null, skipReason, isTemplate };
       } else if (depth === DEPTH_MAX) {
         const reason = `${prefix}${name} is nested in ${DEPTH_MAX} sections: remove it`;
         throw new QuorateError("configuration", `${place}: ${reason}`);
@@ -333,7 +346,7 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
         yield* flatten(source, node, {
           prefix: isMerge ? prefix : `${prefix}${name}.`,
           depth: depth + 1,
-          skipped,
+          skipReason,
           isTemplate: isTemplate || (isDefinedHere && source.reused.has(node)),
         });
       }
@@ -355,8 +368,8 @@ const YAML_BOOLEANS: ReadonlyMap<string, string> = new Map([
 ]);
 const MS_NANOSECONDS = 1_000_000;
 
-/** The value as it would be on the command line; null if the key has none. */
-function textOf(
+/** Returns the value as it would be on the command line, or null if the key has none. `where` begins errors and warnings. */
+function toFlagValue(
   flag: string,
   value: Yaml.Node | null,
   where: string,

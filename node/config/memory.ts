@@ -37,17 +37,18 @@ const HEAP_SHARE = 0.8;
 /**
  * The budgets share at least this much memory, however small the limit. Smaller budgets would throttle clients and save little.
  */
-const SHARED_BYTES_MIN = 64 * MIB;
+const BUDGETS_BYTES_MIN = 64 * MIB;
 
 /**
  * Sizes the memory budgets. A budget that no flag sets gets a share of the memory that remains after `PROCESS_BYTES`, but at most
  * its default. `limitBytes` is null if there is no limit.
  *
- * Budgets are sized only when the member starts. All of them reach their defaults at a limit below 4 GiB. From 4 GiB on, the
- * operator can therefore change the limit without a restart.
+ * Budgets are sized only when the member starts. All of them reach their defaults below 4 GiB, so any limit of 4 GiB or more
+ * gives the same budgets. The operator can therefore change between such limits without a restart.
  */
 export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null): MemoryBudgets {
-  const sharedBytes = Math.max(SHARED_BYTES_MIN, (limitBytes ?? Infinity) - PROCESS_BYTES);
+  const sharedBytes = Math.max(BUDGETS_BYTES_MIN, (limitBytes ?? Infinity) - PROCESS_BYTES);
+  // For example, `share(16, …)` is a sixteenth of `sharedBytes`, within the given bounds.
   const share = (divisor: number, maxBytes: number, minBytes: number = 0): number =>
     Math.min(maxBytes, Math.max(minBytes, Math.floor(sharedBytes / divisor)));
   // If the flag is not set, `flags[name]` is its default, which caps the share.
@@ -80,15 +81,17 @@ export function buildMemoryReport(
 ): MemoryReport {
   // Two things bound the keys: what the memory limit leaves after everything else (`byLimit`), and V8's heap limit (`byHeap`).
   // The report includes the heap limit only if that is the tighter bound.
-  const caches = budgets.raftCacheBytes + budgets.valueCacheBytes + budgets.blockCacheBytes;
-  const load = budgets.proposalBudgetBytes + budgets.storeBufferBytes + budgets.responseBudgetBytes;
+  const cacheBytes = budgets.raftCacheBytes + budgets.valueCacheBytes + budgets.blockCacheBytes;
+  const queueBytes =
+    budgets.proposalBudgetBytes + budgets.storeBufferBytes + budgets.responseBudgetBytes;
   const byLimit = Math.max(
     0,
-    (limitBytes ?? Infinity) - PROCESS_BYTES - GARBAGE_BYTES - caches - load,
+    (limitBytes ?? Infinity) - PROCESS_BYTES - GARBAGE_BYTES - cacheBytes - queueBytes,
   );
   // Only a part of the keys' memory is in the heap. The estimate assumes that this share stays the same as keys are added.
   const heapRoom = Math.max(0, heapLimitBytes - HEAP_OTHER_BYTES) * HEAP_SHARE;
-  const byHeap = Math.floor(heapRoom * (keys.heapBytes > 0 ? keys.bytes / keys.heapBytes : 1));
+  const keyBytesPerHeapByte = keys.heapBytes > 0 ? keys.bytes / keys.heapBytes : 1;
+  const byHeap = Math.floor(heapRoom * keyBytesPerHeapByte);
   const report = { keysBytes: keys.bytes, limitBytes, keysBytesMax: Math.min(byLimit, byHeap) };
   return byHeap < byLimit ? { ...report, heapLimitBytes } : report;
 }

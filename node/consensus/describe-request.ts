@@ -5,6 +5,7 @@ import { EMPTY, type Key } from "../../src/base/bytes.ts";
 import type { RangeQuery } from "../../src/mvcc/range.ts";
 import { OPEN_END } from "../../src/mvcc/tree-node.ts";
 
+/** In etcd's API, a range end of one zero byte means "all keys from `key` on". */
 const TO_THE_END = new Uint8Array(1);
 
 /** Describes the encoded command of a log entry. */
@@ -89,7 +90,10 @@ function toRangeEndBytes(end: Key | null): Uint8Array {
   return end === OPEN_END ? TO_THE_END : Buffer.from(end, "latin1");
 }
 
-/** Names the kind of a range without revealing its keys. A range counts as a possible prefix if its end is as long as its key. */
+/**
+ * Names the kind of a range without revealing its keys. The range of a prefix, such as `/a/` to `/a0`, usually has an end as long
+ * as its key, so every range with such an end counts as a possible prefix.
+ */
 function shapeOf(keyBytes: number, rangeEnd: Uint8Array): string {
   if (rangeEnd.length === 0) return "one key";
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return "to the end";

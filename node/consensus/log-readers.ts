@@ -6,16 +6,16 @@
  */
 
 /** A named reader is forgotten after it has sent nothing for this long. */
-const SILENT_MS = 600_000;
+const FORGET_AFTER_MS = 600_000;
 /** After the member starts, its readers have this long to reconnect. */
-const RETURN_MS = 60_000;
-const NAMED_MAX = 16;
+const RECONNECT_GRACE_MS = 60_000;
+const NAMED_READERS_MAX = 16;
 const STREAMS_MAX = 32;
 /**
  * If there are too many streams, a new one replaces one whose reader was silent for this long. Such a reader may hang, with its
  * connection still open.
  */
-const STREAM_SILENT_MS = 30_000;
+const EVICTABLE_AFTER_MS = 30_000;
 
 /** The name by which a cluster reads the log of the one that it follows. Released standbys send it, so it must not change. */
 export function standbyReaderName(clusterId: bigint): string {
@@ -33,8 +33,8 @@ export interface LogStream {
   /** Called when the member has recorded a mark, which says which entry was the last one at a point in time. */
   onMark(): void;
   /**
-   * Called when the member has answered a ping of any reader. The answer has the index of the last applied entry, and that reader
-   * then waits for the entries up to that index.
+   * Called when the member has answered a ping, on this stream or another one. A reader pings to learn the index of the last
+   * applied entry, and then waits for the entries up to that index.
    */
   onPing(): void;
 }
@@ -49,13 +49,13 @@ export class LogReaders {
   readonly #named = new Map<string, NamedReader>();
   readonly #streams = new Set<LogStream>();
   /** Until this time the whole log is kept, because the readers of the previous process may still reconnect. */
-  readonly #returnUntilMs: number;
+  readonly #reconnectDeadlineMs: number;
   /** Bytes of entries sent to readers. */
   sentBytes = 0;
 
   /** `hadReaders` is true if the log had named readers when the previous process ended. */
   constructor(hadReaders: boolean, nowMs: number) {
-    this.#returnUntilMs = hadReaders ? nowMs + RETURN_MS : 0;
+    this.#reconnectDeadlineMs = hadReaders ? nowMs + RECONNECT_GRACE_MS : 0;
   }
 
   get streamCount(): number {
@@ -71,7 +71,7 @@ export class LogReaders {
   add(stream: LogStream, nowMs: number): boolean {
     if (this.#streams.size >= STREAMS_MAX) {
       const quietest = [...this.#streams].reduce((a, b) => (b.heardAtMs < a.heardAtMs ? b : a));
-      if (nowMs - quietest.heardAtMs < STREAM_SILENT_MS) return false;
+      if (nowMs - quietest.heardAtMs < EVICTABLE_AFTER_MS) return false;
       this.#streams.delete(quietest);
       quietest.onEvicted();
     }
@@ -100,9 +100,9 @@ export class LogReaders {
    * false if there are too many named readers.
    */
   begin(name: string, acknowledged: number, nowMs: number): boolean {
-    if (!this.#named.has(name) && this.#named.size >= NAMED_MAX) {
+    if (!this.#named.has(name) && this.#named.size >= NAMED_READERS_MAX) {
       this.#forgetSilent(nowMs);
-      if (this.#named.size >= NAMED_MAX) return false;
+      if (this.#named.size >= NAMED_READERS_MAX) return false;
     }
     this.#named.set(name, { acknowledged, heardAtMs: nowMs });
     return true;
@@ -123,7 +123,7 @@ export class LogReaders {
    * whole log, while readers may still reconnect after a start.
    */
   firstNeeded(nowMs: number): number {
-    if (nowMs < this.#returnUntilMs) return 0;
+    if (nowMs < this.#reconnectDeadlineMs) return 0;
     this.#forgetSilent(nowMs);
     let first = Number.POSITIVE_INFINITY;
     for (const { acknowledged } of this.#named.values()) first = Math.min(first, acknowledged + 1);
@@ -132,6 +132,6 @@ export class LogReaders {
 
   #forgetSilent(nowMs: number): void {
     for (const [name, { heardAtMs }] of this.#named)
-      if (nowMs - heardAtMs > SILENT_MS) this.#named.delete(name);
+      if (nowMs - heardAtMs > FORGET_AFTER_MS) this.#named.delete(name);
   }
 }

@@ -1,4 +1,8 @@
-/** Lets concurrent callers share one request. A caller gets only the answer to a request that was sent after its call. */
+/**
+ * Lets concurrent callers share one request. A cluster that follows another uses this, for example, so that many linearizable
+ * reads ask for the other cluster's position only once. A caller never joins a request that is already in flight, because that
+ * answer could be older than the call.
+ */
 import { setImmediate as turn } from "node:timers/promises";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 
@@ -8,30 +12,31 @@ const IN_FLIGHT_MAX = 8;
 export class SharedAnswers<T> {
   readonly #ask: () => Promise<T>;
   /** The answer to the next request, which has not been sent yet; null if no caller waits for one. */
-  #next: Promise<T> | null = null;
+  #nextAnswer: Promise<T> | null = null;
   #inFlight = 0;
-  /** Resolves when an answer has come. */
-  #answered: Deferred<void> = deferred();
+  /** Resolves when one of the requests in flight ends, and is then replaced. */
+  #requestEnded: Deferred<void> = deferred();
 
   constructor(ask: () => Promise<T>) {
     this.#ask = ask;
   }
 
   get(): Promise<T> {
-    return (this.#next ??= this.#askLater());
+    return (this.#nextAnswer ??= this.#askLater());
   }
 
   async #askLater(): Promise<T> {
+    // Waits for a turn of the event loop, so that more callers can join this request.
     await turn();
-    while (this.#inFlight >= IN_FLIGHT_MAX) await this.#answered.promise;
-    this.#next = null;
+    while (this.#inFlight >= IN_FLIGHT_MAX) await this.#requestEnded.promise;
+    this.#nextAnswer = null;
     this.#inFlight++;
     try {
       return await this.#ask();
     } finally {
       this.#inFlight--;
-      this.#answered.resolve();
-      this.#answered = deferred();
+      this.#requestEnded.resolve();
+      this.#requestEnded = deferred();
     }
   }
 }

@@ -15,7 +15,7 @@ import type { Admission } from "../admission/admission.ts";
 import type { RestartGate } from "../rpc/restart-gate.ts";
 
 /** The stand-in is replaced only by a peer whose round trip is this much shorter, because each change moves all streams. */
-const STICKY_MS = 100;
+const STAND_IN_BONUS_MS = 100;
 /** The leader is preferred among peers that are about equally near, because it saves a round trip. */
 const LEADER_BONUS_MS = 20;
 
@@ -33,8 +33,8 @@ export class StateKeeper implements States {
   /** The member may have missed entries, and no linearizable read has succeeded since. */
   #mustCatchUp = true;
   /**
-   * A token that identifies the read that will clear `#mustCatchUp`. Null if no read is waiting, or if the member may have missed
-   * more since the read began.
+   * A token that identifies the read whose success will clear `#mustCatchUp`. Null if no read is waiting, or if an impairment has
+   * made the waiting read useless, because the member may have missed more entries since that read began.
    */
   #pendingRead: object | null = null;
   /** A member that has not caught up by this time counts as behind. Most members catch up at once. */
@@ -53,6 +53,7 @@ export class StateKeeper implements States {
     return this.#firstRead.promise;
   }
 
+  /** The state of this member. If several states apply, the first one below wins. */
   get own(): MemberState {
     const context = this.#context;
     const { admission, config, freshness, health, identity, machine } = context;
@@ -67,12 +68,12 @@ export class StateKeeper implements States {
     if (this.#isStopping) return "stopping";
     const hasLeader = context.leader() !== NO_MEMBER;
     // A member that still has no leader one election timeout after its start is leaderless instead of starting.
-    if (
+    const isStarting =
       !this.#isFirstReadDone &&
-      (hasLeader || performance.now() - this.#startedAtMs < config.electionMs)
-    )
-      return "starting";
+      (hasLeader || performance.now() - this.#startedAtMs < config.electionMs);
+    if (isStarting) return "starting";
     if (!hasLeader) return "leaderless";
+    // Only a read replica can be stale.
     if (freshness.error !== null) return "stale";
     return health.isDistant ? "distant" : "serving";
   }
@@ -105,8 +106,10 @@ export class StateKeeper implements States {
   }
 
   /**
-   * Returns the state of any member. A member is kept out if its log has diverged, and its vote is suspended if its disk has lost
-   * data. Raft knows of a suspension before the peer reports it. A peer that reports no state counts as serving.
+   * Returns the state of any member. For a peer, that is the state that it last reported, or "serving" if it reports none. What
+   * this member knows by itself takes precedence:
+   * - The peer is kept out if its history differs from this member's, or may differ.
+   * - The peer is suspended if its disk has lost data. Raft knows that before the peer reports it.
    */
   of(id: MemberId): MemberState {
     const { admission, health, identity } = this.#context;
@@ -136,10 +139,12 @@ export class StateKeeper implements States {
     const wasPaused = lateMs > config.electionMs;
     if (health.impairment !== null || !hasLeader || wasPaused) this.#requireCatchUp(nowMs);
     if (!this.#mustCatchUp) return;
-    // A read during an impairment does not count as catching up, so an impaired member starts only its first one.
+    // A read that succeeds during an impairment does not count as catching up, so an impaired member starts none. The exception
+    // is the first read after the start, which `firstRead` waits for.
     const isReadUseful = health.impairment === null || !this.#isFirstReadDone;
     if (this.#pendingRead === null && isReadUseful) this.#catchUp();
-    // Even after a shorter pause, the peers' latest reports are still unread.
+    // After a pause of this process, even one too short for `wasPaused`, the reports that peers sent in the meantime are still
+    // unread. The decisions below depend on those reports, so they wait for the next heartbeat.
     const mayHaveOldPeerStates = lateMs > config.electionMs / 2;
     if (mayHaveOldPeerStates) return;
     const ready = this.#readyPeers();
@@ -153,8 +158,9 @@ export class StateKeeper implements States {
   #requireCatchUp(nowMs: number): void {
     const { config, health } = this.#context;
     this.#mustCatchUp = true;
-    // An impairment discards the pending read, except for the first one. A read that only waits for a leader is kept, because it
-    // covers all that the member has missed until then.
+    // An impaired member may keep missing entries, so a read that has already begun proves nothing, and is discarded. The first
+    // read after the start is always kept. So is a read that only waits for a leader, because it will cover all that the
+    // member has missed without one.
     if (this.#isFirstReadDone && health.impairment !== null) this.#pendingRead = null;
     // A member that already forwards gets no time to catch up. It counts as behind at once, and so keeps forwarding.
     const graceMs = this.calls === "forward" ? 0 : config.electionMs;
@@ -162,8 +168,8 @@ export class StateKeeper implements States {
   }
 
   /**
-   * Returns the voters that answer and are ready. A member that already has a stand-in also accepts peers without a leader,
-   * because every election leaves them without one for a moment.
+   * Returns the other voters that answer and are ready. A member that already has a stand-in also accepts peers without a
+   * leader, because every election leaves them without one for a moment.
    */
   #readyPeers(): MemberId[] {
     const { health, machine } = this.#context;
@@ -174,11 +180,12 @@ export class StateKeeper implements States {
     });
   }
 
+  /** Chooses the stand-in: the peer through which a call reaches the leader soonest, after the bonuses are subtracted. */
   #nearest(peers: readonly MemberId[]): MemberId | null {
     const context = this.#context;
     const costOf = (peer: MemberId): number =>
       context.health.detourMs(peer) -
-      (peer === this.#standIn ? STICKY_MS : 0) -
+      (peer === this.#standIn ? STAND_IN_BONUS_MS : 0) -
       (peer === context.leader() ? LEADER_BONUS_MS : 0);
     return peers.toSorted((a, b) => costOf(a) - costOf(b))[0] ?? null;
   }

@@ -1,10 +1,13 @@
-/** The registry of a member, with the metrics `promhttp_…` of its scrapes and `nodejs_…` of the runtime. */
+/**
+ * The Prometheus registry of a member. To the metrics that others register, it adds `nodejs_…` about the runtime, and
+ * `promhttp_…` about the scrapes, which have the names that Prometheus's Go client uses.
+ */
 import { collectDefaultMetrics, Registry } from "prom-client";
 import { expose, exposeLabeled } from "../../src/process/metrics.ts";
 
 export class MemberRegistry extends Registry {
   /**
-   * The runtime's metrics, which are rendered first and separately. Otherwise the measured lag of the event loop would be the
+   * The runtime's metrics, which are collected before all others. Otherwise the measured lag of the event loop would be the
    * time that the other metrics take to render.
    */
   readonly #runtime = new Registry();

@@ -1,7 +1,10 @@
 /**
- * Stores the last count of all keys and their sizes (usage.ts), and samples of the counts of the last 30 days, which show the
- * growth. Older samples are kept further apart, so there are at most 45. For a day after the clock seems to have been set, there
- * may be more.
+ * Stores the data from which `quorate ctl usage` shows how the store has grown. From time to time, usage.ts makes a "count": the
+ * number and size of all keys, by group. This file keeps the last count, and "samples" of the last 30 days. A sample is a count
+ * that is reduced to its sizes. Older samples are kept further apart, so there are at most 45.
+ *
+ * If the clock seems to have jumped, the new time may be wrong, and old samples may only seem to have expired. They are then kept
+ * for another day, so there may be more than 45.
  *
  * ```
  * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
@@ -37,14 +40,14 @@ const KEPT_MS = 30 * DAY_MS;
  * apart.
  */
 const COUNT_GAP_MS_MAX = 7_200_000;
-/** The most samples from before a step of the clock that are kept while the new time is in doubt. */
+/** The most samples from before a jump of the clock that are kept while the new time is in doubt. */
 const DOUBTED_SAMPLES_MAX = 90;
 
 export class UsageFile {
   readonly #path: string;
   readonly #stored: StoredUsage;
-  /** The time of the last step: a gap between two counts that suggests that the clock was set. */
-  #stepUnixMs = -Infinity;
+  /** When the clock last seemed to jump, because a count was earlier than the previous one, or much later. */
+  #clockJumpUnixMs = -Infinity;
 
   /** Reads the file, or starts empty if the file is missing or unusable. Never rejects. */
   static async open(path: string, clusterId: bigint): Promise<UsageFile> {
@@ -66,10 +69,13 @@ export class UsageFile {
     return this.#stored.last;
   }
 
-  /** Returns the sample nearest to `unixMs` among those before `beforeUnixMs`, or null. Its `liveBytes` include the history. */
+  /**
+   * Returns the sample nearest to `unixMs` among those before `beforeUnixMs`, or null. In a sample, `liveBytes` is the whole size
+   * of a group, including the old versions of its keys.
+   */
   earlier(unixMs: number, beforeUnixMs: number): UsageCount | null {
     const [nearest] = this.#stored.samples
-      .filter((sample) => sample.unixMs < beforeUnixMs && isCurrent(sample, beforeUnixMs))
+      .filter((sample) => sample.unixMs < beforeUnixMs && isUsableAt(sample, beforeUnixMs))
       .toSorted((a, b) => Math.abs(a.unixMs - unixMs) - Math.abs(b.unixMs - unixMs));
     return nearest === undefined ? null : decodeUsageCount(nearest.count);
   }
@@ -79,17 +85,23 @@ export class UsageFile {
     const { unixMs, total, rows } = count;
     const stored = this.#stored;
     const gapMs = unixMs - (stored.last?.unixMs ?? unixMs);
-    if (gapMs < 0 || gapMs > COUNT_GAP_MS_MAX) this.#stepUnixMs = unixMs;
+    if (gapMs < 0 || gapMs > COUNT_GAP_MS_MAX) this.#clockJumpUnixMs = unixMs;
     stored.last = count;
-    // After a step, the new time may be wrong. So for a day, the samples from before the step are neither thinned nor dropped.
-    const isInDoubt = unixMs - this.#stepUnixMs < DAY_MS;
-    const trustedFromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
+    // Ages are trusted only for the samples that were taken since the clock jumped. For a day after the jump, the others are
+    // "doubted", and are neither thinned nor dropped for their age.
+    const isInDoubt = unixMs - this.#clockJumpUnixMs < DAY_MS;
+    const trustedFromUnixMs = isInDoubt ? this.#clockJumpUnixMs : 0;
     const trusted = stored.samples
-      .filter((sample) => isCurrent(sample, unixMs) && sample.unixMs >= trustedFromUnixMs)
+      .filter((sample) => isUsableAt(sample, unixMs) && sample.unixMs >= trustedFromUnixMs)
       .toSorted((a, b) => a.unixMs - b.unixMs);
-    if (unixMs - (trusted.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
+    const lastSampleUnixMs = trusted.at(-1)?.unixMs ?? -Infinity;
+    if (unixMs - lastSampleUnixMs < SAMPLE_GAP_MS_MIN) return false;
     const doubted = isInDoubt ? stored.samples.filter((sample) => !trusted.includes(sample)) : [];
-    const sizes = usageCount({ unixMs, total: total && sizeOf(total), rows: rows.map(sizeOf) });
+    const sizes = usageCount({
+      unixMs,
+      total: total && withSizeOnly(total),
+      rows: rows.map(withSizeOnly),
+    });
     const sample = { unixMs, count: copyBytes(encodeUsageCount(sizes)) };
     stored.samples = [
       ...doubted.slice(-DOUBTED_SAMPLES_MAX),
@@ -115,7 +127,7 @@ function decodeFile(bytes: Buffer): StoredUsage | null {
 }
 
 /** Reduces a group to what a sample keeps: its name and its whole size. */
-function sizeOf(group: UsageGroup): UsageGroup {
+function withSizeOnly(group: UsageGroup): UsageGroup {
   return usageGroup({ kind: group.kind, name: group.name, liveBytes: bytesOf(group) });
 }
 
@@ -123,13 +135,16 @@ function sizeOf(group: UsageGroup): UsageGroup {
  * Whether a sample is neither from the future nor too old. The limit is twice `KEPT_MS`, because the oldest sample that `thinned`
  * keeps is somewhat older than `KEPT_MS`.
  */
-function isCurrent({ unixMs }: StoredUsageSample, nowUnixMs: number): boolean {
+function isUsableAt({ unixMs }: StoredUsageSample, nowUnixMs: number): boolean {
   return unixMs <= nowUnixMs && nowUnixMs - unixMs < 2 * KEPT_MS;
 }
 
 /**
- * Returns fewer samples. A sample is dropped if its newer neighbor is already `KEPT_MS` old, or if the gap between its two
- * neighbors is less than half the age of the newer one.
+ * Drops samples, so that the gaps between them grow with their age. `samples` are in order, oldest first. A sample is dropped in
+ * two cases:
+ * - Its newer neighbor is already `KEPT_MS` old.
+ * - Its two neighbors are close enough without it: less than half the age of the newer one apart. For example, if the newer
+ *   neighbor is 10 days old, the sample is dropped if the older neighbor is less than 15 days old.
  */
 function thinned(samples: readonly StoredUsageSample[], nowUnixMs: number): StoredUsageSample[] {
   const kept: StoredUsageSample[] = [];

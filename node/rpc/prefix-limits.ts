@@ -1,7 +1,9 @@
 /**
- * Keeps one runaway client from filling the quota: above its limit, a prefix gets no new or clearly larger keys. The member that
- * receives a write checks the limit before it proposes the write. So members need not have the same limits, and writes in flight
- * can exceed a limit.
+ * Keeps one runaway client from filling the quota. Once a prefix has reached its limit, a put can neither create a key under it,
+ * nor enlarge one by more than `GROWTH_BYTES_MAX`. The member that receives a write checks the limit before it proposes the
+ * write. So members need not have the same limits, and writes in flight can exceed a limit.
+ *
+ * kv.ts first calls the quick check `mayReject`. If that is true, it waits for `catchUp`, and then lets `rejects` decide.
  */
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
@@ -32,7 +34,7 @@ export interface LimitState extends PrefixLimit {
   readonly usedBytes: number;
 }
 
-interface Tracked extends PrefixLimit {
+interface TrackedLimit extends PrefixLimit {
   readonly size: PrefixSize;
   isCounting: boolean;
   warnedAtMs: number;
@@ -41,7 +43,7 @@ interface Tracked extends PrefixLimit {
 export class PrefixLimits {
   readonly #context: Replica;
   #store: Store | null = null;
-  #tracked: readonly Tracked[] = [];
+  #tracked: readonly TrackedLimit[] = [];
   #waitingBytes = 0;
   #isStopped = false;
 
@@ -126,14 +128,15 @@ export class PrefixLimits {
     const key = toKey(put.key);
     const isLimited = this.#tracked.some((each) => isReached(each) && key.startsWith(each.prefix));
     if (!isLimited || put.ignoreValue) return false;
-    // The size is 0 if the key does not exist, and null if the key exists but only the disk knows its size.
-    const before = this.#context.machine.store.sizeOf(key);
-    if (before === null) return false;
-    return before === 0 || key.length + put.value.length - before > GROWTH_BYTES_MAX;
+    const oldBytes = this.#context.machine.store.sizeOf(key);
+    // The key exists, but only the disk knows its size. The put is allowed without reading the size.
+    if (oldBytes === null) return false;
+    const isNewKey = oldBytes === 0;
+    return isNewKey || key.length + put.value.length - oldBytes > GROWTH_BYTES_MAX;
   };
 
   /** Counts the size of a prefix. Never rejects: after an error, the next tick continues the count. */
-  async #count(limit: Tracked): Promise<void> {
+  async #count(limit: TrackedLimit): Promise<void> {
     limit.isCounting = true;
     try {
       await limit.size.count(() => systemScheduler.turn());
@@ -146,7 +149,7 @@ export class PrefixLimits {
     }
   }
 
-  #warn(limit: Tracked, message: string, fields: object = {}): void {
+  #warn(limit: TrackedLimit, message: string, fields: object = {}): void {
     const nowMs = performance.now();
     if (nowMs - limit.warnedAtMs < WARNING_PAUSE_MS) return;
     limit.warnedAtMs = nowMs;
@@ -160,7 +163,7 @@ export function shownPrefix(prefix: Key): string {
   return printable(fromKey(prefix));
 }
 
-function isReached({ size, limitBytes }: Tracked): boolean {
+function isReached({ size, limitBytes }: TrackedLimit): boolean {
   return size.bytes >= limitBytes;
 }
 

@@ -19,6 +19,7 @@ const NOT_EXECUTED: ReadonlySet<string> = new Set([
   API_ERRORS.noLeader.text,
 ]);
 
+/** Runs `rpc` on the leader: directly with `run` if this member leads, and otherwise by calling the peer method `via`. */
 export function askLeader<Request, Response>(
   context: RpcContext,
   { via, kind, deadlineMs, run }: LeaderRpc<Request, Response>,
@@ -32,7 +33,10 @@ export function askLeader<Request, Response>(
   );
 }
 
-/** The handler of a client's call that the leader answers. */
+/**
+ * Returns the handler of a client's call that the leader answers. If the RPC has `finish`, it checks or completes the leader's
+ * response. If the call fails while there is no leader, and the RPC has `withoutLeader`, this member answers by itself.
+ */
 export function forwarding<Request, Response>(rpc: LeaderRpc<Request, Response>): Unary {
   return (context, call, message, principal) => {
     askLeader(context, rpc, rpc.via.decodeRequest(copyBytes(message)))

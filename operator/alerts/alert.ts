@@ -1,6 +1,9 @@
 /** Declares the types that describe an alert about members. `alerts.ts` has the list of alerts. */
 
-/** Selects the members of every cluster. The job of a PodMonitor is called NAMESPACE/NAME. */
+/**
+ * A label matcher that selects the members of every cluster. It matches Prometheus jobs with "etcd" or "quorate" in their name,
+ * and all jobs of PodMonitors, which are called NAMESPACE/NAME.
+ */
 export const MEMBERS = 'job=~".*(etcd|quorate).*|.+/.+"';
 
 /** What the operator knows about a cluster, and Prometheus does not. */
@@ -36,6 +39,7 @@ interface GeneralAlert extends NamedRule {
   readonly inCluster?: true | ((cluster: MonitoredCluster) => Partial<Rule> | null);
 }
 
+/** An alert that is only in the PrometheusRule that the operator creates for each cluster. */
 interface ClusterAlert extends NamedRule {
   readonly inCluster: "only";
 }

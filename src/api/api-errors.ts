@@ -117,7 +117,7 @@ export const API_ERRORS: Readonly<Record<ApiErrorName, ApiError>> = {
   futureRevision: etcdError("outOfRange", "mvcc: required revision is a future revision"),
   noSpace: etcdError("resourceExhausted", "mvcc: database space exceeded"),
   requestTooLarge: etcdError(invalid, "request is too large"),
-  /** etcd defines RESOURCE_EXHAUSTED, but its servers send UNKNOWN. */
+  /** etcd's list of errors gives this one the code RESOURCE_EXHAUSTED, but an etcd server sends it with UNKNOWN. */
   tooManyRequests: etcdError("unknown", "too many requests"),
 
   leaseNotFound: etcdError("notFound", "requested lease not found"),
@@ -127,7 +127,7 @@ export const API_ERRORS: Readonly<Record<ApiErrorName, ApiError>> = {
 
   memberExists: etcdError(precondition, "member ID already exist"),
   peerUrlExists: etcdError(precondition, "Peer URLs already exists"),
-  /** etcd defines FAILED_PRECONDITION, but its servers send UNKNOWN. */
+  /** etcd's list of errors gives this one the code FAILED_PRECONDITION, but an etcd server sends it with UNKNOWN. */
   notEnoughStarted: etcdError(
     "unknown",
     "re-configuration failed due to not enough started members",
@@ -307,7 +307,10 @@ const SERVER_ERRORS: ReadonlySet<string> = new Set([
   "tooManyRequests",
 ]);
 
-/** Whether the cluster is to blame for an error. `cause` is a name in `API_ERRORS`, or the name of a gRPC status. */
+/**
+ * Whether the cluster is to blame for an error. A member's events and the `doctor` command use this to rate failed calls. `cause`
+ * is a name in `API_ERRORS`, or the name of a gRPC status.
+ */
 export function isServerError(cause: string): boolean {
   return SERVER_ERRORS.has(cause);
 }

@@ -1,4 +1,4 @@
-/** Computes the words that can come next on a command line, for shell completion. */
+/** Computes the words that can come next on a command line, for the shell completion of `quorate` and the kubectl plugin. */
 
 export interface FlagWords {
   readonly name: string;
@@ -9,7 +9,10 @@ export interface FlagWords {
 }
 
 export interface CommandWords {
-  /** One or more words, such as `snapshot save`. The flags of a command also apply to its subcommands. */
+  /**
+   * One or more words, such as `snapshot save`. The flags of a command also apply to its subcommands. The empty name stands for
+   * the program without a command, and its flags apply only there.
+   */
   readonly name: string;
   readonly help: string;
   readonly flags: readonly FlagWords[];
@@ -23,7 +26,7 @@ export interface Candidate {
 export type Completion =
   /** Names of commands or flags. */
   | { readonly kind: "words"; readonly candidates: readonly Candidate[] }
-  /** The next operand of a command. `before`: the operands so far. */
+  /** The next operand of a command. `before` has the operands so far, here and below. */
   | { readonly kind: "operand"; readonly command: string; readonly before: readonly string[] }
   /** The value of a flag. `prefix` is the part of the word before the value, such as `--output=`. */
   | {
@@ -44,14 +47,16 @@ export function completeCommand(
   const before: string[] = [];
   let command = "";
   let flagAwaitingValue: FlagWords | null = null;
+  // Each finished word is a flag, a flag's value, a part of the command's name, or an operand.
   for (const [at, word] of words.slice(0, -1).entries()) {
     if (flagAwaitingValue !== null) flagAwaitingValue = null;
     else if (word === "--") return { kind: "passed", command, words: words.slice(at + 1) };
     else if (word.startsWith("-")) flagAwaitingValue = flagWithValue(commands, command, word);
     else {
-      const next = `${command} ${word}`.trim();
-      const isCommand = before.length === 0 && commands.some(({ name }) => isWithin(name, next));
-      if (isCommand) command = next;
+      const longerCommand = `${command} ${word}`.trim();
+      const isCommand =
+        before.length === 0 && commands.some(({ name }) => isWithin(name, longerCommand));
+      if (isCommand) command = longerCommand;
       else before.push(word);
     }
   }
@@ -76,13 +81,15 @@ function isWithin(name: string, parent: string): boolean {
   return name === parent || name.startsWith(`${parent} `);
 }
 
+/** Returns the flags of `command` and of its parent commands. */
 function flagsOf(commands: readonly CommandWords[], command: string): FlagWords[] {
-  const own = commands.filter(({ name }) =>
+  const selfAndParents = commands.filter(({ name }) =>
     name === "" ? command === "" : isWithin(command, name),
   );
-  return own.flatMap(({ flags }) => flags);
+  return selfAndParents.flatMap(({ flags }) => flags);
 }
 
+/** Returns the flag that `word` names, if the next word is its value. Returns null for `--flag=value`, or a flag without one. */
 function flagWithValue(
   commands: readonly CommandWords[],
   command: string,

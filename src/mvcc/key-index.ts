@@ -3,6 +3,9 @@
  * tombstone that deletes it. A key has no `Generation` object if its only retained revision is a put, because the leaf of the
  * index already describes that put.
  *
+ * As in etcd, a change has a main and a sub revision. `main` is the revision that clients see, and `sub` orders the changes
+ * within one transaction. A revision is "retained" until a compaction removes it.
+ *
  * ```
  * put 2, put 3, delete 5, put 8      Generation{create 8, [8]} -> older Generation{create 2, [2, 3, 5], ended}
  * compacted at 3                     Generation{create 8, [8]} -> older Generation{create 2, [3, 5], ended}
@@ -19,10 +22,13 @@ export const SUB_MAX: number = Number.MAX_SAFE_INTEGER;
 /**
  * Arrays of revisions grow in steps of this many elements. Copying the array for each revision would cost more than the rest of a
  * put. Leaving the growth to V8 would reserve at least 16 places, although most keys have few revisions.
+ *
+ * The "room" of an array is the capacity that it has beyond its length. For example, an array of 5 revisions has room for 3 more.
+ * Arrays of up to 4 revisions have no room.
  */
-const SPARE = 4;
+const GROWTH_STEP = 4;
 /** From this length on, V8 decides how an array grows. */
-const SPARING_MAX = 64;
+const STEPWISE_LENGTH_MAX = 64;
 
 export class Generation {
   /** Main revision of the put that created the key; 0 if only the tombstone is left. */
@@ -37,9 +43,9 @@ export class Generation {
   ended: boolean;
   /** The previous generation, which has ended. */
   older: Generation | null;
-  /** The total size of the records of the newest `sized` revisions. */
+  /** The total size of the records whose size is known. These are the newest `sized` revisions. */
   bytes = 0;
-  /** Number of revisions that `bytes` includes. `key-sizes.ts` reads the sizes of the older ones from disk when needed. */
+  /** The number of revisions that `bytes` includes. `key-sizes.ts` reads the sizes of the older ones from disk when needed. */
   sized = 0;
 
   constructor(create: number, version: number, older: Generation | null) {
@@ -71,7 +77,10 @@ export class Generation {
     return this.subs === null ? 0 : (this.subs[at] ?? 0);
   }
 
-  /** Adds the size of the revision that was just appended, or of the newest one without a size. */
+  /**
+   * Adds the size of one more record to `bytes`. That is either the revision that was just appended, or the newest of the older
+   * revisions that `bytes` does not include yet.
+   */
   addSize(bytes: number): void {
     this.bytes += bytes;
     this.sized++;
@@ -89,18 +98,20 @@ export class Generation {
     let end = this.mains.length;
     while (from < end) {
       const middle = (from + end) >>> 1;
-      const there = this.mains[middle] ?? 0;
-      if (there < main || (there === main && this.subAt(middle) <= sub)) from = middle + 1;
+      const middleMain = this.mains[middle] ?? 0;
+      if (middleMain < main || (middleMain === main && this.subAt(middle) <= sub))
+        from = middle + 1;
       else end = middle;
     }
     return from - 1;
   }
 
+  /** Drops the oldest `count` revisions. */
   dropFirst(count: number): void {
     if (count <= 0) return;
     this.mains = withRoom(this.mains.slice(count));
     if (this.subs !== null) this.subs = withRoom(this.subs.slice(count));
-    // The total includes dropped revisions, whose own sizes are not known. So it must be counted again.
+    // If `bytes` includes dropped revisions, it must be counted again, because their individual sizes are not known.
     if (this.sized > this.mains.length) this.bytes = this.sized = 0;
   }
 }
@@ -175,10 +186,11 @@ export function compactGenerations(newest: Generation, main: number): Generation
   for (;;) {
     const at = generation.search(main, SUB_MAX);
     if (at < 0) {
-      // The whole generation is above `main`.
+      // The whole generation is above `main`, so it stays. If the next older one is removed entirely, it is unlinked here, while
+      // its successor is at hand.
       if (generation.older === null) return newest;
       const { older } = generation;
-      if (vanishes(older, main)) {
+      if (isDeletedBefore(older, main)) {
         generation.older = null;
         return newest;
       }
@@ -187,7 +199,7 @@ export function compactGenerations(newest: Generation, main: number): Generation
     }
     // This generation has the newest revision at or below `main`, so nothing before that revision stays.
     generation.older = null;
-    if (vanishes(generation, main)) {
+    if (isDeletedBefore(generation, main)) {
       assert(
         generation === newest,
         "older generations without retained revisions were removed above",
@@ -199,8 +211,8 @@ export function compactGenerations(newest: Generation, main: number): Generation
   }
 }
 
-/** Whether a compaction at `main` removes the whole generation, because its tombstone is below `main`. */
-function vanishes(generation: Generation, main: number): boolean {
+/** Whether the generation's tombstone is below `main`. A compaction at `main` then removes the whole generation. */
+function isDeletedBefore(generation: Generation, main: number): boolean {
   return generation.ended && (generation.mains[generation.mains.length - 1] ?? 0) < main;
 }
 
@@ -214,22 +226,27 @@ function appended(numbers: number[], last: number): number[] {
   if (length === 3) {
     return [numbers[0] as number, numbers[1] as number, numbers[2] as number, last];
   }
-  const roomy = length % SPARE === 0 && length < SPARING_MAX ? extended(numbers, SPARE) : numbers;
+  const needsRoom = length % GROWTH_STEP === 0 && length < STEPWISE_LENGTH_MAX;
+  const roomy = needsRoom ? copyWithRoom(numbers, GROWTH_STEP) : numbers;
   roomy.push(last);
   return roomy;
 }
 
-/** Returns the array, or a copy with the room that `appended` expects. Call this for arrays that `appended` has not made. */
+/**
+ * Returns the array, or a copy with room up to the next multiple of `GROWTH_STEP`. `appended` assumes that room, so call this for
+ * arrays that `appended` has not made.
+ */
 export function withRoom(numbers: number[]): number[] {
   const { length } = numbers;
-  if (length < SPARE || length >= SPARING_MAX || length % SPARE === 0) return numbers;
-  return extended(numbers, SPARE - (length % SPARE));
+  if (length < GROWTH_STEP || length >= STEPWISE_LENGTH_MAX || length % GROWTH_STEP === 0)
+    return numbers;
+  return copyWithRoom(numbers, GROWTH_STEP - (length % GROWTH_STEP));
 }
 
 const ZEROS: readonly (readonly number[])[] = [[], [0], [0, 0], [0, 0, 0], [0, 0, 0, 0]];
 
 /** Returns a copy with room for `spare` more elements. It adds elements and pops them, because V8 then keeps their memory. */
-function extended(numbers: readonly number[], spare: number): number[] {
+function copyWithRoom(numbers: readonly number[], spare: number): number[] {
   const copy = numbers.concat(ZEROS[spare] as readonly number[]);
   for (let at = 0; at < spare; at++) copy.pop();
   return copy;

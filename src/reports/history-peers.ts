@@ -1,6 +1,7 @@
 /**
- * Completes the history of a key with what other members know. Each member keeps its own record of who made a change and when.
- * That record has holes, for example for the changes that the member received in a snapshot.
+ * Completes the history of a key with what other members know, for `quorate ctl history` and the console. Each member keeps its
+ * own record of who made a change and when. That record has holes, for example for the changes that the member received in a
+ * snapshot.
  */
 import { equalBytes } from "../base/bytes.ts";
 import type { Client } from "../client/client.ts";
@@ -19,9 +20,11 @@ import { idText } from "./report.ts";
 const ANSWER_TIMEOUT_MS = 5_000;
 
 /**
- * Fills in missing users and times by asking one member after the other, until nothing is missing. The oldest of the
- * `query.count` changes may stay incomplete, because the report does not list it. That change is read only to compute the diff of
- * the next one.
+ * Fills in missing users and times by asking one member after the other, until nothing is missing. `stored` is the answer of the
+ * first member to `query`, with the newest change first.
+ *
+ * The query asks for one change more than the report lists, so that the oldest listed change has a version to be compared with.
+ * That extra change may stay incomplete.
  */
 export async function withPeers(
   client: Client,
@@ -29,31 +32,33 @@ export async function withPeers(
   query: ChangeQuery,
 ): Promise<StoredChanges> {
   let { changes } = stored;
-  const lacks = (change: Change, at: number): boolean =>
+  const needsDetails = (change: Change, at: number): boolean =>
     at < query.count - 1 && !isComplete(change);
-  if (!stored.knowsAuthors || !changes.some(lacks)) return stored;
+  // A server without the History service, such as etcd, records no users or times.
+  if (!stored.knowsAuthors || !changes.some(needsDetails)) return stored;
   const survey = await surveyMembers(client).catch(() => null);
   for (const { id, endpoint } of survey?.reached ?? []) {
-    const first = changes.findIndex(lacks);
-    const newest = changes[first];
+    // Each member is asked for the span from the newest to the oldest change that is still incomplete.
+    const newestAt = changes.findIndex(needsDetails);
+    const newest = changes[newestAt];
     if (newest === undefined) break;
     if (idText(id) === stored.memberId) continue;
     const timeout = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
-    const wanted = {
+    const peerQuery = {
       key: query.key,
       before: newest.kv.modRevision + 1,
-      count: changes.findLastIndex(lacks) - first + 1,
+      count: changes.findLastIndex(needsDetails) - newestAt + 1,
       signal: query.signal ? AbortSignal.any([query.signal, timeout]) : timeout,
     };
-    const answer = await readByHistory(client, wanted, endpoint).catch(() => null);
+    const answer = await readByHistory(client, peerQuery, endpoint).catch(() => null);
     query.signal?.throwIfAborted();
-    if (answer?.clusterId === stored.clusterId) changes = completed(changes, answer.changes);
+    if (answer?.clusterId === stored.clusterId) changes = mergeDetails(changes, answer.changes);
   }
   return { ...stored, changes };
 }
 
 /** Adds the users and times from `others` to `changes`, wherever both have the same version and value at a revision. */
-function completed(changes: readonly Change[], others: readonly Change[]): Change[] {
+function mergeDetails(changes: readonly Change[], others: readonly Change[]): Change[] {
   const byRevision = new Map(others.map((other) => [other.kv.modRevision, other]));
   return changes.map((change) => {
     const { modRevision, version, value } = change.kv;

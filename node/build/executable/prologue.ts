@@ -2,7 +2,8 @@
  * Encodes the first instructions of the standalone program, which do two things that JavaScript cannot.
  *
  * 1. They create a file in memory for each native addon. Linux loads an addon only from a file, and a hardened service or a
- *    read-only container has no folder that is both writable and executable.
+ *    read-only container has no folder that is both writable and executable. node/executable/loader.ts later finds these
+ *    files by name in /proc/self/fd.
  *
  * 2. They print an explanation if memory cannot be both writable and executable. V8 then crashes before any script runs.
  *
@@ -26,10 +27,12 @@ export interface Processor {
   readonly systemCall: Code;
   set(register: number, value: number): Code;
   copy(to: number, from: number): Code;
+  /** Runs `code` only if the register is negative, which is how a system call reports an error. */
   ifNegative(register: number, code: Code): Code;
   jump(register: number): Code;
 }
 
+/** Encodes a value as four bytes, little-endian. */
 const word = (value: number): Code => [0, 8, 16, 24].map((shift) => (value >>> shift) & 0xff);
 /** An instruction of x86-64 on two registers of 64 bits. */
 const onRegisters = (opcode: number, to: number, from: number): Code => [
@@ -86,15 +89,16 @@ const PRIVATE_ANONYMOUS = 0x22;
 const STANDARD_ERROR = 2;
 
 /**
- * Returns the prologue's `bytes`, which must be loaded at `address`, and its `entry` point. The code ends with a jump to `next`.
- * All addresses are below 4 GiB.
+ * Returns the prologue's `bytes`, which must be loaded at `address`, and its `entry` point. The code ends with a jump to
+ * `nodeEntry`, the entry point of Node.js. All addresses are below 4 GiB.
  */
 export function buildPrologue(
   cpu: Processor,
   address: number,
-  next: number,
+  nodeEntry: number,
 ): { readonly bytes: Buffer; readonly entry: number } {
   const strings = `${[NO_EXECUTABLE_MEMORY, ...ADDONS].join("\0")}\0`;
+  // The strings come first. They are padded to a multiple of four bytes, because ARM64 instructions must be aligned.
   const data = Buffer.alloc(Math.ceil(strings.length / 4) * 4);
   data.write(strings);
   const addressOf = (text: string): number => address + strings.indexOf(text);
@@ -131,7 +135,7 @@ export function buildPrologue(
       call("close", "kept"),
     ]),
     cpu.copy(cpu.passed, linkerArgument),
-    cpu.set(kept, next),
+    cpu.set(kept, nodeEntry),
     cpu.jump(kept),
   ];
   return { bytes: Buffer.concat([data, Buffer.from(code.flat())]), entry: address + data.length };

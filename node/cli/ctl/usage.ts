@@ -27,17 +27,23 @@ export const USAGE_COMMAND: CtlCommand = command({
     const { since: sinceUnixMs, wait } = ctl.flags;
     const options = { ...usageOptions(ctl.flags, prefix), sinceUnixMs, wait };
     const client = await ctl.client();
-    const [usage, writing] = await Promise.all([
+    const [usage, writersReport] = await Promise.all([
       readUsage(client, { ...options, signal: ctl.io.signal }),
-      readWriters(client, { prefix: options.prefix }).catch(noWriters),
+      readWriters(client, { prefix: options.prefix }).catch(failedWritersReport),
     ]);
-    const { writers, windowMs: writersWindowMs } = writing;
-    const report = { ...usage, writers, writersWindowMs, gaps: [...usage.gaps, ...writing.gaps] };
-    showReport(ctl, report, (width) => usageText(usage, width, writersText(writing, width)));
+    const { writers, windowMs: writersWindowMs } = writersReport;
+    const report = {
+      ...usage,
+      writers,
+      writersWindowMs,
+      gaps: [...usage.gaps, ...writersReport.gaps],
+    };
+    showReport(ctl, report, (width) => usageText(usage, width, writersText(writersReport, width)));
   },
 });
 
-function noWriters(thrown: unknown): WritersReport {
+/** Lets the command show the usage without the writers. `gaps` are the sentences that tell the user what could not be read. */
+function failedWritersReport(thrown: unknown): WritersReport {
   const gaps = [`Could not get the list of writers: ${whyUntold(thrown)}.`];
   return { writers: [], windowMs: 0, fullInMs: null, limits: [], gaps };
 }

@@ -45,11 +45,13 @@ export const COMMAND = command({
   flags: { ...REMOTE_FLAGS, ...FORMAT_FLAGS },
   variables: Object.keys(REMOTE_FLAGS),
   async run(flags, io, [path], isOnCommandLine) {
-    const remote = remoteOf(flags, isOnCommandLine);
+    const remote = resolveFlagConflicts(flags, isOnCommandLine);
     if (!isOnCommandLine("endpoints") && variableOf(io.environment, "discovery-srv") !== "")
       throw usageError(
         "this command does not look up SRV records, but a variable names a domain: use --endpoints, or quorate ctl snapshot save",
       );
+    // On the command line, --endpoints must name one member. A variable is shared with other commands and may list
+    // several, of which `chooseMember` picks one.
     const listed = isOnCommandLine("endpoints")
       ? [remote.endpoints]
       : flag.splitList(remote.endpoints);
@@ -69,24 +71,28 @@ export const COMMAND = command({
 });
 
 /**
- * Returns the connection flags, without the values of environment variables that contradict the command line. Also ignores a user
- * from the environment if that user has no password.
+ * Returns the connection flags to use. `flags` mixes the command line with environment variables, which may have been set for
+ * another cluster or command. This drops the variables that contradict the command line, and a user from the environment that has
+ * no password.
  */
-function remoteOf(flags: RemoteFlags, isOnCommandLine: (name: string) => boolean): RemoteFlags {
+function resolveFlagConflicts(
+  flags: RemoteFlags,
+  isOnCommandLine: (name: string) => boolean,
+): RemoteFlags {
   const { endpoints, user, password, cacert, cert, key } = flags;
   // --user=NAME:PASSWORD on the command line overrides a password from the environment.
-  const hasOwnPassword =
+  const userIncludesPassword =
     isOnCommandLine("user") && user?.includes(":") === true && !isOnCommandLine("password");
   // An endpoint whose scheme has no TLS overrides certificates from the environment.
-  const isPlain =
+  const isPlaintext =
     /^(http:\/\/|unix:)/i.test(endpoints) && !["cacert", "cert", "key"].some(isOnCommandLine);
-  const files = isPlain ? { cacert: null, cert: null, key: null } : { cacert, cert, key };
+  const files = isPlaintext ? { cacert: null, cert: null, key: null } : { cacert, cert, key };
   // `ctl` asks for a missing password, but this command cannot.
   const isUserUsable = isOnCommandLine("user") || password !== null || user?.includes(":") === true;
   return {
     endpoints,
     user: isUserUsable ? user : null,
-    password: hasOwnPassword ? null : password,
+    password: userIncludesPassword ? null : password,
     ...files,
   };
 }
@@ -107,7 +113,7 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
   } catch (error) {
     if (error instanceof TransferError)
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
-    if (!(error instanceof ClientError)) throw explainFile(error, path);
+    if (!(error instanceof ClientError)) throw explainFileError(error, path);
     const { code, endpoint, message, cause } = error;
     // A deadline error without an endpoint means that no connection was made in time. Report its cause, which names the member
     // and says why.
@@ -121,12 +127,13 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
 }
 
 /** Rewrites a file system error to name the target file or its folder, because the temporary file no longer exists. */
-function explainFile(error: unknown, path: string): unknown {
+function explainFileError(error: unknown, path: string): unknown {
   if (!(error instanceof Error && "syscall" in error)) return error;
   const code = codeOf(error);
-  const isOfFolder = error.syscall === "open" && code !== "ENAMETOOLONG";
+  // If the temporary file could not be created, the problem is usually the folder, which may be missing or read-only.
+  const isFolderToBlame = error.syscall === "open" && code !== "ENAMETOOLONG";
   const explained = explainDisk(
-    Object.assign(error, { path: isOfFolder ? dirname(path) : path }),
+    Object.assign(error, { path: isFolderToBlame ? dirname(path) : path }),
     path,
   );
   return explained === error
@@ -158,11 +165,15 @@ function connectionOf(flags: RemoteFlags): ClientOptions {
   if (!usesTls) return { endpoints: [flags.endpoints] };
   if ((key === undefined) !== (cert === undefined))
     throw usageError("--cert and --key must be used together: add the missing one");
-  // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is: `http` becomes `https`, and `unix` becomes
-  // `unixs`.
+  // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is. This appends an "s" to the scheme, so that
+  // `http` becomes `https`, and `unix` becomes `unixs`.
   const endpoint = flags.endpoints.replace(/^(?:http(?=:\/\/)|unix(?=:))/, "$&s");
-  const named = flags.endpoints.startsWith("unix:") ? { serverName: "localhost" } : {};
-  return { endpoints: [endpoint], tls: { ca: ca ?? machineAuthorities(), cert, key, ...named } };
+  // A Unix socket has no host name to check the member's certificate against.
+  const socketName = flags.endpoints.startsWith("unix:") ? { serverName: "localhost" } : {};
+  return {
+    endpoints: [endpoint],
+    tls: { ca: ca ?? machineAuthorities(), cert, key, ...socketName },
+  };
 }
 
 function userOf({ user, password }: RemoteFlags): ClientOptions["user"] {

@@ -1,6 +1,7 @@
 /**
  * Encodes the responses of puts, deletions, and transactions. The state machine returns only references to rows and previous
- * values, so that only the member that answers the client has to read them.
+ * values, so that only the member that answers the client has to read them. A row is an encoded KeyValue. It comes from
+ * memory if possible, and otherwise from the disk.
  */
 import type { ApiError } from "../../../src/api/api-errors.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
@@ -38,10 +39,10 @@ function isRangeRows(loaded: Loaded): loaded is RangeRows {
 const REPLY_BYTES_MAX = 512 * 1024 * 1024;
 
 /** Reads of one call that run at a time. More would fill the memory before the reply is known to be too large. */
-const READS_MAX = 8;
+const CONCURRENT_READS_MAX = 8;
 
-/** What the operations of one call have read. */
-class Rows {
+/** The rows that have been read for the operations of one call, and their total size. */
+class LoadedRows {
   readonly byOp = new Map<OpReply, Loaded>();
   bytes = 0;
 
@@ -61,8 +62,11 @@ const TOO_LARGE = `the reply of the transaction is larger than ${REPLY_BYTES_MAX
 const TAG = { succeeded: 16, responses: 26, range: 10, put: 18, deleteRange: 26, txn: 34 } as const;
 
 /**
- * Reads the rows of `op`, replies, and calls `release`. If the read was asynchronous and `check` then returns an error, that
- * error is sent instead.
+ * Reads the rows of `op`, and replies. Afterward, also after a failure, it calls `release`, with which the caller unpins the
+ * revision that was read.
+ *
+ * Users and roles can change while the rows are read from the disk. So `check` is called after such a read, and if it returns an
+ * error, that error is sent instead of the reply.
  */
 export function replyOp(
   context: KvContext,
@@ -73,7 +77,7 @@ export function replyOp(
   check: (() => ApiError | null) | null = null,
 ): void {
   const header = context.header(revision);
-  const loaded = new Rows();
+  const loaded = new LoadedRows();
   // Encodes and replies in one step: all encoders share one output buffer.
   const reply = (): void => {
     replyGathered(call, (writer) => {
@@ -83,7 +87,7 @@ export function replyOp(
   };
   let loading: Promise<void> | null = null;
   try {
-    loading = load(context.machine.store, leavesOf(op), loaded);
+    loading = loadRows(context.machine.store, leavesOf(op), loaded);
     if (loading === null) reply();
   } catch (error) {
     failWith(call, error);
@@ -104,7 +108,7 @@ export function replyOp(
     .finally(release);
 }
 
-/** The operations of a transaction and of those inside it, or `op` alone. */
+/** Returns the ranges, puts, and deletions of a transaction, including nested ones. For any other `op`, returns just `op`. */
 function leavesOf(op: OpReply): readonly OpReply[] {
   if (op.kind !== "txn") return [op];
   const { responses } = op;
@@ -113,33 +117,37 @@ function leavesOf(op: OpReply): readonly OpReply[] {
 
 /**
  * Reads the rows of `ops`, from the index `from` on, into `loaded`. Returns null if all rows were in memory, and otherwise a
- * promise.
+ * promise. The reads are synchronous until one needs the disk. From then on, they run in batches of `CONCURRENT_READS_MAX`, and
+ * each batch starts when the previous one has ended.
  */
-function load(
+function loadRows(
   store: Store,
   ops: readonly OpReply[],
-  loaded: Rows,
+  loaded: LoadedRows,
   from: number = 0,
 ): Promise<void> | null {
-  const waiting: Promise<void>[] = [];
+  const runningReads: Promise<void>[] = [];
   for (let at = from; at < ops.length; at++) {
     const op = ops[at] as OpReply;
-    if (waiting.length > 0) waiting.push(readLater(store, op, loaded));
+    if (runningReads.length > 0) runningReads.push(readOrReject(store, op, loaded));
     else {
       const rows = read(store, op);
-      if (rows instanceof Promise) waiting.push(rows.then((found) => loaded.add(op, found)));
+      if (rows instanceof Promise) runningReads.push(rows.then((found) => loaded.add(op, found)));
       else if (rows !== null) loaded.add(op, rows);
     }
-    if (waiting.length >= READS_MAX)
-      return Promise.all(waiting).then(() => load(store, ops, loaded, at + 1) ?? undefined);
+    if (runningReads.length >= CONCURRENT_READS_MAX)
+      return Promise.all(runningReads).then(
+        () => loadRows(store, ops, loaded, at + 1) ?? undefined,
+      );
   }
-  return waiting.length === 0 ? null : Promise.all(waiting).then(() => undefined);
+  return runningReads.length === 0 ? null : Promise.all(runningReads).then(() => undefined);
 }
 
 /**
- * Reads like `read`, but rejects instead of throwing, so that its failure is reported together with those of the running reads.
+ * Reads the rows of `op` into `loaded`, and rejects instead of throwing. While other reads are running, a throw would leave their
+ * promises without a handler.
  */
-async function readLater(store: Store, op: OpReply, loaded: Rows): Promise<void> {
+async function readOrReject(store: Store, op: OpReply, loaded: LoadedRows): Promise<void> {
   const rows = await read(store, op);
   if (rows !== null) loaded.add(op, rows);
 }
@@ -193,12 +201,12 @@ function appendTxn(writer: Writer, op: TxnReply, loaded: LoadedMap): void {
   for (let at = op.responses.length - 1; at >= 0; at--) {
     const response = op.responses[at];
     if (response === undefined) continue;
-    const before = writer.size;
+    const sizeBefore = writer.size;
     appendBody(writer, response, loaded);
     // As in etcd, a nested transaction has an empty header, and other operations have one with the revision only.
     appendNestedHeader(writer, response.kind === "txn" ? 0 : response.revision);
-    writer.wrap(TAG[response.kind], before);
-    writer.wrap(TAG.responses, before);
+    writer.wrap(TAG[response.kind], sizeBefore);
+    writer.wrap(TAG.responses, sizeBefore);
   }
   if (op.succeeded) writer.bool(TAG.succeeded, true);
 }

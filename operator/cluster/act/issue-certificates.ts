@@ -53,12 +53,12 @@ function newCa({ metadata }: QuorateCluster, now: number): CertificateAuthority 
  */
 export function createdCa(observed: ObservedState): AppliedObject {
   const { certificate, key } = newCa(observed.cluster, observed.now);
-  const lost = lostCa(observed);
+  const lostCertificate = lostCa(observed);
   return caSecret(
     observed,
-    lost === null
+    lostCertificate === null
       ? { "tls.crt": certificate, "tls.key": key }
-      : { "tls.crt": lost, "next.crt": certificate, "next.key": key },
+      : { "tls.crt": lostCertificate, "next.crt": certificate, "next.key": key },
   );
 }
 
@@ -88,8 +88,8 @@ export function passwordSecret(
 }
 
 /**
- * Builds the Secret with a certificate and its trust bundle. The certificate is copied or kept if possible, and otherwise newly
- * signed.
+ * Builds the Secret with a certificate and its trust bundle. `pairOf` returns the certificate that a user or cert-manager
+ * supplies, or the Secret's present one if that can stay. If it returns neither, the operator's CA signs a new certificate.
  */
 export function certificateSecret(
   observed: ObservedState,
@@ -103,12 +103,12 @@ export function certificateSecret(
 }
 
 function sign({ cluster, secrets, now }: ObservedState, leaf: ManagedCertificate): Pair {
-  const held = secrets.get(clusterNames(cluster.metadata.name).authority);
+  const storedCa = secrets.get(clusterNames(cluster.metadata.name).authority);
   // If the current CA's key was lost, only the new CA can sign.
-  const current = textOf(held, "tls.key") === null ? "next" : "tls";
+  const signerName = textOf(storedCa, "tls.key") === null ? "next" : "tls";
   const authority = new CertificateAuthority(
-    assertDefined(textOf(held, `${current}.crt`), "the CA has a certificate"),
-    assertDefined(textOf(held, `${current}.key`), "the CA has a key"),
+    assertDefined(textOf(storedCa, `${signerName}.crt`), "the CA has a certificate"),
+    assertDefined(textOf(storedCa, `${signerName}.key`), "the CA has a key"),
   );
   return authority.issue({
     commonName: leaf.commonName,
@@ -129,15 +129,16 @@ export function rotatedCa(
   stage: "introduce" | "promote" | "retire",
 ): AppliedObject {
   const { cluster, secrets, now } = observed;
-  const held = secrets.get(clusterNames(cluster.metadata.name).authority);
-  const text = (key: string): string => assertDefined(textOf(held, key), `the CA has ${key}`);
-  const key = textOf(held, "tls.key");
-  const own = { "tls.crt": text("tls.crt"), ...(key === null ? {} : { "tls.key": key }) };
+  const storedCa = secrets.get(clusterNames(cluster.metadata.name).authority);
+  const text = (key: string): string => assertDefined(textOf(storedCa, key), `the CA has ${key}`);
+  const key = textOf(storedCa, "tls.key");
+  // The current CA has no key if it was lost, and only its certificate was recovered (see `createdCa`).
+  const currentCa = { "tls.crt": text("tls.crt"), ...(key === null ? {} : { "tls.key": key }) };
   switch (stage) {
     case "introduce": {
       const next = newCa(cluster, now);
       return caSecret(observed, {
-        ...own,
+        ...currentCa,
         "next.crt": next.certificate,
         "next.key": next.key,
       });
@@ -146,10 +147,10 @@ export function rotatedCa(
       return caSecret(observed, {
         "tls.crt": text("next.crt"),
         "tls.key": text("next.key"),
-        "previous.crt": own["tls.crt"],
+        "previous.crt": currentCa["tls.crt"],
       });
     case "retire":
-      return caSecret(observed, own);
+      return caSecret(observed, currentCa);
     default:
       return unreachable(stage);
   }

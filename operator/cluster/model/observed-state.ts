@@ -1,4 +1,8 @@
-/** Declares everything that a reconcile has read. A value that could not be read is kept distinct from an empty one. */
+/**
+ * Declares everything that one reconcile of a QuorateCluster has read from Kubernetes and from the members. `observe/observe.ts`
+ * builds this state, and the operator plans its next action from it. A value that could not be read is kept distinct from an
+ * empty one.
+ */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import type {
@@ -83,6 +87,7 @@ export interface ObservedState {
   readonly statefulSet: StatefulSet | null;
   /** The pods by name. Includes only pods that are named like the members of this cluster. */
   readonly pods: ReadonlyMap<string, Pod>;
+  /** The members' PersistentVolumeClaims, by name. */
   readonly claims: ReadonlyMap<string, Claim>;
   /** By pod name. */
   readonly members: ReadonlyMap<string, ObservedMember>;
@@ -94,15 +99,18 @@ export interface ObservedState {
   readonly accessMode?: DefaultedClusterSpec["storage"]["accessMode"] | undefined;
   /** Claims with a volume on a node that does not exist any more. */
   readonly strandedClaims: ReadonlySet<string>;
-  /** For each change of a claim that Kubernetes rejects, the message from Kubernetes. The key is `changeKey`. */
+  /** The error message for each change of a claim that Kubernetes rejects. `changeKey` in `volumes.ts` builds the map's keys. */
   readonly refusedClaimChanges: ReadonlyMap<string, string>;
   /** Pods whose CPU and memory Kubernetes refuses to change. */
   readonly refusedResizes: ReadonlySet<string>;
-  /** Hashes of the members' histories while they are compared, by pod name. */
+  /** Hashes of the members' histories, by pod name. Empty unless a repair of corruption is comparing them. */
   readonly hashes: ReadonlyMap<string, Read<HistoryHash>>;
   /** Progress of a restore; null if there is none, or while its snapshot is being checked. */
   readonly restore: RestoreProgress | null;
-  /** The cluster's Jobs whose transfer has ended, but whose pod still runs or holds a deleted claim. */
+  /**
+   * Names of the Jobs that have finished transferring a snapshot, but keep a volume until the operator deletes them. Either
+   * another container keeps the Job's pod running, or the stopped pod blocks the deletion of a claim.
+   */
   readonly heldJobs: readonly string[];
   /** Why Kubernetes does not create a pod, by pod name. */
   readonly rejectedPods: ReadonlyMap<string, string>;
@@ -124,7 +132,7 @@ export interface ObservedState {
   readonly owned: ReadonlyMap<string, KubeObject>;
   /** What cert-manager says about each Certificate that is not issued, by name. */
   readonly issuance: ReadonlyMap<string, string>;
-  /** Optional kinds that the API server has, such as `PodMonitor`. */
+  /** The optional kinds of resources that the API server serves, such as `PodMonitor`. */
   readonly served: ReadonlySet<string>;
   /** Tasks of this cluster, oldest first. */
   readonly tasks: readonly QuorateTask[];
@@ -152,7 +160,7 @@ export interface OperatorDefaults {
   readonly repository: string;
   /** The operator's own image, with its tag. */
   readonly image: string;
-  /** Whether pods may pull from the default repository, which the project does not own. If absent, they may not. */
+  /** Whether pods may pull images from the default repository. If absent, they may not, because the project does not own it. */
   readonly pullsDefaultImage?: boolean;
   readonly layoutRevision: string;
   readonly clusterDomain: string;
@@ -180,7 +188,7 @@ export function isFollowing({ following }: Pick<ObservedState, "following">): bo
 
 /**
  * Whether the members reject reads because their data is older than `maxStaleness` allows. Such members are not ready, although
- * nothing is wrong with them.
+ * nothing is wrong with them. An unknown lag counts as too large.
  */
 export function isOutdatedReplica(
   observed: Pick<ObservedState, "following">,

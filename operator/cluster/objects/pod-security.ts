@@ -7,7 +7,10 @@ import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import type { StatefulSet } from "../model/kube-types.ts";
 import { USER_ID } from "./layout.ts";
 
-/** Returns a security context that meets the Pod Security profile `restricted`, and OpenShift's `restricted-v2`. */
+/**
+ * Returns a security context that meets the Pod Security profile `restricted`, and OpenShift's `restricted-v2`. If `assignsIds`
+ * is true, the context leaves the IDs for OpenShift to assign.
+ */
 export function podSecurity(assignsIds: boolean): object {
   return {
     runAsNonRoot: true,
@@ -24,8 +27,8 @@ interface Template {
 }
 
 /**
- * Whether the existing members run with the ids of the image. If so, an administrator has allowed that, and their disks belong to
- * these ids.
+ * Whether the existing members run with the IDs of the image. If they do so on OpenShift, an administrator has allowed it. Their
+ * disks then belong to these IDs.
  */
 export function hasImageIds(statefulSet: StatefulSet | null): boolean {
   const template: Template | undefined = statefulSet?.spec.template;
@@ -33,7 +36,7 @@ export function hasImageIds(statefulSet: StatefulSet | null): boolean {
   return runAsUser === USER_ID || fsGroup === USER_ID;
 }
 
-/** Whether Kubernetes assigns the ids of a Job for this cluster. */
+/** Whether OpenShift assigns the IDs of a Job for this cluster. OpenShift is recognized by its SecurityContextConstraints. */
 export async function assignsJobIds(
   kube: KubeApi,
   statefulSet: StatefulSet | null,

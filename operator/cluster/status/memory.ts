@@ -10,14 +10,18 @@ import { ranOutOfMemory } from "../plan/pod-diagnosis.ts";
 import { outOfMemoryMessage } from "./problems.ts";
 
 /** The warning begins when the keys take this share of the memory that is available for them. */
-const NEAR = 0.8;
+const WARNING_SHARE = 0.8;
 
 export function buildMemoryPressure(view: ClusterView | null): ClusterCondition<"MemoryPressure"> {
   const type = "MemoryPressure";
-  const killed = outOfMemoryMessage(view?.slots.filter((slot) => ranOutOfMemory(view, slot)) ?? []);
-  if (killed !== null) return { type, status: "True", reason: "OutOfMemory", message: killed };
-  const near = view === null ? null : keysMessage(view);
-  if (near !== null) return { type, status: "True", reason: "KeysNearLimit", message: near };
+  const killedMessage = outOfMemoryMessage(
+    view?.slots.filter((slot) => ranOutOfMemory(view, slot)) ?? [],
+  );
+  if (killedMessage !== null)
+    return { type, status: "True", reason: "OutOfMemory", message: killedMessage };
+  const keysWarning = view === null ? null : keysMessage(view);
+  if (keysWarning !== null)
+    return { type, status: "True", reason: "KeysNearLimit", message: keysWarning };
   return {
     type,
     status: "False",
@@ -31,16 +35,17 @@ export function buildMemoryPressure(view: ClusterView | null): ClusterCondition<
  * changes with every write.
  */
 function keysMessage({ slots }: ClusterView): string | null {
-  const near = slots.filter(({ boot }) => {
+  const nearlyFull = slots.filter(({ boot }) => {
     const { keysBytes = 0, keysBytesMax = null } = boot?.memory ?? {};
-    return keysBytesMax !== null && keysBytes >= NEAR * keysBytesMax;
+    return keysBytesMax !== null && keysBytes >= WARNING_SHARE * keysBytesMax;
   });
-  const { limitBytes = null, keysBytesMax, heapLimitBytes } = near[0]?.boot?.memory ?? {};
-  const names = near.map(({ name }) => name).join(", ");
+  // The message quotes the limits of the first such member. Without one, `limitBytes` is null, and so is the result.
+  const { limitBytes = null, keysBytesMax, heapLimitBytes } = nearlyFull[0]?.boot?.memory ?? {};
+  const names = nearlyFull.map(({ name }) => name).join(", ");
   // A member reports the limit of its heap only if the keys would reach that limit before the container's limit.
   if (heapLimitBytes !== undefined)
     return (
-      `the keys of ${names} take ${NEAR * 100}% or more of what the JavaScript heap of ${roundedQuantity(heapLimitBytes, 4)} can hold: ` +
+      `the keys of ${names} take ${WARNING_SHARE * 100}% or more of what the JavaScript heap of ${roundedQuantity(heapLimitBytes, 4)} can hold: ` +
       `${REMEDIES.raiseHeap()}, or ${REMEDIES.shrinkKeys()}`
     );
   if (limitBytes === null) return null;
@@ -48,7 +53,7 @@ function keysMessage({ slots }: ClusterView): string | null {
   if (keysBytesMax === 0)
     return `${limit} is too small for ${names} under load, even without keys: ${REMEDIES.raiseMemory()}`;
   return (
-    `the keys of ${names} take ${NEAR * 100}% or more of the memory that ${limit} leaves for keys: ` +
+    `the keys of ${names} take ${WARNING_SHARE * 100}% or more of the memory that ${limit} leaves for keys: ` +
     `${REMEDIES.raiseMemory()}, or ${REMEDIES.shrinkKeys()}`
   );
 }

@@ -1,4 +1,4 @@
-/** Chooses the member to back up, and reads its snapshot. */
+/** Chooses the member that a backup or an archive reads from, which is called the source, and reads its snapshot. */
 import { existsSync } from "node:fs";
 import { parsePasswords } from "../../base/text.ts";
 import { openAsRoot } from "../../client/passwords.ts";
@@ -40,7 +40,8 @@ export interface Candidate {
   readonly version: string;
 }
 
-interface Reported extends Candidate {
+/** A candidate with the parts of its status that `chooseMember` does not need. */
+interface DetailedCandidate extends Candidate {
   readonly clusterId: bigint;
   readonly isFrozen: boolean;
   /** Size of the member's database. */
@@ -107,12 +108,15 @@ export async function openSource(options: SourceOptions): Promise<Source> {
 }
 
 /** Chooses a member that has every write acknowledged so far. */
-export async function chooseSource(client: Client, options: SourceOptions): Promise<Reported> {
+export async function chooseSource(
+  client: Client,
+  options: SourceOptions,
+): Promise<DetailedCandidate> {
   const { signal } = options;
   // A linearizable read returns a revision that includes every acknowledged write. The key does not matter.
   const { revision } = await client.kv.range("\0", { countOnly: true, signal });
   const members = await client.cluster.list({ signal });
-  return await choose(client, members, revision, options);
+  return await waitForMember(client, members, revision, options);
 }
 
 export async function openClient({
@@ -158,7 +162,7 @@ function readPasswords(path: string | null): readonly string[] {
  */
 export async function* snapshotPieces(
   client: Client,
-  { endpoint, sizeBytes }: Pick<Reported, "endpoint" | "sizeBytes">,
+  { endpoint, sizeBytes }: Pick<DetailedCandidate, "endpoint" | "sizeBytes">,
   signal: AbortSignal,
   idleMs: number = IDLE_MS,
 ): AsyncGenerator<SnapshotPiece, void, undefined> {
@@ -196,20 +200,20 @@ class SnapshotReader {
   }
 
   async position(): Promise<SnapshotPosition> {
-    const { value } = await this.#begin();
+    const { value } = await this.#firstPiece();
     return { index: value?.logIndex ?? 0, term: value?.logTerm ?? 0 };
   }
 
   async *bytes(): AsyncGenerator<Uint8Array, void, undefined> {
     try {
-      let next = await this.#begin();
+      let next = await this.#firstPiece();
       for (; next.done !== true; next = await this.#next()) yield next.value.bytes;
     } finally {
       await this.#pieces.return?.();
     }
   }
 
-  async #begin(): Promise<IteratorResult<SnapshotPiece, void>> {
+  async #firstPiece(): Promise<IteratorResult<SnapshotPiece, void>> {
     this.#first ??= this.#next();
     return await this.#first;
   }
@@ -228,23 +232,23 @@ class SnapshotReader {
 }
 
 /**
- * Polls the members until one that the policy allows has reached the revision `floor`. After `CATCH_UP_MS`, makes a last attempt,
- * in which "PreferFollower" also accepts the leader.
+ * Polls the members until one that the policy allows has reached `revisionMin`. After `CATCH_UP_MS`, makes a last attempt, in
+ * which "PreferFollower" also accepts the leader.
  */
-async function choose(
+async function waitForMember(
   client: Client,
   members: readonly Member[],
-  floor: number,
+  revisionMin: number,
   { endpoints, policy, signal }: SourceOptions,
-): Promise<Reported> {
+): Promise<DetailedCandidate> {
   const end = performance.now() + CATCH_UP_MS;
   for (;;) {
     signal.throwIfAborted();
     const isLast = performance.now() >= end;
-    const found = await statuses(client, endpoints, members, signal);
+    const found = await askCandidates(client, endpoints, members, signal);
     const chosen = chooseMember(
       found,
-      floor,
+      revisionMin,
       isLast && policy === "PreferFollower" ? "Any" : policy,
     );
     if (chosen !== null) return chosen;
@@ -252,28 +256,38 @@ async function choose(
       const seen = found.map(describe).join(", ");
       throw new TransferError(
         "ClusterUnavailable",
-        `no suitable member has revision ${floor}, members found: ${seen || "none"}`,
+        `no suitable member has revision ${revisionMin}, members found: ${seen || "none"}`,
       );
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
 }
 
-function describe({ name, revision, isFrozen, isCorrupt, isLearner, isLeader }: Reported): string {
+function describe({
+  name,
+  revision,
+  isFrozen,
+  isCorrupt,
+  isLearner,
+  isLeader,
+}: DetailedCandidate): string {
   const member = `${name} at ${revision}`;
   if (isFrozen) return `${member} (frozen for a switch to another cluster)`;
   if (isCorrupt) return `${member} (reports the alarm CORRUPT)`;
   return `${member} (${isLearner ? "learner" : isLeader ? "leader" : "follower"})`;
 }
 
-/** Returns the member to read from, or null if none is suitable yet. The member must have reached revision `floor`. Pure. */
+/** Returns the member to read from, or null if none is suitable yet. The member must have reached `revisionMin`. Pure. */
 export function chooseMember<T extends Candidate>(
   candidates: readonly T[],
-  floor: number,
+  revisionMin: number,
   policy: SourcePolicy,
 ): T | null {
+  // Followers come before the leader, and are ordered by name.
   const suitable = candidates
-    .filter(({ isLearner, isCorrupt, revision }) => !isLearner && !isCorrupt && revision >= floor)
+    .filter(
+      ({ isLearner, isCorrupt, revision }) => !isLearner && !isCorrupt && revision >= revisionMin,
+    )
     .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
   switch (policy) {
     case "Leader":
@@ -286,12 +300,13 @@ export function chooseMember<T extends Candidate>(
   }
 }
 
-async function statuses(
+/** Asks each endpoint for its status, and leaves out those that fail to answer. */
+async function askCandidates(
   client: Client,
   endpoints: readonly string[],
   members: readonly Member[],
   signal: AbortSignal,
-): Promise<Reported[]> {
+): Promise<DetailedCandidate[]> {
   const asked = await Promise.allSettled(
     endpoints.map(async (endpoint) => {
       const status = await client.maintenance.status({
@@ -309,7 +324,7 @@ function candidateOf(
   endpoint: string,
   status: StatusResponse,
   members: readonly Member[],
-): Reported {
+): DetailedCandidate {
   const id = status.header?.memberId ?? 0n;
   return {
     endpoint,

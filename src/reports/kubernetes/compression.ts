@@ -1,6 +1,7 @@
 /**
- * Decompresses a value that kube-apiserver has compressed (KEP-6264). Such a value is a frame: "\0k8s", a byte for the algorithm,
- * a CRC-32C of all other bytes, and the body. A deflated body begins with the size of the uncompressed object, as a varint.
+ * Decompresses a value that kube-apiserver has compressed (KEP-6264), so that reports can read the object in it. Such a value is
+ * a frame: "\0k8s", a byte for the algorithm, a CRC-32C of all other bytes, and the body. A deflated body begins with the size of
+ * the uncompressed object, as a varint.
  */
 import { inflateRawSync } from "node:zlib";
 import { crc32c } from "../../base/checksum.ts";
@@ -11,7 +12,7 @@ const CHECKSUM_AT = 5;
 const BODY_AT = 9;
 const [STORED, DEFLATED] = [0, 1];
 /** The varint with the size has at most this many bytes. Each holds seven bits, which limits an object to 2 MiB. */
-const SIZE_DIGITS_MAX = 3;
+const VARINT_BYTES_MAX = 3;
 
 /**
  * Returns the content of a compressed frame, or the value itself if it is not such a frame. Returns null for a frame that is
@@ -29,12 +30,15 @@ export function uncompressed(value: Uint8Array): Buffer | null {
 }
 
 function inflated(body: Buffer): Buffer | null {
-  // The last byte of the varint is the first one below 0x80. Without such a byte, `digits` and `size` are 0.
-  const digits = body.subarray(0, SIZE_DIGITS_MAX).findIndex((byte) => byte < 0x80) + 1;
-  const size = body.subarray(0, digits).reduceRight((sum, byte) => sum * 0x80 + (byte & 0x7f), 0);
+  // The last byte of the varint is the first one below 0x80. Without such a byte, `varintBytes` and `size` are 0.
+  const varintBytes = body.subarray(0, VARINT_BYTES_MAX).findIndex((byte) => byte < 0x80) + 1;
+  // Each byte holds seven bits of the size, the lowest ones first.
+  const size = body
+    .subarray(0, varintBytes)
+    .reduceRight((sum, byte) => sum * 0x80 + (byte & 0x7f), 0);
   if (size === 0) return null;
   try {
-    const object = inflateRawSync(body.subarray(digits), { maxOutputLength: size });
+    const object = inflateRawSync(body.subarray(varintBytes), { maxOutputLength: size });
     return object.length === size ? object : null;
   } catch {
     return null;

@@ -23,8 +23,8 @@ export class MarkedObjectFinder {
   }
 
   /**
-   * Reports the marked objects, or returns null if there are none. Never rejects, because an error would discard the plan, which
-   * may have the last copy of its values.
+   * Reports the marked objects, or returns null if there are none. Never rejects, because an error would discard the plan. After
+   * a compaction, the plan may have the only copy of the old values.
    */
   async report(scope: Scope): Promise<MarkedObjects | null> {
     if (this.#oldest === null) return null;
@@ -43,7 +43,8 @@ async function findUnmarked(
   key: Uint8Array,
   markedRevision: number,
 ): Promise<number | null> {
-  for (let [read, revision] = [0, markedRevision - 1]; read < VERSIONS_MAX; read++) {
+  let revision = markedRevision - 1;
+  for (let versionsRead = 0; versionsRead < VERSIONS_MAX; versionsRead++) {
     const row = await client.kv.get(key, { revision, signal });
     if (row === null) return null;
     if (!(await isMarkedForDeletion(row.value))) return revision;

@@ -1,4 +1,7 @@
-/** Formats the plan and the result of `undo`, as JSON and as text. */
+/**
+ * Formats the output of `quorate ctl undo`, which brings keys back to an earlier revision. `UndoPlan` says what the command will
+ * do, and `UndoResult` says what it did. Both are printed as JSON, or as the text that this file builds.
+ */
 import { timeText } from "../../../../src/base/time-text.ts";
 import { type ShownKey, shownKey } from "../../../../src/reports/report.ts";
 import type { Decision } from "./plan.ts";
@@ -23,7 +26,9 @@ export interface ShownDeletion {
 
 /** The deletions under a prefix that happened before the deletion that is undone. */
 export interface EarlierDeletions {
+  /** The number of deletions. */
   readonly count: number;
+  /** The number of keys that they deleted together. */
   readonly keys: number;
   readonly first: ShownDeletion;
 }
@@ -54,10 +59,11 @@ export interface UndoPlan {
   readonly earlierDeletions: EarlierDeletions | null;
   /** The first revision that was searched, if the store may have older deletions under the prefix. Otherwise null. */
   readonly searchedFrom: number | null;
+  /** The keys, grouped by what `undo` will do with them. */
   readonly plan: Groups<Decision["action"]>;
   /** The Kubernetes objects to be written that were already marked for deletion. */
   readonly marked: MarkedObjects | null;
-  /** The last key that the plan covers, if the revision was compacted while it was read. Otherwise null. */
+  /** Null if the plan is complete. If a compaction removed the revision while it was read, the last key that the plan covers. */
   readonly cutAfter: ShownKey | null;
 }
 
@@ -132,8 +138,9 @@ export function planText(report: UndoPlan): string {
 export function resultText({ revision, plan, isPrefix }: UndoPlan, result: UndoResult): string {
   const done = countOf(result.outcomes, "done");
   const planned = countOf(plan, "recreate", "overwrite", "delete");
-  // These flags make a second undo reverse this one.
-  const flags = [
+  // These flags make a second undo reverse this one. It has to overwrite the keys that this one overwrote, and to delete the keys
+  // that this one recreated.
+  const reversalFlags = [
     `--revision=${result.revisionBefore}`,
     ...(plan.overwrite ? ["--overwrite"] : []),
     ...(plan.recreate ? ["--delete-new"] : []),
@@ -141,7 +148,7 @@ export function resultText({ revision, plan, isPrefix }: UndoPlan, result: UndoR
   return textOf([
     `Brought ${done === planned ? "" : `${done} of `}${keysText(planned)} back to revision ${revision}.`,
     ...groupLines(OUTCOME_TITLES, result.outcomes),
-    done > 0 ? `To take this back, run undo with ${flags.join(" ")}.` : null,
+    done > 0 ? `To take this back, run undo with ${reversalFlags.join(" ")}.` : null,
     done > 0 && isPrefix
       ? "That would also undo what other clients write under the prefix from now on."
       : null,
