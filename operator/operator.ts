@@ -32,15 +32,15 @@ const RECONCILE_MS_MAX = 10 * 60_000;
 const FLUSH_MS_MAX = 3_000;
 
 /** One controller: the `Runner` with its watches and queue, and the functions that its definition has built. */
-interface Part {
-  readonly controller: Runner;
+interface Controller {
+  readonly runner: Runner;
   readonly built: BuiltController;
 }
 
 export class Operator {
   readonly #options: OperatorOptions;
   readonly #events: Events;
-  readonly #parts: readonly Part[];
+  readonly #controllers: readonly Controller[];
   readonly #elector: Elector | null;
   #probes: Probes | null = null;
 
@@ -56,14 +56,15 @@ export class Operator {
       namespace: config.namespace,
       onDropped: () => metrics.onEventDropped(),
     });
-    this.#parts = controllers.map((definition) => this.#build(definition));
-    this.#elector = this.#elect();
+    this.#controllers = controllers.map((definition) => this.#build(definition));
+    this.#elector = this.#createElector();
     metrics.onLeader(false);
   }
 
   /** Serves probes, starts watching and joins the leader election. Rejects if the port is in use. */
   async start(): Promise<void> {
     const { config, metrics } = this.#options;
+    // Each probe returns the reasons why it fails, and passes if there are none.
     const live = (): readonly string[] => this.#hangingControllers();
     const ready = (): readonly string[] => this.#unsyncedControllers();
     this.#probes = await serveProbes({
@@ -72,8 +73,8 @@ export class Operator {
       ready,
       registry: metrics.registry,
     });
-    for (const { controller } of this.#parts) controller.watch();
-    if (this.#elector === null) this.#work();
+    for (const { runner } of this.#controllers) runner.watch();
+    if (this.#elector === null) this.#startReconciling();
     else this.#elector.start();
   }
 
@@ -89,18 +90,20 @@ export class Operator {
   /** Waits for the running reconciles, sends the last events, then releases the lease. */
   async stop(): Promise<void> {
     const { time } = this.#options;
-    await Promise.all(this.#parts.map(({ controller }) => controller.stop()));
-    await Promise.all(this.#parts.map(({ built }) => built.close?.() ?? Promise.resolve()));
-    let cancel = (): void => {};
-    const late = new Promise<void>((resolve) => (cancel = time.after(FLUSH_MS_MAX, resolve)));
-    await Promise.race([this.#events.flush(), late]);
-    cancel();
+    await Promise.all(this.#controllers.map(({ runner }) => runner.stop()));
+    await Promise.all(this.#controllers.map(({ built }) => built.close?.() ?? Promise.resolve()));
+    let cancelDeadline = (): void => {};
+    const flushDeadline = new Promise<void>(
+      (resolve) => (cancelDeadline = time.after(FLUSH_MS_MAX, resolve)),
+    );
+    await Promise.race([this.#events.flush(), flushDeadline]);
+    cancelDeadline();
     await this.#elector?.stop();
     this.#options.metrics.onLeader(false);
     await this.#probes?.close();
   }
 
-  #build(definition: ControllerDefinition): Part {
+  #build(definition: ControllerDefinition): Controller {
     const { config, api, time, random, logger, metrics } = this.#options;
     const { name, sources, onFailure, workers = config.workers } = definition;
     const built = definition.build({
@@ -114,6 +117,7 @@ export class Operator {
       version: QUORATE_VERSION,
     });
     const observe = metrics.observer(name);
+    // The first source is the kind that the controller reconciles.
     const resource = sources[0]?.resource;
     // If the reconciled kind has conditions (`onFailure`), reconciles that keep failing are reported in the object's status.
     const reconcile =
@@ -126,11 +130,11 @@ export class Operator {
               recorder: this.#events,
               resource,
               conditions: onFailure,
-              watched: (ref) => controller.watched(ref),
+              watched: (ref) => runner.watched(ref),
             },
             built.reconcile,
           );
-    const controller: Runner = new Runner({
+    const runner: Runner = new Runner({
       name,
       api,
       time,
@@ -149,10 +153,10 @@ export class Operator {
         },
       },
     });
-    return { controller, built };
+    return { runner, built };
   }
 
-  #elect(): Elector | null {
+  #createElector(): Elector | null {
     const { config, api, time, random, logger, metrics, onLost } = this.#options;
     if (config.election === null) return null;
     return new Elector({
@@ -163,7 +167,7 @@ export class Operator {
       ...config.election,
       // The random part keeps a restarted container from mistaking the lease of its previous run for its own.
       identity: `${config.instance}_${randomUUID()}`,
-      onLeading: () => this.#work(),
+      onLeading: () => this.#startReconciling(),
       onLost: (reason) => {
         metrics.onLeader(false);
         onLost(reason);
@@ -171,22 +175,22 @@ export class Operator {
     });
   }
 
-  #work(): void {
+  #startReconciling(): void {
     this.#options.metrics.onLeader(true);
-    for (const { controller } of this.#parts) void controller.work();
+    for (const { runner } of this.#controllers) void runner.work();
   }
 
   #hangingControllers(): readonly string[] {
-    return this.#parts
-      .filter(({ controller }) => controller.slowestMs > RECONCILE_MS_MAX)
-      .map(({ controller }) => `a reconcile of controller ${controller.name} is stuck`);
+    return this.#controllers
+      .filter(({ runner }) => runner.slowestMs > RECONCILE_MS_MAX)
+      .map(({ runner }) => `a reconcile of controller ${runner.name} is stuck`);
   }
 
   /** Returns the reasons why this replica is not ready. Waiting for the lease is no such reason: the replica could take over. */
   #unsyncedControllers(): readonly string[] {
-    return this.#parts
-      .filter(({ controller }) => !controller.synced)
-      .map(({ controller }) => `controller ${controller.name} has not finished its first list`);
+    return this.#controllers
+      .filter(({ runner }) => !runner.synced)
+      .map(({ runner }) => `controller ${runner.name} has not finished its first list`);
   }
 }
 

@@ -1,12 +1,17 @@
 /**
- * Protects the cluster from members that have forgotten data, because they run on an empty disk or on an older copy. Tracks which
- * peers this member exchanges Raft messages with ("hears"), and which members are suspended. The vote of a suspended member
- * counts only if all voters agree, until the member has caught up and is reinstated.
+ * Protects the cluster from members that have forgotten data, because they run on an empty disk or on an older copy. Decides
+ * which peers' Raft messages this member takes ("hears"), and which members are suspended. The vote of a suspended member counts
+ * only if all voters agree, until the member has caught up and is reinstated.
  *
- * Each handshake carries the sender's standing, which describes its disk and its run (one lifetime of its process). It also
- * carries a sighting, which is what the sender has last seen of the receiver. Both members thus reach the same verdict. A member
- * is accused if its disk lacks something that a sighting shows. Two members stay apart if they may have different histories, that
- * is, different entries under the same term and index. `admission-rules.ts` decides what the verdict means for this member.
+ * Peers exchange handshakes when they connect, and then every second. Both reach the same verdict, because a handshake carries:
+ *
+ * - The sender's standing, which describes its disk and its run (one lifetime of its process).
+ * - A sighting, which is what the sender has last seen of the receiver.
+ *
+ * The verdict can find two things, and `admission-rules.ts` decides what they mean for this member:
+ *
+ * - A member is accused if its disk lacks something that a sighting shows.
+ * - Two members stay apart if they may have different histories, that is, different entries under the same term and index.
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
@@ -89,11 +94,15 @@ export class Admission {
     return this.#peer(id).apart !== null;
   }
 
-  /** Returns the admission fields of a handshake for the peer `id`. */
+  /**
+   * Returns the admission fields of a handshake for the peer `id`. `running` says that the sighted run of the peer is still
+   * connected. `reinstatement` tells a suspended peer which index it must apply to end its suspension.
+   */
   evidenceFor(id: MemberId): Evidence {
     const { isRunning, runId, suspension } = this.#peer(id);
     const sighting = this.#recollection.sightingOf(id);
-    const index = suspension === 0n ? null : this.#context.loop.reinstatementOf(id);
+    const isPeerSuspended = suspension !== 0n;
+    const index = isPeerSuspended ? this.#context.loop.reinstatementOf(id) : null;
     return {
       standing: this.#standing(),
       sighting,
@@ -126,7 +135,8 @@ export class Admission {
    * answer is not judged.
    */
   onAnswer(id: MemberId, answer: Handshake): void {
-    if (answer.refusal === "" || answer.standing !== null) this.onHandshake(answer);
+    const canBeJudged = answer.refusal === "" || answer.standing !== null;
+    if (canBeJudged) this.onHandshake(answer);
     this.onTried(id);
   }
 
@@ -158,7 +168,8 @@ export class Admission {
   accepts({ from, protocolMax }: Handshake): boolean {
     const { apart, asked } = this.#peer(from);
     // A blank member waits for the peer's member list, which may show that the member must be suspended.
-    if (!this.isAdmitted || apart !== null || (this.#isBlank && asked === "pending")) return false;
+    const awaitsMemberList = this.#isBlank && asked === "pending";
+    if (!this.isAdmitted || apart !== null || awaitsMemberList) return false;
     // A peer of an earlier release knows nothing of suspensions, and would count a suspended member toward a majority.
     return !this.isSuspended || protocolMax >= SUSPENSION_PROTOCOL;
   }
@@ -168,7 +179,10 @@ export class Admission {
     if (peer.stream === stream) peer.stream = null;
   }
 
-  /** Called when Raft has dropped a message of the peer. */
+  /**
+   * Called when Raft has dropped a message of the peer. An "impossible" message, such as a malformed one, is only logged. The
+   * other kinds show that this member has lost entries, or has another history than the leader.
+   */
   onContradiction(peer: MemberId, contradiction: Contradiction): void {
     if (contradiction !== "impossible") this.#step({ kind: "contradiction", found: contradiction });
     else
@@ -200,6 +214,7 @@ export class Admission {
       // This member's ID is no longer contested once the peer has stopped reporting another process with that ID.
       const msSinceContested = nowMs - (peer.contested?.lastMs ?? nowMs);
       if (msSinceContested > RUNNING_MS) peer.contested = null;
+      // `peer.apart` is the handshake that set the peer apart. It is judged again, against this member's current standing.
       if (peer.apart !== null) this.#setApart(peer.apart, this.#judge(peer.apart));
       this.#maybeAnnounceReinstatement(id, peer);
     }
@@ -322,15 +337,16 @@ export class Admission {
     const { loop } = this.#context;
     const from = theirs.from as MemberId;
     const peer = this.#peer(from);
-    const before = { suspension: peer.suspension, runId: peer.runId };
+    const { suspension: previousSuspension, runId: previousRunId } = peer;
+    // `peer.suspension` and `peer.runId` are read from `peer.heard`, so they change with it.
     peer.heard = theirs;
     peer.stream = stream;
     peer.heardAtMs = performance.now();
     const isSuspended = peer.suspension !== 0n;
-    if (peer.suspension !== before.suspension) {
+    if (peer.suspension !== previousSuspension) {
       // Marking a peer as suspended makes the leader forget the peer's progress. If a suspension ends with a new run, that run
       // may have another disk, so the progress must be forgotten then too. The peer is therefore marked and unmarked at once.
-      const mustForgetProgress = isSuspended || peer.runId !== before.runId;
+      const mustForgetProgress = isSuspended || peer.runId !== previousRunId;
       if (mustForgetProgress) loop.setSuspended(from, true);
       if (!isSuspended) loop.setSuspended(from, false);
     }
@@ -357,8 +373,9 @@ export class Admission {
     if ([...this.#peers.values()].some(({ contested }) => contested !== null)) return;
     const { config, links } = this.#context;
     const peers = links.all().map(({ peer }) => this.#peer(peer));
-    const isLate = performance.now() - this.#startedAtMs >= config.electionMs;
-    if (!isLate && peers.some(({ isTried, asked }) => !isTried || asked === "pending")) return;
+    const hasWaitedLongEnough = performance.now() - this.#startedAtMs >= config.electionMs;
+    const isAwaited = ({ isTried, asked }: KnownPeer): boolean => !isTried || asked === "pending";
+    if (!hasWaitedLongEnough && peers.some(isAwaited)) return;
     this.#step({ kind: "peersMet" });
   }
 
@@ -370,13 +387,13 @@ export class Admission {
     if (!this.#isBlank || peer.asked !== "no" || url === undefined) return;
     const { memberId } = this.#context.identity;
     peer.asked = "pending";
-    const hasRun = describePeer(this.#dial, url, DESCRIBE_MS).then(
+    const askingPeer = describePeer(this.#dial, url, DESCRIBE_MS).then(
       ({ members }) =>
         members.some(({ id, clientUrls }) => id === memberId && clientUrls.length > 0),
       () => false,
     );
-    void hasRun.then((isKnown) => {
-      if (isKnown && this.#isBlank) this.#suspend(null);
+    void askingPeer.then((hasRunBefore) => {
+      if (hasRunBefore && this.#isBlank) this.#suspend(null);
       peer.asked = "done";
       this.#maybeAdmit();
     });

@@ -6,6 +6,7 @@ import { editDistance } from "../../src/base/nearest.ts";
 import { currentName } from "../../src/process/flag-parser.ts";
 import { ACCEPTED_FLAGS, FLAG_NAMES, nearestFlag } from "./flags.ts";
 
+/** The values of the flags in effect, by the name of the flag. */
 type Values = ReadonlyMap<string, string>;
 
 /** A security setting that is ignored. Neither text contains the setting's value, which may be a password. */
@@ -15,10 +16,10 @@ export interface Unread {
 }
 
 /** Matches the names of the flags that protect a member. */
-const PROTECTING =
+const SECURITY_FLAG =
   /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
 /** Matches the variables that Kubernetes sets for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
-const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
+const SERVICE_VARIABLE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
 /** Matches names such as `enable-tls` and `auth-enabled`, and captures the feature. */
 const FEATURE_SWITCH =
   /^(?:(?:enable|use|require)-)?(auth|authentication|rbac|tls|ssl)(?:-enabled?)?$/;
@@ -29,7 +30,7 @@ const OFF = /^(0|f|false|n|no|off|)$/i;
  * names allow fewer, so that ETCD_CORES does not count as ETCD_CORS.
  */
 const TYPOS_MAX = 2;
-const ENABLE_AUTH =
+const ENABLE_AUTH_REMEDY =
   "remove it, and run 'etcdctl user add root' and 'etcdctl auth enable' once before others can reach the member, unless authentication is already on";
 
 /** The flag that a variable's name stands for, whether or not it exists; null for a variable of another program. */
@@ -38,8 +39,8 @@ export function flagOfVariable(name: string): string | null {
 }
 
 /**
- * Returns the problem if an environment variable is an ignored security setting, or null if it is harmless. `values` are the
- * flags in effect, and `file` is the configuration file that they come from, if there is one.
+ * Returns the problem if the environment variable `name` with the value `text` is an ignored security setting, or null if it is
+ * harmless. `values` are the flags in effect, and `file` is the configuration file that they come from, if there is one.
  */
 export function unreadVariable(
   name: string,
@@ -47,29 +48,30 @@ export function unreadVariable(
   values: Values,
   file: string | null,
 ): Unread | null {
-  if (text === "" || OF_SERVICE.test(name)) return null;
+  if (text === "" || SERVICE_VARIABLE.test(name)) return null;
   const asksForAuth = {
     problem: `${name} asks for authentication, but does not turn it on`,
-    remedy: ENABLE_AUTH,
+    remedy: ENABLE_AUTH_REMEDY,
   };
   // Bitnami's image turns on authentication with ALLOW_NONE_AUTHENTICATION=no and a root password, such as ETCD_ROOT_PASSWORD.
   if (name === "ALLOW_NONE_AUTHENTICATION") return OFF.test(text) ? asksForAuth : null;
   // A variable such as ETCD_CFG_CERT_FILE stands for --cert-file too, although the member never reads it.
-  const written = flagOfVariable(name)?.replace(/^cfg-/, "");
-  if (written === undefined) return null;
-  if (/^root-(pass|pwd)/.test(written)) return asksForAuth;
+  const writtenFlag = flagOfVariable(name)?.replace(/^cfg-/, "");
+  if (writtenFlag === undefined) return null;
+  if (/^root-(pass|pwd)/.test(writtenFlag)) return asksForAuth;
+  // With a configuration file, even a variable with the right name is ignored.
   const isRead = file === null && FLAG_NAMES.has(flagOfVariable(name) ?? "");
   if (isRead) return null;
-  const flag = meantBy(written);
+  const flag = guessMeantFlag(writtenFlag);
   if (flag !== null) {
     // In Bitnami's image, NAME_FILE names a file with the value of NAME.
-    const isValueInFile = written === `${flag}-file`;
-    const wanted = isValueInFile ? null : text;
-    return unreadSetting(name, flag, wanted, values, file);
+    const isValueInFile = writtenFlag === `${flag}-file`;
+    const wantedValue = isValueInFile ? null : text;
+    return unreadSetting(name, flag, wantedValue, values, file);
   }
   // The variable resembles no flag. It may still try to turn on a feature, as ETCD_ENABLE_TLS=true does.
   if (!ON.test(text)) return null;
-  const feature = FEATURE_SWITCH.exec(written)?.[1];
+  const feature = FEATURE_SWITCH.exec(writtenFlag)?.[1];
   if (feature === undefined) return null;
   if (!["tls", "ssl"].includes(feature)) return asksForAuth;
   return isOn(values, "auto-tls") ? null : unreadSetting(name, "cert-file", null, values, file);
@@ -77,12 +79,12 @@ export function unreadVariable(
 
 /**
  * Returns the problem if an ignored setting stands for the security flag `meant`, and that flag is not in effect. Otherwise
- * returns null. `wanted` is the setting's value, or null if the value is not known.
+ * returns null. `wantedValue` is the setting's value, or null if the value is not known.
  */
 export function unreadSetting(
   setting: string,
   meant: string,
-  wanted: string | null,
+  wantedValue: string | null,
   values: Values,
   file: string | null,
 ): Unread | null {
@@ -90,7 +92,7 @@ export function unreadSetting(
   // suggested instead. Deployments often set variables such as ETCD_CLIENT_CERT_FILE only for their health checks, which is
   // harmless if the member has a certificate.
   const flag = meant.replace(/^client-(?=(cert|key)-file$)/, "");
-  if (!PROTECTING.test(flag) || isInEffect(flag, wanted, values)) return null;
+  if (!SECURITY_FLAG.test(flag) || isInEffect(flag, wantedValue, values)) return null;
   const remedy =
     file === null
       ? `set --${flag} in its place, or remove it`
@@ -111,29 +113,33 @@ export function describeUnread(found: readonly (Unread | null)[]): string[] {
 }
 
 /** Returns the flag that a variable's name was probably meant to set, or null if no flag is similar enough. */
-function meantBy(written: string): string | null {
+function guessMeantFlag(writtenFlag: string): string | null {
   // Before etcd 3.4, `trusted-ca-file` was named `ca-file`.
-  const current = written.replace(/^(peer-)?ca-file$/, "$1trusted-ca-file");
+  const current = writtenFlag.replace(/^(peer-)?ca-file$/, "$1trusted-ca-file");
   const names = [current, current.replace(/-file$/, ""), `${current}-file`];
   const exact = names.find((name) => FLAG_NAMES.has(name));
   if (exact !== undefined) return currentName(ACCEPTED_FLAGS, exact);
-  const nearest = nearestFlag(written);
+  const nearest = nearestFlag(writtenFlag);
+  // A flag of 5 to 8 characters allows one typo, and a longer flag allows two.
   const typosMax = Math.min(TYPOS_MAX, (nearest.length - 1) / 4);
-  return editDistance(written, nearest) <= typosMax ? nearest : null;
+  return editDistance(writtenFlag, nearest) <= typosMax ? nearest : null;
 }
 
 /**
- * Returns whether the member is already as protected as if `flag` had the value `wanted`. `wanted` is null if it is not known.
+ * Returns whether the member is already as protected as if `flag` had `wantedValue`, which is null if it is not known.
  */
-function isInEffect(flag: string, wanted: string | null, values: Values): boolean {
-  const { kind, default: initial } = FLAG_NAMES.get(flag) ?? {};
-  if (wanted !== null && (OFF.test(wanted) || wanted === initial)) return true;
-  // Setting a trusted CA makes the member require client certificates, even without `client-cert-auth`.
-  if (isOn(values, flag.replace(/client-cert-auth$/, "trusted-ca-file")) && kind === "boolean")
-    return true;
+function isInEffect(flag: string, wantedValue: string | null, values: Values): boolean {
+  const { kind, default: defaultValue } = FLAG_NAMES.get(flag) ?? {};
+  const asksForNothing =
+    wantedValue !== null && (OFF.test(wantedValue) || wantedValue === defaultValue);
+  if (asksForNothing) return true;
+  // Setting a trusted CA makes the member require client certificates, so `trusted-ca-file` implies `client-cert-auth`, and
+  // likewise for peers. Any other boolean flag is implied only by itself.
+  const implyingFlag = flag.replace(/client-cert-auth$/, "trusted-ca-file");
+  if (isOn(values, implyingFlag) && kind === "boolean") return true;
   // For a file, any value protects the member. For a list or a version, the value must match, since another one may allow more.
-  const isAnyEnough = wanted === null || kind === "boolean" || flag.endsWith("-file");
-  return isAnyEnough ? isOn(values, flag) : values.get(flag) === wanted;
+  const isAnyEnough = wantedValue === null || kind === "boolean" || flag.endsWith("-file");
+  return isAnyEnough ? isOn(values, flag) : values.get(flag) === wantedValue;
 }
 
 function isOn(values: Values, flag: string): boolean {

@@ -6,6 +6,7 @@ import { Reader } from "../../src/api/reader.ts";
 import { openWriter } from "../../src/api/writer.ts";
 import { EMPTY } from "../../src/base/bytes.ts";
 
+/** Protobuf's wire types. The tag before each value is the field's number times 8, plus the wire type. */
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
@@ -31,8 +32,8 @@ export class Fields {
 
   /** Returns the values of a repeated number field that is not packed, with all 64 bits, as IDs need. */
   ids(field: number): bigint[] {
-    return this.#values.flatMap(([at, value]) =>
-      at === field && typeof value === "bigint" ? [value] : [],
+    return this.#values.flatMap(([number, value]) =>
+      number === field && typeof value === "bigint" ? [value] : [],
     );
   }
 
@@ -56,7 +57,7 @@ export class Fields {
   }
 
   #last(field: number): bigint | Uint8Array | undefined {
-    return this.#values.findLast(([at]) => at === field)?.[1];
+    return this.#values.findLast(([number]) => number === field)?.[1];
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Serves --listen-metrics-urls for as long as the process runs. While the member runs, these listeners serve its routes. Before
- * and afterward, they answer with the boot status.
+ * the member has started and after it has stopped, they answer with the boot status: the phase of the process, and its reason.
  */
 import type { HttpHandler, HttpRequest, HttpResponse, Limits } from "../../src/grpc/service.ts";
 import { GrpcServer } from "../../src/grpc/server.ts";
@@ -16,7 +16,7 @@ const JSON_TYPE = { "content-type": "application/json" };
 
 export class ProbeServer {
   readonly #server: GrpcServer;
-  readonly #boot: HttpHandler;
+  readonly #bootHandler: HttpHandler;
   #handler: HttpHandler;
 
   constructor(
@@ -25,8 +25,8 @@ export class ProbeServer {
     limits: Limits,
     onError: (error: unknown, where: string) => void,
   ) {
-    this.#boot = bootHandler(config, status);
-    this.#handler = this.#boot;
+    this.#bootHandler = bootHandler(config, status);
+    this.#handler = this.#bootHandler;
     this.#server = new GrpcServer({
       router: new Map(),
       http: (request, respond) => this.#handler(request, respond),
@@ -49,7 +49,7 @@ export class ProbeServer {
 
   /** Passes further requests to the running member's `handler`. With null, the boot status answers again. */
   use(handler: HttpHandler | null): void {
-    this.#handler = handler ?? this.#boot;
+    this.#handler = handler ?? this.#bootHandler;
   }
 
   async close(): Promise<void> {
@@ -77,13 +77,13 @@ function bootHandler(config: Config, status: BootStatus): HttpHandler {
 /** Answers while no member is running: the process is alive, but not ready. */
 function answer(status: BootStatus, { method, target }: HttpRequest): HttpResponse {
   const [path] = splitTarget(target);
-  const [, first = ""] = path.split("/");
-  if (!isRoute(first)) return notFound(path);
+  const [, firstSegment = ""] = path.split("/");
+  if (!isRoute(firstSegment)) return notFound(path);
   if (method !== "GET" && method !== "HEAD") {
     return { status: 405, headers: { ...TEXT, allow: "GET" }, body: "Method Not Allowed\n" };
   }
   const reason = `${status.phase}: ${status.reason}`;
-  switch (first) {
+  switch (firstSegment) {
     case "boot":
       return bootResponse(status);
     case "livez":

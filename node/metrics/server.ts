@@ -20,7 +20,7 @@ export function exposeServer(registry: Registry, member: Member): void {
   exposeProposals(registry, member);
   exposeApplies(registry, member);
   exposeIdentity(registry, member);
-  exposeBuild(registry, member);
+  exposeRuntimeGatesAndAlarms(registry, member);
   exposeHealth(registry, member);
 }
 
@@ -177,12 +177,13 @@ function exposeIdentity(registry: Registry, member: Member): void {
     ["cluster_version"],
     () => {
       const version = clusterVersionOf(member.machine);
-      return [[{ cluster_version: version.replace(/\.\d+$/, "") }, 1]];
+      const majorMinor = version.replace(/\.\d+$/, "");
+      return [[{ cluster_version: majorMinor }, 1]];
     },
   );
 }
 
-function exposeBuild(registry: Registry, member: Member): void {
+function exposeRuntimeGatesAndAlarms(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -191,6 +192,7 @@ function exposeBuild(registry: Registry, member: Member): void {
     ["server_go_version"],
     () => [[{ server_go_version: `node${process.versions.node}` }, 1]],
   );
+  // `AllAlpha` and `AllBeta` are the feature gates that set all gates of their stage.
   const stages = new Map([
     ["AllAlpha", "ALPHA"],
     ["AllBeta", "BETA"],

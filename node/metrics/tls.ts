@@ -5,14 +5,14 @@ import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 
 export function exposeTls(registry: Registry, { client, peer }: MemberTls): void {
-  const both = [client, peer];
+  const sides = [client, peer];
   exposeLabeled(
     registry,
     "gauge",
     "quorate_tls_certificate_expiry_seconds",
     "Seconds until a certificate expires; negative after that. The label is the flag that names its file.",
     ["use"],
-    () => both.flatMap((side) => expiries(side, Date.now())),
+    () => sides.flatMap((side) => expiries(side, Date.now())),
   );
   exposeLabeled(
     registry,
@@ -20,11 +20,11 @@ export function exposeTls(registry: Registry, { client, peer }: MemberTls): void
     "quorate_tls_plaintext_connections",
     "Open plaintext connections to URLs with TLS, which --client-allow-plaintext and --peer-allow-plaintext permit.",
     ["side"],
-    () => both.map((each): Sample => [{ side: each.settings.side }, each.plaintext.open]),
+    () => sides.map((each): Sample => [{ side: each.settings.side }, each.plaintext.open]),
   );
   const counter = (name: string, help: string, read: (credentials: Credentials) => number): void =>
     exposeLabeled(registry, "counter", name, help, ["side"], () =>
-      both.map((each): Sample => [{ side: each.settings.side }, read(each)]),
+      sides.map((each): Sample => [{ side: each.settings.side }, read(each)]),
     );
   counter(
     "quorate_tls_rejected_connections_total",

@@ -24,7 +24,7 @@ import { percentOf } from "./process-events.ts";
 const HEAVY_CALLS = 500;
 const HEAVY_BYTES = 5 * 1024 * 1024;
 /** At most this many heavy callers are recorded at a time. */
-const HEAVIEST = 3;
+const HEAVY_CALLERS_MAX = 3;
 /**
  * The most connections of one host whose user is looked up. A signature takes up to a millisecond to check, and a host may have
  * thousands of connections.
@@ -38,7 +38,8 @@ const FAILING_CALLERS_MAX = 8;
 const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) => [text, name]));
 const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "unknown");
 /** These calls wait for other clients, so the cluster is not at fault if they take long, or if their client gives up. */
-const WAITING = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
+const WAITING_METHODS = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
+/** The cause of such a call if its client gives up. */
 const GAVE_UP = "gaveUpWaiting";
 /** Stands for all callers beyond `FAILING_CALLERS_MAX`, which share one episode. */
 const OTHER_CALLERS = { address: "", user: "" };
@@ -55,17 +56,20 @@ export interface Listeners {
   readonly userOf: (caller: Pick<ServerCall, "header" | "certificate">) => string;
 }
 
-/** The calls with one subject since the last `flush`. `first` and `firstMs` describe the first of them. */
-interface Counted {
+/** The calls with one subject since the last `flush`. */
+interface CountedCalls {
   readonly cause: string;
+  /** The method and the caller of the first of these calls. */
   readonly first: { readonly method: string; readonly address: string; readonly user: string };
+  /** When the first call was counted, by `performance.now()`. */
   readonly firstMs: number;
   count: number;
   totalMs: number;
   worstMs: number;
 }
 
-interface Load {
+/** The traffic of one user at one address since the last `tick`. `method` is an example from the busiest connection. */
+interface CallerLoad {
   readonly address: string;
   readonly user: string;
   readonly calls: number;
@@ -76,44 +80,54 @@ interface Load {
 export class CallEvents {
   readonly #context: RecorderContext;
   readonly #listeners: Listeners;
-  /** By error, and then by address, user, and method: when a call of that caller last failed. */
+  /**
+   * For each cause, the callers that have an episode of their own, as a map from that episode's subject to the time of the last
+   * failure. A caller is removed after `QUIET_MS` without a failure, which makes room for another one.
+   */
   readonly #failingCallers = new Map<string, Map<string, number>>();
   /** The calls counted since the last `flush`, by the subject of their episode. */
-  readonly #failed = new Map<string, Counted>();
-  readonly #slow = new Map<string, Counted>();
-  #failedCalls = 0;
+  readonly #failedBySubject = new Map<string, CountedCalls>();
+  readonly #slowBySubject = new Map<string, CountedCalls>();
+  /** How many calls have failed since the start, for `vitals`. */
+  #failedCallCount = 0;
   /** How many calls of any kind had ended at the last `flush`. */
-  #endedCalls = 0;
-  /** How many calls had ended before each episode of slow calls. An episode reports how many calls there were in all. */
+  #endedCallCount = 0;
+  /**
+   * For each episode of slow calls, the value of `#endedCallCount` before it began. The difference is the number of all calls
+   * during the episode, slow or not, which the episode reports as `allCalls`.
+   */
   readonly #endedBeforeEpisode = new WeakMap<Episode, number>();
   /** How many rejected connections have been recorded since the start, by cause. */
-  readonly #rejected = { limit: 0, clientTls: 0, peerTls: 0 };
+  readonly #recordedRejections = { limit: 0, clientTls: 0, peerTls: 0 };
   #lastTickMs = performance.now();
 
   constructor(context: RecorderContext, listeners: Listeners) {
     this.#context = context;
     this.#listeners = listeners;
     listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {
-      if (text === REDIRECTED) return; // The client repeats the call.
+      // An impaired member rejects calls with this text to make the client repeat them, so they have not failed yet.
+      if (text === REDIRECTED) return;
       // A survey is a diagnostic call, such as HashKV, whose time grows with the store. A diagnosis must not cause warnings.
       if (isSurvey(call.path) && status === Status.deadlineExceeded) return;
       const isUnary = kind === "unary";
       const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
       // A cancellation or a deadline is the normal end of a stream.
       if (hasGivenUp && !isUnary) return;
-      if (hasGivenUp && WAITING.has(call.path)) return this.#countFailure(call, GAVE_UP, elapsedMs);
+      if (hasGivenUp && WAITING_METHODS.has(call.path))
+        return this.#countFailure(call, GAVE_UP, elapsedMs);
       const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
-      this.#failedCalls++;
+      this.#failedCallCount++;
       this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
     };
     listeners.slow.onCounted = (call, phase, elapsedMs) => {
       // The cause of a slow call is the phase that took most of its time. All callers share the episode.
       const subject = phase;
-      if (!WAITING.has(call.path))
-        this.#count(this.#slow, subject, phase, elapsedMs, () => this.#callerOf(call));
+      if (!WAITING_METHODS.has(call.path))
+        this.#count(this.#slowBySubject, subject, phase, elapsedMs, () => this.#callerOf(call));
     };
   }
 
+  /** Counts a request that has failed within a stream, such as a watch of a compacted revision. */
   onStreamRequestFailed(call: ServerCall, text: string): void {
     this.#countFailure(call, ERROR_NAMES.get(text) ?? "invalidArgument", 0);
   }
@@ -135,17 +149,20 @@ export class CallEvents {
 
   /** Records the calls that were counted so far. */
   flush(): void {
-    const endedAtLastFlush = this.#endedCalls;
-    this.#endedCalls = this.#listeners.calls.endedCount;
-    this.#addToEpisodes("failedCalls", this.#failed);
-    for (const episode of this.#addToEpisodes("slowCalls", this.#slow)) {
+    const endedAtLastFlush = this.#endedCallCount;
+    this.#endedCallCount = this.#listeners.calls.endedCount;
+    this.#addToEpisodes("failedCalls", this.#failedBySubject);
+    for (const episode of this.#addToEpisodes("slowCalls", this.#slowBySubject)) {
       if (!this.#endedBeforeEpisode.has(episode))
         this.#endedBeforeEpisode.set(episode, endedAtLastFlush);
-      episode.allCalls = this.#endedCalls - (this.#endedBeforeEpisode.get(episode) ?? 0);
+      episode.allCalls = this.#endedCallCount - (this.#endedBeforeEpisode.get(episode) ?? 0);
     }
   }
 
-  #addToEpisodes(kind: "failedCalls" | "slowCalls", bySubject: Map<string, Counted>): Episode[] {
+  #addToEpisodes(
+    kind: "failedCalls" | "slowCalls",
+    bySubject: Map<string, CountedCalls>,
+  ): Episode[] {
     const { events } = this.#context;
     const episodes = [...bySubject].map(([subject, counted]) => {
       const { cause, first, firstMs, count, totalMs, worstMs } = counted;
@@ -171,7 +188,7 @@ export class CallEvents {
     const [writes, writeMicros] = sumOf(["Put", "DeleteRange", "Txn"]);
     return {
       calls: total([...calls.byPath.values()], ({ started }) => started),
-      failedCalls: this.#failedCalls,
+      failedCalls: this.#failedCallCount,
       reads,
       readMicros,
       writes,
@@ -183,37 +200,45 @@ export class CallEvents {
     };
   }
 
+  /**
+   * Counts a failed call for one of these episodes:
+   *
+   * - If the cluster is at fault, the cause's shared episode, because such a fault fails the calls of all clients alike.
+   * - If the client is at fault, an episode for this cause and this caller alone.
+   * - If `FAILING_CALLERS_MAX` other callers already have one for this cause, the shared episode, without address and user.
+   */
   #countFailure(call: ServerCall, cause: string, elapsedMs: number): void {
     const sharedSubject = cause;
-    // A fault of the cluster fails the calls of all clients alike, so they share one episode.
     if (isServerError(cause))
-      return this.#count(this.#failed, sharedSubject, cause, elapsedMs, () => this.#callerOf(call));
+      return this.#count(this.#failedBySubject, sharedSubject, cause, elapsedMs, () =>
+        this.#callerOf(call),
+      );
     const callers = this.#failingCallers.get(cause) ?? new Map<string, number>();
     this.#failingCallers.set(cause, callers);
     const caller = this.#callerOf(call);
     const ownSubject = JSON.stringify([cause, caller]);
     const isOverLimit = !callers.has(ownSubject) && callers.size >= FAILING_CALLERS_MAX;
     if (isOverLimit)
-      return this.#count(this.#failed, sharedSubject, cause, elapsedMs, () => ({
+      return this.#count(this.#failedBySubject, sharedSubject, cause, elapsedMs, () => ({
         ...caller,
         ...OTHER_CALLERS,
       }));
     callers.set(ownSubject, performance.now());
-    this.#count(this.#failed, ownSubject, cause, elapsedMs, () => caller);
+    this.#count(this.#failedBySubject, ownSubject, cause, elapsedMs, () => caller);
   }
 
-  #callerOf(call: ServerCall): Counted["first"] {
+  #callerOf(call: ServerCall): CountedCalls["first"] {
     const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
     return { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
   }
 
   /** Counts one call for `subject`. `caller` is called only for the subject's first call, because finding a user is costly. */
   #count(
-    bySubject: Map<string, Counted>,
+    bySubject: Map<string, CountedCalls>,
     subject: string,
     cause: string,
     elapsedMs: number,
-    caller: () => Counted["first"],
+    caller: () => CountedCalls["first"],
   ): void {
     let counted = bySubject.get(subject);
     if (counted === undefined) {
@@ -232,31 +257,32 @@ export class CallEvents {
       const episode = this.#context.events.episode({ kind: "rejectedConnections", cause, address });
       episode.count += count;
       episode.reason = reason.slice(0, REASON_LENGTH_MAX);
-      this.#rejected[cause] += count;
+      this.#recordedRejections[cause] += count;
     }
     this.#noteRejected(cause, side.rejectedConnections);
   }
 
+  /** Records the rejected connections that are not recorded yet. `sinceStart` counts all of them, recorded or not. */
   #noteRejected(cause: EventCauses["rejectedConnections"], sinceStart: number): void {
-    const count = sinceStart - this.#rejected[cause];
-    this.#rejected[cause] = sinceStart;
+    const count = sinceStart - this.#recordedRejections[cause];
+    this.#recordedRejections[cause] = sinceStart;
     if (count > 0)
       this.#context.events.episode({ kind: "rejectedConnections", cause }).count += count;
   }
 
   /** Records the callers with the most traffic. A weight of 1 is the rate of `HEAVY_CALLS` or of `HEAVY_BYTES`. */
   #noteHeavy(traffic: readonly ConnectionTraffic[], elapsedMs: number): void {
-    const weightOf = ({ calls, bytes }: Pick<Load, "calls" | "bytes">): number =>
+    const weightOf = ({ calls, bytes }: Pick<CallerLoad, "calls" | "bytes">): number =>
       (Math.max(calls / HEAVY_CALLS, bytes / HEAVY_BYTES) * 1000) / elapsedMs;
-    const all = sums(traffic);
+    const all = sumTraffic(traffic);
     if (weightOf(all) < 1) return;
     const heavy = [...Map.groupBy(traffic, ({ remoteAddress }) => withoutPort(remoteAddress))]
       // Hosts with little traffic are ruled out first, because finding a user takes a hash or a signature check.
-      .filter(([, connections]) => weightOf(sums(connections)) >= 1)
+      .filter(([, connections]) => weightOf(sumTraffic(connections)) >= 1)
       .flatMap(([address, connections]) => this.#loadsOf(address, connections, weightOf))
       .filter((load) => weightOf(load) >= 1)
       .toSorted((a, b) => weightOf(b) - weightOf(a));
-    for (const { calls, bytes, ...caller } of heavy.slice(0, HEAVIEST)) {
+    for (const { calls, bytes, ...caller } of heavy.slice(0, HEAVY_CALLERS_MAX)) {
       const fields = { kind: "heavyCaller", cause: "", ...caller } as const;
       const episode = this.#context.events.episode(fields, elapsedMs);
       episode.count += calls;
@@ -275,17 +301,18 @@ export class CallEvents {
     address: string,
     connections: readonly ConnectionTraffic[],
     weightOf: (traffic: ConnectionTraffic) => number,
-  ): Load[] {
+  ): CallerLoad[] {
     const busiestFirst = connections.toSorted((a, b) => weightOf(b) - weightOf(a));
-    const named = busiestFirst.slice(0, NAMED_CONNECTIONS_MAX).map(this.#listeners.userOf);
-    const userOfRest = new Set(named).size === 1 ? (named[0] ?? "") : "";
-    return [...Map.groupBy(busiestFirst, (_, at) => named[at] ?? userOfRest)].map(([user, own]) => {
-      return { address, user, ...sums(own), method: methodOf(own[0]?.path ?? "") };
+    const knownUsers = busiestFirst.slice(0, NAMED_CONNECTIONS_MAX).map(this.#listeners.userOf);
+    const userOfRest = new Set(knownUsers).size === 1 ? (knownUsers[0] ?? "") : "";
+    const byUser = Map.groupBy(busiestFirst, (_, at) => knownUsers[at] ?? userOfRest);
+    return [...byUser].map(([user, ofUser]) => {
+      return { address, user, ...sumTraffic(ofUser), method: methodOf(ofUser[0]?.path ?? "") };
     });
   }
 }
 
-function sums(traffic: readonly ConnectionTraffic[]): Pick<Load, "calls" | "bytes"> {
+function sumTraffic(traffic: readonly ConnectionTraffic[]): Pick<CallerLoad, "calls" | "bytes"> {
   return {
     calls: total(traffic, ({ calls }) => calls),
     bytes: total(traffic, ({ bytes }) => bytes),

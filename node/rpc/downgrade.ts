@@ -25,12 +25,12 @@ import { headerOf } from "./headers.ts";
 
 export function downgrade(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
   const { action, version } = decodeDowngradeRequest(message);
-  const running = runAction(context, action, version);
-  if (running === null) {
+  const outcome = runAction(context, action, version);
+  if (outcome === null) {
     fail(call, API_ERRORS.unknownMethod);
     return;
   }
-  running.then(
+  outcome.then(
     (clusterVersion) => {
       const header = headerOf(context, context.machine.store.revision);
       call.reply(encodeDowngradeResponse({ header, version: clusterVersion }));
@@ -47,7 +47,7 @@ function runAction(
 ): Promise<string> | null {
   switch (action) {
     case DowngradeAction.validate:
-      return validate(context, version).then(() => shownVersion(context));
+      return validate(context, version).then(() => clusterMajorMinor(context));
     case DowngradeAction.enable:
       return enable(context, version);
     case DowngradeAction.cancel:
@@ -78,7 +78,7 @@ async function enable(context: ClusterContext, version: string): Promise<string>
   const targetVersion = `${major}.${minor}.0`;
   await proposeDowngrade(context, targetVersion);
   context.logger.info({ targetVersion }, "announced a downgrade of the cluster");
-  return shownVersion(context);
+  return clusterMajorMinor(context);
 }
 
 /** Succeeds even if there is no downgrade to cancel, as in etcd. */
@@ -94,9 +94,9 @@ async function cancel(context: ClusterContext): Promise<string> {
     const reason = error instanceof Error ? error.message : String(error);
     context.logger.warn({ reason }, "could not cancel a downgrade of the cluster");
   }
-  return shownVersion(context);
+  return clusterMajorMinor(context);
 }
 
-function shownVersion(context: ClusterContext): string {
+function clusterMajorMinor(context: ClusterContext): string {
   return clusterVersionOf(context.machine).replace(/\.\d+$/, "");
 }

@@ -1,5 +1,5 @@
 /**
- * The request to rebuild this member from its peers. It is a file in the data directory, because it must survive
+ * The request to rebuild this member from its peers. It is the file `REPAIR` in the data directory, because it must survive
  * restarts and crashes: it exists from the detection of damage until the rebuilt store is in use.
  */
 import { QuorateError } from "../../src/base/errors.ts";
@@ -34,7 +34,7 @@ export interface RebuildRequest {
   readonly restarts: number;
 }
 
-/** Damage that a member has found in its own data. */
+/** Damage that a member has found in its own data. The fields mean the same as in `RebuildRequest`. */
 export interface Finding {
   readonly reason: string;
   readonly log: boolean;
@@ -84,21 +84,22 @@ export function endRebuildRequest(dataDir: DataDir): void {
   dataDir.writeText("REPAIR", null);
 }
 
-/** Returns the request to save after a new finding. It keeps what the earlier request `before` has recorded. */
+/** Returns the request to save after a new finding. It keeps what the `earlier` request has recorded. */
 export function planRebuildRequest(
-  before: RebuildRequest | null,
+  earlier: RebuildRequest | null,
   finding: Finding,
 ): RebuildRequest {
-  const damagedSource = before?.source ?? null;
-  const avoid = new Set([...(before?.avoid ?? []), ...finding.avoid]);
+  // If the earlier request has already installed a snapshot, the damage may have come with it, so its sender is avoided.
+  const damagedSource = earlier?.source ?? null;
+  const avoid = new Set([...(earlier?.avoid ?? []), ...finding.avoid]);
   if (damagedSource !== null) avoid.add(damagedSource);
   return {
     reason: finding.reason,
-    log: finding.log || before?.log === true,
-    savedVote: before?.savedVote ?? null,
+    log: finding.log || earlier?.log === true,
+    savedVote: earlier?.savedVote ?? null,
     avoid: [...avoid],
     source: null,
-    restarts: (before?.restarts ?? 0) + 1,
+    restarts: (earlier?.restarts ?? 0) + 1,
   };
 }
 

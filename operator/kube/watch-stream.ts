@@ -1,4 +1,4 @@
-/** Reads the body of a watch, which has one JSON document per line. */
+/** Reads the body of a watch on the Kubernetes API server, which has one JSON document per line. */
 import type { Readable } from "node:stream";
 import type { KubeObject, WatchEvent } from "./api.ts";
 import { KubeError } from "./api.ts";
@@ -19,9 +19,9 @@ export async function* watchEvents(
   silenceMs: number,
   signal: AbortSignal,
 ): AsyncGenerator<WatchEvent> {
-  let silent = false;
+  let hasTimedOut = false;
   const timer = setTimeout(() => {
-    silent = true;
+    hasTimedOut = true;
     body.destroy();
   }, silenceMs);
   const abort = (): void => void body.destroy();
@@ -31,7 +31,7 @@ export async function* watchEvents(
     for await (const line of linesOf(body, () => timer.refresh())) yield eventOf(line);
   } catch (thrown) {
     if (signal.aborted) return;
-    if (!silent) throw unreachableError(thrown);
+    if (!hasTimedOut) throw unreachableError(thrown);
   } finally {
     clearTimeout(timer);
     signal.removeEventListener("abort", abort);
@@ -41,24 +41,25 @@ export async function* watchEvents(
 
 /** Yields the lines of the body without their newlines. An incomplete last line is dropped. */
 async function* linesOf(body: Readable, onBytes: () => void): AsyncGenerator<string> {
-  let rest: Buffer[] = [];
-  let size = 0;
+  // The beginning of the current line, from earlier chunks.
+  let lineParts: Buffer[] = [];
+  let linePartsBytes = 0;
   for await (const chunk of body as AsyncIterable<Buffer>) {
     onBytes();
     let from = 0;
     for (;;) {
       const end = chunk.indexOf(NEWLINE, from);
       if (end < 0) break;
-      const line = Buffer.concat([...rest, chunk.subarray(from, end)]).toString();
-      rest = [];
-      size = 0;
+      const line = Buffer.concat([...lineParts, chunk.subarray(from, end)]).toString();
+      lineParts = [];
+      linePartsBytes = 0;
       from = end + 1;
       if (line.trim() !== "") yield line;
     }
     if (from === chunk.length) continue;
-    rest.push(chunk.subarray(from));
-    size += chunk.length - from;
-    if (size > LINE_BYTES_MAX) {
+    lineParts.push(chunk.subarray(from));
+    linePartsBytes += chunk.length - from;
+    if (linePartsBytes > LINE_BYTES_MAX) {
       throw new KubeError("internal", `a line of a watch is longer than ${LINE_BYTES_MAX} bytes`);
     }
   }

@@ -3,6 +3,7 @@
  * `src/api/api-errors.ts`.
  */
 export type ErrorCode =
+  // The codes up to "unauthenticated" are the status codes of gRPC.
   | "cancelled"
   | "unknown"
   | "invalidArgument"

@@ -31,10 +31,14 @@ const FAIL = -1;
  * are the decoded symbol plus one, or 0 if no code ends in this half byte. A step is FAIL if the symbol is EOS.
  */
 const steps: Int32Array = new Int32Array(STATES * 16);
-/** Whether the bits since the last symbol are valid padding: fewer than eight ones. */
-const accepting: Uint8Array = new Uint8Array(STATES);
+/** For each state, 1 if a text may end there. The bits since the last symbol must then be padding: fewer than eight ones. */
+const mayEndInState: Uint8Array = new Uint8Array(STATES);
 buildSteps();
 
+/**
+ * Numbers the symbols in the order of their codes' lengths, and by value within one length. Each code is the previous one plus 1,
+ * with zeros appended if it is longer. For example, the last code of five bits is 01001, so the first of six bits is 010100.
+ */
 function canonicalCodes(): Uint32Array {
   const order = LENGTHS.map((_, symbol) => symbol).toSorted(
     (a, b) => lengthOf(a) - lengthOf(b) || a - b,
@@ -74,34 +78,35 @@ function buildTree(): Int32Array {
 function buildSteps(): void {
   const children = buildTree();
   for (let state = 0; state < STATES; state++) {
-    for (let half = 0; half < 16; half++) {
+    for (let halfByte = 0; halfByte < 16; halfByte++) {
       let node = state;
       let symbolPlusOne = 0;
       for (let bit = 3; bit >= 0 && symbolPlusOne !== FAIL; bit--) {
-        const child = children[node * 2 + ((half >>> bit) & 1)] as number;
+        const child = children[node * 2 + ((halfByte >>> bit) & 1)] as number;
         if (child === -(EOS + 1)) symbolPlusOne = FAIL;
         else if (child < 0) {
           symbolPlusOne = -child;
           node = 0;
         } else node = child;
       }
-      steps[(state << 4) | half] = symbolPlusOne === FAIL ? FAIL : (node << 16) | symbolPlusOne;
+      steps[(state << 4) | halfByte] = symbolPlusOne === FAIL ? FAIL : (node << 16) | symbolPlusOne;
     }
   }
   // Padding is the beginning of EOS, which is all ones.
   for (let ones = 0, node = 0; ones < 8; ones++) {
-    accepting[node] = 1;
+    mayEndInState[node] = 1;
     node = children[node * 2 + 1] as number;
   }
 }
 
+/** The output buffer, which all calls of `decodeHuffman` reuse. */
 let scratch: Buffer = Buffer.allocUnsafeSlow(1024);
 
 /** Returns one character for each byte. Throws COMPRESSION_ERROR for EOS within the text, or invalid padding. */
 export function decodeHuffman(bytes: Uint8Array, from: number, end: number): string {
   // The shortest code has five bits.
-  const longest = Math.ceil(((end - from) * 8) / 5);
-  if (scratch.length < longest) scratch = Buffer.allocUnsafeSlow(longest * 2);
+  const decodedLengthMax = Math.ceil(((end - from) * 8) / 5);
+  if (scratch.length < decodedLengthMax) scratch = Buffer.allocUnsafeSlow(decodedLengthMax * 2);
   const out = scratch;
   let length = 0;
   let state = 0;
@@ -115,7 +120,7 @@ export function decodeHuffman(bytes: Uint8Array, from: number, end: number): str
     if ((low & 0xffff) !== 0) out[length++] = (low & 0xffff) - 1;
     state = low >>> 16;
   }
-  if (accepting[state] !== 1) throw corrupt();
+  if (mayEndInState[state] !== 1) throw corrupt();
   return out.toString("latin1", 0, length);
 }
 

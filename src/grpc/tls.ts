@@ -55,9 +55,10 @@ export class HandshakeQueue {
   readonly #timeoutMs: number;
   /** For each TCP socket, what to call after its handshake. */
   readonly #onSecure: WeakMap<Socket, () => void> = new WeakMap();
-  readonly #begun: WeakSet<Socket> = new WeakSet();
+  /** The sockets that have left the queue. */
+  readonly #startedSockets: WeakSet<Socket> = new WeakSet();
   #waiting: Socket[] = [];
-  #scheduled = false;
+  #isNextTurnScheduled = false;
   /**
    * Whether the queue can tell which handshake has ended. It needs Node's private field `_parent`, which leads from a TLS socket
    * to its TCP socket. Without that field, the queue closes no socket, and only the listener's own timeout ends a handshake.
@@ -77,26 +78,28 @@ export class HandshakeQueue {
 
   /** `socket` must be paused, with all its data unread. */
   push(socket: Socket): void {
-    // Near the connection limit, idle sockets are closed. A socket counts as idle until its handshake has ended.
-    const stopWatching = this.#crowding.watch(socket, () => this.#seesHandshakesEnd);
-    const clearDeadline = this.#deadline(socket);
+    // Near the connection limit, `Crowding` closes idle sockets. A socket counts as idle until its handshake has ended. If the
+    // queue cannot see that end, no socket counts as idle, because it may be in use.
+    const isIdle = (): boolean => this.#seesHandshakesEnd;
+    const stopWatching = this.#crowding.watch(socket, isIdle);
+    const clearDeadline = this.#startDeadline(socket);
     this.#onSecure.set(socket, () => {
       stopWatching();
       clearDeadline();
     });
     this.#waiting.push(socket);
-    if (!this.#scheduled) this.#begin();
+    if (!this.#isNextTurnScheduled) this.#startHandshakes();
   }
 
   /**
    * Starts the handshake's timeout, and returns a function that stops it. It counts steps, because after a pause of the event
    * loop a single timer would fire before the bytes that have arrived meanwhile are read.
    */
-  #deadline(socket: Socket): () => void {
+  #startDeadline(socket: Socket): () => void {
     let stepsLeft = DEADLINE_STEPS;
     const timer = setInterval(() => {
       // Time in the queue does not count, because it is not the client's fault.
-      if (!this.#begun.has(socket) || !this.#seesHandshakesEnd) return;
+      if (!this.#startedSockets.has(socket) || !this.#seesHandshakesEnd) return;
       if (--stepsLeft === 0) socket.destroy(new Error("TLS handshake timeout"));
     }, this.#timeoutMs / DEADLINE_STEPS).unref();
     const clear = (): void => {
@@ -107,26 +110,26 @@ export class HandshakeQueue {
     return clear;
   }
 
-  #begin(): void {
+  #startHandshakes(): void {
     for (const socket of this.#waiting.splice(0, HANDSHAKES_PER_TURN)) {
-      this.#begun.add(socket);
+      this.#startedSockets.add(socket);
       if (!socket.destroyed) this.#listener.emit("connection", socket);
     }
     // Sockets that are added in this turn wait for the next one.
-    this.#scheduled = true;
+    this.#isNextTurnScheduled = true;
     setImmediate(() => {
-      this.#scheduled = false;
-      if (this.#waiting.length > 0) this.#begin();
+      this.#isNextTurnScheduled = false;
+      if (this.#waiting.length > 0) this.#startHandshakes();
     });
   }
 }
 
 /** A private field of node:tls's servers. */
-interface Contexts {
+interface ServerInternals {
   readonly _sharedCreds?: { readonly context?: { setAllowPartialTrustChain?(): void } };
 }
 
-/** The CAs of each listener, for `findRejection`. */
+/** The CAs of each listener, for the checks of a client's chain that follow OpenSSL's. */
 const trustedCas = new WeakMap<Server, readonly X509Certificate[]>();
 
 /** Uses certificates and CAs for all further handshakes. */
@@ -134,7 +137,7 @@ export function setCertificates(listener: Server, options: SecureContextOptions)
   listener.setSecureContext({ ...options, secureOptions: SECURE_OPTIONS });
   trustedCas.set(listener, parseCertificates([options.ca ?? []].flat().join("\n")));
   // As in Go, an intermediate CA may be trusted without the CA that signed it. Node.js has that option only for clients.
-  (listener as Contexts)._sharedCreds?.context?.setAllowPartialTrustChain?.();
+  (listener as ServerInternals)._sharedCreds?.context?.setAllowPartialTrustChain?.();
 }
 
 /**
@@ -158,13 +161,16 @@ export function createTlsListener(
   listener.on("connection", (socket: Socket) => addresses.set(socket, addressOf(socket)));
   const reject = (socket: TLSSocket, reason: string): void => {
     // A destroyed socket has no address any more, so the address of the TCP socket below it was saved.
-    const below: unknown = Reflect.get(socket, "_parent");
-    const known = typeof below === "object" && below !== null ? addresses.get(below) : undefined;
-    onRejected?.(known ?? addressOf(socket), reason);
+    const tcpSocket: unknown = Reflect.get(socket, "_parent");
+    const savedAddress =
+      typeof tcpSocket === "object" && tcpSocket !== null ? addresses.get(tcpSocket) : undefined;
+    onRejected?.(savedAddress ?? addressOf(socket), reason);
     socket.destroy();
   };
-  // If clients need a certificate, OpenSSL checks the chain first. `findRejection` then checks a rejected chain again, and may
-  // still accept it. For an accepted chain, `keepAccepted` may still find a reason against it, which goes into `reasons`.
+  // If clients need a certificate, OpenSSL checks the chain first, but its verdict is not final:
+  // - If OpenSSL rejects the chain, `findRejection` verifies it again, and may still accept it.
+  // - If OpenSSL accepts the chain, `keepAccepted` saves it for the check of revocations. It may still return a reason to reject
+  //   the client, which waits in `reasons` until the event `secureConnection`.
   const needsCertificate =
     tls.options.requestCert === true && tls.options.rejectUnauthorized !== false;
   const reasons = new WeakMap<TLSSocket, string | null>();
@@ -219,10 +225,10 @@ export function admitClient<S extends SecureSocket & Duplex>(
   const result = checkClient === null ? null : checkClient(socket);
   if (result === null) onSocket(socket);
   else if (typeof result === "string") reject(socket, result);
-  else waitFor(result, deadlineMs, socket, onSocket, reject);
+  else admitAfterCheck(result, deadlineMs, socket, onSocket, reject);
 }
 
-function waitFor<S extends Duplex>(
+function admitAfterCheck<S extends Duplex>(
   result: Promise<string | null>,
   deadlineMs: number,
   socket: S,

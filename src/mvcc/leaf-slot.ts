@@ -1,4 +1,10 @@
-/** Reads and compacts the revisions of the key in one slot of a leaf of the index. */
+/**
+ * Reads and compacts the revisions of single keys in the index. The index is a B+tree, whose leaves have one slot for each key.
+ * A revision has two parts: `main` numbers the write, and `sub` the change within that write.
+ *
+ * The slot holds the key's newest revision. A key may also have a history with all its retained revisions, which is a list of
+ * generations, each from a creation of the key to its deletion. A key whose only revision is a put needs no history.
+ */
 import type { Key } from "../base/bytes.ts";
 import { compactGenerations, Generation, hasOnlyPut, versionAt } from "./key-index.ts";
 import type { Leaf } from "./tree-node.ts";
@@ -15,9 +21,10 @@ export function newestAt(leaf: Leaf, slot: number, key: Key): Version | null {
 
 /** The version of the key at (main, sub), with its record if that is cached; null if the key was absent or deleted. */
 export function slotVersionAt(leaf: Leaf, slot: number, main: number, sub: number): Version | null {
-  const newest = leaf.mains[slot] as number;
-  const sees = newest < main || (newest === main && (leaf.subs[slot] as number) <= sub);
-  if (sees) return leaf.isLive(slot) ? newestAt(leaf, slot, leaf.keyAt(slot)) : null;
+  const newestMain = leaf.mains[slot] as number;
+  const isNewestVisible =
+    newestMain < main || (newestMain === main && (leaf.subs[slot] as number) <= sub);
+  if (isNewestVisible) return leaf.isLive(slot) ? newestAt(leaf, slot, leaf.keyAt(slot)) : null;
   const history = leaf.historyAt(slot);
   return history === null ? null : versionAt(leaf.keyAt(slot), history, main, sub);
 }
@@ -28,20 +35,22 @@ export function revisionsAt(leaf: Leaf, slot: number): number {
   for (let generation = leaf.historyAt(slot); generation !== null; generation = generation.older) {
     count += generation.mains.length;
   }
+  // A key without a history has one revision.
   return Math.max(1, count);
 }
 
-/** Creates a generation (see `key-index.ts`) for a key whose only revision is a put, and which therefore has no history yet. */
+/** Creates a generation for a key whose only revision is a put, and which therefore has no history yet. */
 export function onlyPut(leaf: Leaf, slot: number): Generation {
   const generation = new Generation(leaf.createAt(slot), leaf.versionAt(slot), null);
   generation.append(leaf.mains[slot] as number, leaf.subs[slot] as number);
+  // A size of 0 means that the size of the record is not known.
   if (leaf.sizes[slot] !== 0) generation.addSize(leaf.sizes[slot] as number);
   return generation;
 }
 
 /**
  * Drops the revisions that a compaction at `main` removes from the slots [from, end). Keys that have no revision left are added
- * to `vanished`.
+ * to `vanished`. Keys that are left with a single put lose their history.
  */
 export function compactLeaf(
   leaf: Leaf,
@@ -53,9 +62,9 @@ export function compactLeaf(
   for (let slot = from; slot < end; slot++) {
     const history = leaf.historyAt(slot);
     if (history === null) continue;
-    const left = compactGenerations(history, main);
-    if (left === null) vanished.push(leaf.keyAt(slot));
-    else if (hasOnlyPut(left)) leaf.setOnly(slot, left.create, left.version);
+    const remaining = compactGenerations(history, main);
+    if (remaining === null) vanished.push(leaf.keyAt(slot));
+    else if (hasOnlyPut(remaining)) leaf.setOnly(slot, remaining.create, remaining.version);
   }
   leaf.dropEmptyHistories();
 }

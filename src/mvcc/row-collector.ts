@@ -27,10 +27,11 @@ const TURN_BYTES = 8 * PART_BYTES;
 
 export class RowCollector implements RowTarget {
   readonly #core: Core;
+  /** The revision at which the range is read. While it is pinned, no compaction removes the records that it needs. */
   readonly #position: Position;
   readonly #rows: RowFields;
-  /** Whether the query asks only for keys, so that each row is built from the index, without its record. */
-  readonly #isIndexed: boolean;
+  /** Whether the rows need no records. That is so if the query asks only for keys, and does not sort them by value. */
+  readonly #isBuiltFromIndex: boolean;
   readonly #keysOnly: boolean;
   /** Null until a row must be loaded. */
   #missing: MissingRows | null = null;
@@ -41,7 +42,7 @@ export class RowCollector implements RowTarget {
     this.#core = core;
     this.#position = position;
     this.#rows = rows;
-    this.#isIndexed = isIndexed(query);
+    this.#isBuiltFromIndex = isIndexed(query);
     this.#keysOnly = query.keysOnly;
   }
 
@@ -50,7 +51,10 @@ export class RowCollector implements RowTarget {
     return this.#missing === null;
   }
 
-  /** Adds the key in a slot of the index as the next row. `rows.place` reserves the row's bytes in the buffer `rows.open`. */
+  /**
+   * Adds the key in a slot of the index as the next row. `rows.extend` appends an empty row and returns its number. `rows.place`
+   * reserves that row's bytes in the buffer `rows.open`, and returns their offset.
+   */
   select(
     leaf: Leaf,
     slot: number,
@@ -61,7 +65,7 @@ export class RowCollector implements RowTarget {
     cached: CachedRecord | null,
   ): void {
     const rows = this.#rows;
-    if (this.#isIndexed) {
+    if (this.#isBuiltFromIndex) {
       const keySize = leaf.keys.sizeAt(slot);
       const at = rows.place(rows.extend(), headSize(keySize, create, main, version));
       const keyAt = writeHeadAround(rows.open, at, keySize, create, main, version);
@@ -79,7 +83,7 @@ export class RowCollector implements RowTarget {
   /** Like `select`, for a row that was sorted first. */
   add({ key, main, sub, create, version, record }: SelectedRow): void {
     const rows = this.#rows;
-    if (this.#isIndexed) {
+    if (this.#isBuiltFromIndex) {
       rows.copy(rows.extend(), encodeRecord({ key, create, mod: main, version, lease: 0n }, EMPTY));
     } else if (record !== null) {
       rows.copy(rows.extend(), this.#keysOnly ? withoutValue(record) : record);
@@ -93,10 +97,10 @@ export class RowCollector implements RowTarget {
   async addAll(sorted: readonly SelectedRow[]): Promise<void> {
     const rows = this.#rows;
     rows.throwIfReleased();
-    let until = TURN_BYTES;
+    let yieldAtBytes = TURN_BYTES;
     for (const row of sorted) {
-      if (rows.bytes > until || (rows.count + 1) % STEP_SLOTS === 0) {
-        until = rows.bytes + TURN_BYTES;
+      if (rows.bytes > yieldAtBytes || (rows.count + 1) % STEP_SLOTS === 0) {
+        yieldAtBytes = rows.bytes + TURN_BYTES;
         await this.turn();
       }
       this.add(row);
@@ -148,14 +152,14 @@ export class RowCollector implements RowTarget {
   /** Loads the rows in batches. The next batches are read while the rows of the current batch are added. */
   async #loadMany(ordered: MissingRows): Promise<void> {
     const rows = this.#rows;
-    const ahead: Promise<StoredFields>[] = [];
+    const runningLoads: Promise<StoredFields>[] = [];
     for (let from = 0, nextLoadFrom = 0; from < ordered.count; from += LOAD_ROWS_MAX) {
       if (from > 0) await this.turn();
-      while (nextLoadFrom < ordered.count && ahead.length <= LOADS_AHEAD) {
-        ahead.push(this.#loadFields(ordered, nextLoadFrom));
+      while (nextLoadFrom < ordered.count && runningLoads.length <= LOADS_AHEAD) {
+        runningLoads.push(this.#loadFields(ordered, nextLoadFrom));
         nextLoadFrom += LOAD_ROWS_MAX;
       }
-      const { order, parts } = (await ahead.shift()) as StoredFields;
+      const { order, parts } = (await runningLoads.shift()) as StoredFields;
       // The records arrive sorted by revision. `order` has the place of each in the batch, which leads to its row number.
       const rowNumbers = new Uint32Array(order.length);
       for (let at = 0; at < order.length; at++) {

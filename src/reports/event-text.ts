@@ -10,12 +10,12 @@ import { size } from "../base/columns.ts";
 import { span } from "../base/time-text.ts";
 import type { EventSeverity, ShownEvent } from "./events-report.ts";
 
-type Facts = Omit<ShownEvent, "severity" | "text">;
+type EventFacts = Omit<ShownEvent, "severity" | "text">;
 
 interface Description {
-  readonly text: (event: Facts) => string;
+  readonly text: (event: EventFacts) => string;
   /** `electionMs` is the member's election timeout: a longer delay can cost the cluster its leader. */
-  readonly severity: (event: Facts, electionMs: number) => EventSeverity;
+  readonly severity: (event: EventFacts, electionMs: number) => EventSeverity;
 }
 
 /** What a call does in each phase of node/stats/request-trace.ts. */
@@ -39,7 +39,7 @@ const STORE_DELAY_TOLERANCE = 10;
 const info = (): EventSeverity => "info";
 const warning = (): EventSeverity => "warning";
 
-function byDelay(ms: number, electionMs: number): EventSeverity {
+function severityOfDelay(ms: number, electionMs: number): EventSeverity {
   if (ms >= electionMs) return "problem";
   return ms >= electionMs / 2 ? "warning" : "info";
 }
@@ -48,14 +48,14 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
   start: {
     text: (event) => {
       const { version, lastSeenUnixMs, unixMs } = event;
-      const seen =
+      const downtime =
         lastSeenUnixMs === 0
           ? ""
           : `, ${span(unixMs - lastSeenUnixMs)} after it was last known to run`;
-      const how = byCause<"start">(event, {
+      const how = textByCause<"start">(event, {
         first: "for the first time",
         clean: "after a shutdown",
-        unclean: `after a crash, a kill, or a power cut${seen}`,
+        unclean: `after a crash, a kill, or a power cut${downtime}`,
       });
       return `Started Quorate ${version} ${how}`;
     },
@@ -66,15 +66,15 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     text: (event) => {
       const { cause, peer, term, totalMs } = event;
       // A member that has learned of the election afterward does not know how long it took.
-      const isKnown = cause !== "deposed" && cause !== "unknown";
-      const after = isKnown ? ` after ${span(totalMs)} without a leader` : "";
-      return `${peer} was elected in term ${term}${after}: ${lossText(event)}`;
+      const isDurationKnown = cause !== "deposed" && cause !== "unknown";
+      const after = isDurationKnown ? ` after ${span(totalMs)} without a leader` : "";
+      return `${peer} was elected in term ${term}${after}: ${leaderLossText(event)}`;
     },
     severity: ({ cause }) =>
       ["transfer", "start", "unknown"].includes(cause) ? "info" : "warning",
   },
   noLeader: {
-    text: (event) => `No leader${lasted(event)}: ${lossText(event)}`,
+    text: (event) => `No leader${lasted(event)}: ${leaderLossText(event)}`,
     // The first member of a cluster waits for the others.
     severity: ({ cause, isOngoing }) => (cause === "start" && !isOngoing ? "info" : "problem"),
   },
@@ -86,19 +86,19 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
   slowDisk: {
     text: (event) => {
       const { count, worstMs } = event;
-      const target = byCause<"slowDisk">(event, { wal: "the WAL", store: "the store" });
+      const target = textByCause<"slowDisk">(event, { wal: "the WAL", store: "the store" });
       if (count === 0) return `A write to ${target} had not ended after ${span(worstMs)}`;
       if (count === 1) return `A write to ${target} took ${span(worstMs)}`;
       return `${count} slow writes to ${target}${within(event)}, the longest ${span(worstMs)}`;
     },
     severity: ({ cause, worstMs }, electionMs) =>
-      byDelay(cause === "wal" ? worstMs : worstMs / STORE_DELAY_TOLERANCE, electionMs),
+      severityOfDelay(cause === "wal" ? worstMs : worstMs / STORE_DELAY_TOLERANCE, electionMs),
   },
   stall: {
     text: (event) => {
       const { count, worstMs } = event;
       const often = count > 1 ? `${count} times${within(event)}, for up to` : "for";
-      const why = byCause<"stall">(event, {
+      const why = textByCause<"stall">(event, {
         busy: "it was busy",
         disk: "it waited for the disk",
         throttled: "the CPU limit throttled it",
@@ -107,7 +107,7 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
       });
       return `The event loop stalled ${often} ${span(worstMs)}: ${why}`;
     },
-    severity: ({ worstMs }, electionMs) => byDelay(worstMs, electionMs),
+    severity: ({ worstMs }, electionMs) => severityOfDelay(worstMs, electionMs),
   },
   cpuThrottled: {
     text: (event) =>
@@ -116,7 +116,7 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
   },
   memoryPressure: {
     text: (event) =>
-      byCause<"memoryPressure">(event, {
+      textByCause<"memoryPressure">(event, {
         limit: `Used up to ${size(event.bytes)} of the memory limit of ${size(event.limitBytes)}`,
         reclaim: `Waited ${span(event.totalMs)} for memory${within(event)}`,
       }),
@@ -129,16 +129,17 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
       totalMs / count >= electionMs / 10 ? "warning" : "info",
   },
   peerUnreachable: {
-    text: (event) =>
-      `No link to ${event.peer}${lasted(event)}: ${byCause<"peerUnreachable">(event, {
+    text: (event) => {
+      const { peer, reason } = event;
+      const why = textByCause<"peerUnreachable">(event, {
         gone: "nothing listens at its address",
-        silent: event.reason
-          ? `its certificate is rejected (${event.reason})`
-          : "it does not answer",
-        rejecting: `it rejects this member${event.reason && ` (it says of this member: ${event.reason})`}`,
+        silent: reason ? `its certificate is rejected (${reason})` : "it does not answer",
+        rejecting: `it rejects this member${reason && ` (it says of this member: ${reason})`}`,
         dnsFailing: "DNS does not answer for its name",
         unknownName: "DNS does not know its name",
-      })}`,
+      });
+      return `No link to ${peer}${lasted(event)}: ${why}`;
+    },
     severity: warning,
   },
   failedCalls: {
@@ -160,15 +161,17 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     severity: ({ worstMs }, electionMs) => (worstMs >= electionMs ? "warning" : "info"),
   },
   rejectedConnections: {
-    text: (event) =>
-      `Rejected ${event.count} ${event.count === 1 ? "connection" : "connections"}${event.address && ` from ${event.address}`}${within(event)}: ${byCause<"rejectedConnections">(
-        event,
-        {
-          limit: "too many were open",
-          clientTls: "TLS failed on the port for clients",
-          peerTls: "TLS failed on the port for peers",
-        },
-      )}${event.reason && `: ${event.reason}`}`,
+    text: (event) => {
+      const { count, address, reason } = event;
+      const noun = count === 1 ? "connection" : "connections";
+      const from = address && ` from ${address}`;
+      const why = textByCause<"rejectedConnections">(event, {
+        limit: "too many were open",
+        clientTls: "TLS failed on the port for clients",
+        peerTls: "TLS failed on the port for peers",
+      });
+      return `Rejected ${count} ${noun}${from}${within(event)}: ${why}${reason && `: ${reason}`}`;
+    },
     severity: ({ cause, reason }) => (cause === "clientTls" && reason === "" ? "info" : "warning"),
   },
   heavyCaller: {
@@ -198,16 +201,16 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     text: ({ cause }) => `Replaced its data with a peer's snapshot, because it was ${cause}`,
     severity: ({ cause }) => (cause === "behind" ? "info" : "warning"),
   },
-  damageFound: { text: ownStandingText, severity: () => "problem" },
-  invalidTlsFiles: { text: ownStandingText, severity: warning },
-  backlog: { text: ownStandingText, severity: warning },
-  stuckClient: { text: ownStandingText, severity: warning },
+  damageFound: { text: ownLastingStateText, severity: () => "problem" },
+  invalidTlsFiles: { text: ownLastingStateText, severity: warning },
+  backlog: { text: ownLastingStateText, severity: warning },
+  stuckClient: { text: ownLastingStateText, severity: warning },
   following: {
-    text: ownStandingText,
+    text: ownLastingStateText,
     severity: ({ cause }) => (cause === "behind" ? "warning" : "problem"),
   },
   secondWriter: {
-    text: ownStandingText,
+    text: ownLastingStateText,
     severity: ({ cause }) => (cause === "writes" ? "problem" : "warning"),
   },
   leaseEnded: {
@@ -219,7 +222,7 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
   },
 };
 
-export function eventText(event: Facts): string {
+export function eventText(event: EventFacts): string {
   const { kind, cause, count } = event;
   const name = cause === "" ? kind : `${kind} (${cause})`;
   if (event.isSummary)
@@ -227,7 +230,7 @@ export function eventText(event: Facts): string {
   return `${descriptionOf(kind)?.text(event) ?? name}.`;
 }
 
-export function severityOf(event: Facts, electionMs: number): EventSeverity {
+export function severityOf(event: EventFacts, electionMs: number): EventSeverity {
   return descriptionOf(event.kind)?.severity(event, electionMs) ?? "info";
 }
 
@@ -248,7 +251,7 @@ export function errorText(cause: string): string {
  * Returns the text for an event that is a lasting ("standing") state, such as a backlog. `subject` names the member, or the
  * cluster if the state is the cluster's.
  */
-export function standingText(subject: string, event: Facts, isOngoing: boolean): string {
+export function standingText(subject: string, event: EventFacts, isOngoing: boolean): string {
   const time = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
   return `${subject} ${stateText(event, isOngoing)}. That ${time}`;
 }
@@ -257,11 +260,11 @@ export function standingText(subject: string, event: Facts, isOngoing: boolean):
  * Whether the event is about the whole cluster, namely its relation to another cluster. Only the leader records such an event,
  * but that does not mean that the leader is at fault.
  */
-export function isOfCluster({ kind }: Facts): boolean {
+export function isOfCluster({ kind }: EventFacts): boolean {
   return kind === "following" || kind === "secondWriter";
 }
 
-function stateText(event: Facts, isOngoing: boolean): string {
+function stateText(event: EventFacts, isOngoing: boolean): string {
   const [is, has, cannot] = isOngoing ? ["is", "has", "cannot"] : ["was", "had", "could not"];
   const count = event.count.toLocaleString("en-US");
   const budget = (what: string): string =>
@@ -273,7 +276,7 @@ function stateText(event: Facts, isOngoing: boolean): string {
     case "invalidTlsFiles":
       return `${cannot} load its changed TLS files for ${event.cause}s`;
     case "backlog":
-      return byCause<"backlog">(event, {
+      return textByCause<"backlog">(event, {
         proposals: budget("writes in progress"),
         storeBuffer: budget("writes waiting for its store"),
         responses: budget("responses in progress"),
@@ -283,13 +286,13 @@ function stateText(event: Facts, isOngoing: boolean): string {
       });
     case "stuckClient": {
       const client = `${has} a client${event.address && ` (${callerText(event)})`}`;
-      return byCause<"stuckClient">(event, {
+      return textByCause<"stuckClient">(event, {
         streams: `${client} whose connection ${is} at its limit of ${count} open calls, so further calls wait`,
         futureRevision: `${client} whose watch begins ${count} revisions in the future and misses the changes before, as after a restore`,
       });
     }
     case "following":
-      return byCause<"following">(event, {
+      return textByCause<"following">(event, {
         unreadable: `${is} copying nothing, because it ${cannot} read the cluster that it follows`,
         outrun: `${is} copying nothing, because the cluster that it follows no longer has the next changes`,
         replaced: `${is} following a cluster from which another one has taken over`,
@@ -298,7 +301,7 @@ function stateText(event: Facts, isOngoing: boolean): string {
         diverged: `${has} stopped following the other cluster, because their data has diverged`,
       });
     case "secondWriter":
-      return byCause<"secondWriter">(event, {
+      return textByCause<"secondWriter">(event, {
         writes: `${is} accepting writes, and so ${is} another cluster with the same history`,
         refused: `${unsure}, because that cluster rejects the question`,
         unreachable: `${unsure}, because that cluster does not answer`,
@@ -308,7 +311,7 @@ function stateText(event: Facts, isOngoing: boolean): string {
   }
 }
 
-function ownStandingText(event: Facts): string {
+function ownLastingStateText(event: EventFacts): string {
   return standingText(isOfCluster(event) ? "This cluster" : "This member", event, event.isOngoing);
 }
 
@@ -317,16 +320,16 @@ function descriptionOf(kind: string): Description | undefined {
 }
 
 /** Returns the text for the cause of the event, or the name of the cause if it is unknown. */
-function byCause<Kind extends EventKind>(
-  { cause }: Facts,
+function textByCause<Kind extends EventKind>(
+  { cause }: EventFacts,
   texts: Readonly<Record<EventCauses[Kind], string>>,
 ): string {
   return Object.hasOwn(texts, cause) ? texts[cause as EventCauses[Kind]] : cause;
 }
 
-function lossText(event: Facts): string {
+function leaderLossText(event: EventFacts): string {
   const former = event.formerLeader;
-  return byCause<"election">(event, {
+  return textByCause<"election">(event, {
     transfer: `${former} transferred the leadership`,
     leaderGone: `the process of ${former} was gone`,
     leaderSilent: `${former} was silent`,
@@ -338,23 +341,23 @@ function lossText(event: Facts): string {
   });
 }
 
-function alarmText({ cause, peer }: Facts): string {
+function alarmText({ cause, peer }: EventFacts): string {
   if (cause === "freeze") return "The freeze for a switch to another cluster";
   return `The alarm ${cause.toUpperCase()}${peer === "" ? "" : ` of ${peer}`}`;
 }
 
-export function callText(event: Facts): string {
+export function callText(event: EventFacts): string {
   return event.address === "" ? event.method : `${event.method} from ${callerText(event)}`;
 }
 
-function callerText({ address, user }: Facts): string {
+function callerText({ address, user }: EventFacts): string {
   return user === "" ? address : `${user} at ${address}`;
 }
 
-function lasted({ durationMs, isOngoing }: Facts): string {
+function lasted({ durationMs, isOngoing }: EventFacts): string {
   return durationMs === 0 ? "" : ` for ${span(durationMs)}${isOngoing ? " so far" : ""}`;
 }
 
-function within({ durationMs }: Facts): string {
+function within({ durationMs }: EventFacts): string {
   return durationMs < 1000 ? "" : ` in ${span(durationMs)}`;
 }

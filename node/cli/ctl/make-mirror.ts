@@ -34,13 +34,14 @@ const MIRROR_FLAGS = {
 type MirrorContext = Context<typeof MIRROR_FLAGS>;
 
 /** The number of concurrent puts while the existing keys are copied. */
-const PARALLEL = 32;
+const CONCURRENT_COPIES = 32;
+/** How often the number of writes so far is printed. */
 const REPORT_MS = 30_000;
 
 /** Opens a client for the destination with the --dest-* flags. The source's credentials are never sent to the destination. */
 function openDestination({ flags, input }: MirrorContext, endpoint: string): Promise<Client> {
   const fileOf = (path: string): string | null => (path === "" ? null : path);
-  const own = {
+  const destinationFlags = {
     cacert: fileOf(flags["dest-cacert"]),
     cert: fileOf(flags["dest-cert"]),
     key: fileOf(flags["dest-key"]),
@@ -52,7 +53,7 @@ function openDestination({ flags, input }: MirrorContext, endpoint: string): Pro
     "auth-jwt-token": "",
   };
   const askPassword = (): Promise<string> => input.password("Destination Password: ");
-  return openClient({ ...flags, ...own }, [endpoint], askPassword);
+  return openClient({ ...flags, ...destinationFlags }, [endpoint], askPassword);
 }
 
 function* chunksOf<T>(items: readonly T[], size: number): Generator<readonly T[]> {
@@ -68,11 +69,13 @@ class Mirror {
   readonly #destinationPrefix: Buffer;
 
   constructor(ctl: MirrorContext, source: Client, destination: Client) {
-    const { prefix, "dest-prefix": given, "no-dest-prefix": isRemoved } = ctl.flags;
+    const { prefix, "dest-prefix": newPrefix, "no-dest-prefix": isPrefixRemoved } = ctl.flags;
     this.#ctl = ctl;
     this.#source = source;
     this.#destination = destination;
-    this.#destinationPrefix = Buffer.from(given !== "" || isRemoved ? given : prefix);
+    // With --no-dest-prefix, `newPrefix` is empty.
+    const isPrefixReplaced = newPrefix !== "" || isPrefixRemoved;
+    this.#destinationPrefix = Buffer.from(isPrefixReplaced ? newPrefix : prefix);
   }
 
   /** Copies the existing keys, and returns the revision at which they were read. */
@@ -80,9 +83,11 @@ class Mirror {
     const { flags, unlimited } = this.#ctl;
     let revision = 0;
     for await (const page of this.#source.kv.pages({ prefix: flags.prefix })) {
-      for (const rows of chunksOf(page.rows, PARALLEL)) {
+      for (const rows of chunksOf(page.rows, CONCURRENT_COPIES)) {
         const { kv } = this.#destination;
-        await Promise.all(rows.map((row) => kv.put(this.#keyOf(row.key), row.value, unlimited)));
+        await Promise.all(
+          rows.map((row) => kv.put(this.#destinationKeyOf(row.key), row.value, unlimited)),
+        );
         this.written += rows.length;
       }
       ({ revision } = page);
@@ -97,20 +102,20 @@ class Mirror {
   async copyChanges(fromRevision: number): Promise<void> {
     const { flags, io } = this.#ctl;
     const watch = this.#source.watch({ prefix: flags.prefix }, { fromRevision, signal: io.signal });
-    let next = fromRevision;
+    let resumeRevision = fromRevision;
     try {
       for await (const batch of watch) {
         for (const [revision, events] of Map.groupBy(batch.events, ({ row }) => row.modRevision)) {
-          next = revision;
+          resumeRevision = revision;
           await this.#write(events);
         }
-        next = batch.nextRevision;
+        resumeRevision = batch.nextRevision;
       }
     } catch (thrown) {
       this.#ctl.warn(
         thrown instanceof CompactedError
-          ? `The source has compacted revision ${next}. Delete the mirrored keys in the destination, and start again without --rev.`
-          : `The destination has every change before revision ${next}. To continue, add --rev=${next}.`,
+          ? `The source has compacted revision ${resumeRevision}. Delete the mirrored keys in the destination, and start again without --rev.`
+          : `The destination has every change before revision ${resumeRevision}. To continue, add --rev=${resumeRevision}.`,
       );
       throw thrown;
     }
@@ -122,7 +127,9 @@ class Mirror {
     const limit = flags["max-txn-ops"];
     for (const chunk of chunksOf(events, limit > 0 ? limit : events.length)) {
       const ops = chunk.map(({ kind, row }) =>
-        kind === "put" ? op.put(this.#keyOf(row.key), row.value) : op.delete(this.#keyOf(row.key)),
+        kind === "put"
+          ? op.put(this.#destinationKeyOf(row.key), row.value)
+          : op.delete(this.#destinationKeyOf(row.key)),
       );
       await this.#destination.kv
         .txn()
@@ -132,9 +139,9 @@ class Mirror {
     }
   }
 
-  #keyOf(key: Uint8Array): Buffer {
-    const rest = key.subarray(Buffer.byteLength(this.#ctl.flags.prefix));
-    return Buffer.concat([this.#destinationPrefix, rest]);
+  #destinationKeyOf(key: Uint8Array): Buffer {
+    const afterPrefix = key.subarray(Buffer.byteLength(this.#ctl.flags.prefix));
+    return Buffer.concat([this.#destinationPrefix, afterPrefix]);
   }
 }
 
@@ -159,7 +166,8 @@ export const MAKE_MIRROR_COMMAND = command({
     const mirror = new Mirror(ctl, await ctl.client(), destination);
     const timer = setInterval(() => ctl.print(`${mirror.written}\n`), REPORT_MS).unref();
     try {
-      await mirror.copyChanges(flags.rev > 1 ? flags.rev : (await mirror.copyKeys()) + 1);
+      const fromRevision = flags.rev > 1 ? flags.rev : (await mirror.copyKeys()) + 1;
+      await mirror.copyChanges(fromRevision);
     } finally {
       clearInterval(timer);
     }

@@ -1,7 +1,9 @@
 /**
- * Uses the data directory of a stopped member as the data of a new cluster's first member. The directory can also be a copy from
- * a running member, if the copy is from a single moment, as a volume snapshot is. Such a copy is the same as what a power cut
- * leaves. The source is never changed. Within one file system, large files are linked instead of copied.
+ * Lets `quorate snapshot restore` start from a data directory instead of a snapshot file. The data of a stopped member becomes
+ * the data of a new cluster's first member. The directory can also be a copy from a running member, if the copy is from a single
+ * moment, as a volume snapshot is. Such a copy is the same as what a power cut leaves.
+ *
+ * The source is never changed. Within one file system, large files are linked instead of copied.
  */
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
@@ -21,6 +23,7 @@ import type { MemberSource } from "./build-member.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 
 export class DirectorySource implements MemberSource {
+  /** Identifies the source's data. The IDs of the new cluster and its member are derived from it. */
   readonly digest: Buffer;
   readonly storeFormat: StoreFormat;
   readonly #dataDir: DataDir;
@@ -38,7 +41,7 @@ export class DirectorySource implements MemberSource {
     const dataDir = new DataDir(path, null);
     refuseUnfinishedRestore(dataDir);
     dataDir.checkFormat();
-    assertWhole(dataDir);
+    throwIfIncomplete(dataDir);
     const lock = await takeLock(dataDir);
     try {
       return new DirectorySource(dataDir, io, config, () => lock.close());
@@ -68,6 +71,7 @@ export class DirectorySource implements MemberSource {
       .digest();
   }
 
+  /** Creates the new store in `path`. `bump` is added to its last revision. */
   async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
     const [member, another] = members;
     if (member === undefined || another !== undefined) {
@@ -79,6 +83,7 @@ export class DirectorySource implements MemberSource {
     await mkdir(path, { mode: 0o700 });
     await copyStore(this.#dataDir.storePath(), path);
     const { options, failed } = quietOptions(this.#config);
+    // `failed` rejects if the store fails to read or write in the background.
     await Promise.race([this.#convertCopy(options, path, member, bump), failed]);
   }
 
@@ -114,7 +119,7 @@ export class DirectorySource implements MemberSource {
   }
 }
 
-function assertWhole(dataDir: DataDir): void {
+function throwIfIncomplete(dataDir: DataDir): void {
   const { root } = dataDir;
   if (!dataDir.hasMember) {
     throw new QuorateError(

@@ -1,4 +1,7 @@
-/** Results on standard output in one of three formats, and progress on standard error. */
+/**
+ * The output of the commands that work on files, such as `quorate snapshot status`: results on standard output in one of three
+ * formats, and progress on standard error.
+ */
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { CLEAR_LINE, type CommandIo } from "../base/command-io.ts";
@@ -48,41 +51,42 @@ export function printResult(io: CommandIo, format: Format, { header, rows, json 
 export class Progress implements Disposable {
   readonly #io: CommandIo;
   readonly #label: string;
-  #total: number;
-  #done = 0;
-  #shownAt = 0;
-  #shown = false;
+  #totalBytes: number;
+  #doneBytes = 0;
+  #shownAtMs = 0;
+  #isLineShown = false;
 
   /** `total` in bytes. */
   constructor(io: CommandIo, label: string, total: number) {
     this.#io = io;
     this.#label = label;
-    this.#total = total;
+    this.#totalBytes = total;
   }
 
   /** Sets the total bytes, for an operation that learns its size after it has begun. */
   expect(total: number): void {
-    this.#total = total;
+    this.#totalBytes = total;
   }
 
   /** Adds processed bytes. Throws if the command was aborted. */
   add(bytes: number): void {
     this.#io.signal.throwIfAborted();
-    this.#done += bytes;
+    this.#doneBytes += bytes;
     const now = performance.now();
-    if (!this.#io.isTerminal || now - this.#shownAt < SHOWN_EVERY_MS) return;
-    this.#shownAt = now;
-    this.#shown = true;
-    const percent = Math.min(100, Math.floor((this.#done / Math.max(1, this.#total)) * 100));
-    const text = `${this.#label}: ${sizeText(this.#done)} of ${sizeText(this.#total)}, ${percent} %`;
+    if (!this.#io.isTerminal || now - this.#shownAtMs < SHOWN_EVERY_MS) return;
+    this.#shownAtMs = now;
+    this.#isLineShown = true;
+    const doneShare = this.#doneBytes / Math.max(1, this.#totalBytes);
+    const percent = Math.min(100, Math.floor(doneShare * 100));
+    const text = `${this.#label}: ${sizeText(this.#doneBytes)} of ${sizeText(this.#totalBytes)}, ${percent} %`;
     // The text is cut to the terminal's width. If it wrapped, only its last line could be cleared.
     const columns = columnsOf(this.#io.stderr) ?? Number.POSITIVE_INFINITY;
     this.#io.stderr.write(CLEAR_LINE + text.slice(0, columns - 1));
   }
 
   [Symbol.dispose](): void {
-    if (this.#shown) this.#io.stderr.write(CLEAR_LINE);
-    this.#shown = false;
+    if (this.#isLineShown) this.#io.stderr.write(CLEAR_LINE);
+    this.#isLineShown = false;
   }
 }
 

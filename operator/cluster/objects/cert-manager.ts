@@ -6,7 +6,10 @@ import { clusterNames } from "../model/names.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { owned } from "./owned.ts";
 
-function keyOf({ privateKey }: DefaultedCertManagerSpec): { algorithm: string; size: number } {
+function keyParametersOf({ privateKey }: DefaultedCertManagerSpec): {
+  algorithm: string;
+  size: number;
+} {
   const { algorithm, size } = privateKey ?? { algorithm: "ECDSA" };
   return { algorithm, size: size ?? (algorithm === "RSA" ? 2_048 : 256) };
 }
@@ -23,14 +26,15 @@ export function buildCertificates(view: ClusterView): AppliedObject[] {
     [serverTls, view.spec.tls?.client.issuer.certManager],
     [peerTls, view.spec.tls?.peer.issuer.certManager],
   ]);
-  return managedCertificatesOf(view).flatMap(({ secret, names, from }) => {
-    const issuer = issuers.get(secret);
-    if (issuer === undefined || from === null) return [];
+  return managedCertificatesOf(view).flatMap((certificate) => {
+    const { secret: mountedSecret, names, from: issuedSecret } = certificate;
+    const issuer = issuers.get(mountedSecret);
+    if (issuer === undefined || issuedSecret === null) return [];
     const { commonName, organizations, duration, renewBefore } = issuer;
     return [
-      owned(cluster, CERTIFICATE, from, {
+      owned(cluster, CERTIFICATE, issuedSecret, {
         spec: {
-          secretName: from,
+          secretName: issuedSecret,
           ...(commonName === undefined ? {} : { commonName }),
           ...(organizations === undefined ? {} : { subject: { organizations } }),
           ...(duration === undefined ? {} : { duration }),
@@ -38,7 +42,7 @@ export function buildCertificates(view: ClusterView): AppliedObject[] {
           dnsNames: names.filter((name) => !isAddress(name)),
           ipAddresses: names.filter(isAddress),
           usages: ["server auth", "client auth"],
-          privateKey: { ...keyOf(issuer), rotationPolicy: "Always" },
+          privateKey: { ...keyParametersOf(issuer), rotationPolicy: "Always" },
           issuerRef: {
             name: issuer.issuerRef.name,
             kind: issuer.issuerRef.kind,

@@ -16,14 +16,16 @@ export function buildPeerService(
   { peerService = {} }: Pick<DefaultedClusterSpec, "peerService"> = {},
 ): AppliedObject {
   const { name } = cluster.metadata;
-  const own = {
+  const operatorSpec = {
     type: "ClusterIP",
     clusterIP: "None",
     publishNotReadyAddresses: true,
     selector: selectorOf(name),
     ports: [port("client", CLIENT_PORT), port("peer", PEER_PORT), port("probe", PROBE_PORT)],
   };
-  const spec = overlayService(own, peerService.spec, Object.keys(own));
+  // The user's spec may add fields, but not change these.
+  const protectedFields = Object.keys(operatorSpec);
+  const spec = overlayService(operatorSpec, peerService.spec, protectedFields);
   return owned(cluster, SERVICE, clusterNames(name).peerService, { spec }, peerService);
 }
 
@@ -33,12 +35,13 @@ export function buildClientService(
 ): AppliedObject {
   const { name } = cluster.metadata;
   const { type, trafficDistribution } = clientService;
-  const own = {
+  const operatorSpec = {
     type,
     selector: selectorOf(name),
     ports: [port("client", CLIENT_PORT)],
     ...(trafficDistribution === undefined ? {} : { trafficDistribution }),
   };
-  const spec = overlayService(own, clientService.spec, ["type", "selector"]);
+  const protectedFields = ["type", "selector"];
+  const spec = overlayService(operatorSpec, clientService.spec, protectedFields);
   return owned(cluster, SERVICE, clusterNames(name).clientService, { spec }, clientService);
 }

@@ -1,6 +1,12 @@
 /**
- * Handles the alarm CORRUPT. The alarm may name the wrong member, so the hashes of all members' histories are compared at one
- * revision. A member that differs from the majority is divergent, and is replaced.
+ * Plans the operation RepairCorruption, which handles the alarm CORRUPT. The alarm may name the wrong member, so the hashes of
+ * all members' key histories are compared at one revision. A member that differs from the majority is divergent, and is replaced.
+ *
+ * The journal shows these steps:
+ *
+ * - Compare: picks a revision that all members have reached, and compares their hashes at that revision.
+ * - Choose: starts over with a new revision, because the hashes at the last one could not be compared.
+ * - Acquit: clears the alarms that name healthy members, so that the divergent member can be removed.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isFreeze } from "../model/freeze.ts";
@@ -30,27 +36,28 @@ export function corruptAlarms(view: ClusterView): readonly RaisedAlarm[] {
 export function planCorruptionRepairStart(view: ClusterView): Action | null {
   if (corruptAlarms(view).length === 0) return null;
   if (isReplacementManual(view)) return null;
-  if (planReplacementStart(view) !== null || isUndecided(view)) return null;
+  if (planReplacementStart(view) !== null || recentlyFoundNoMajority(view)) return null;
   return begin(view, { type: "RepairCorruption", step: "Compare", revision: null });
 }
 
 /** Whether a recent comparison found no majority, and the members have not changed since. Then the administrator must decide. */
-function isUndecided({ journal: { history }, observed }: ClusterView): boolean {
+function recentlyFoundNoMajority({ journal: { history }, observed }: ClusterView): boolean {
+  // This history is the journal's list of finished operations.
   const at = history.findLastIndex(({ type }) => type === "RepairCorruption");
-  const last = history[at];
-  if (last?.outcome !== "Failed") return false;
-  const later = history.slice(at + 1);
-  const haveMembersChanged = later.some(
+  const lastRepair = history[at];
+  if (lastRepair?.outcome !== "Failed") return false;
+  const laterOperations = history.slice(at + 1);
+  const haveMembersChanged = laterOperations.some(
     (each) => each.outcome === "Done" && hasTrait(each, "changesMembers"),
   );
-  return !haveMembersChanged && observed.now - Date.parse(last.finishedAt) < RETRY_MS;
+  return !haveMembersChanged && observed.now - Date.parse(lastRepair.finishedAt) < RETRY_MS;
 }
 
-/** What the administrator must do about divergent members; null if nothing. */
+/** Returns the message for the cluster's status if the alarm remains and the last repair has failed. Otherwise returns null. */
 export function corruptionRefusal(view: ClusterView): string | null {
   if (corruptAlarms(view).length === 0) return null;
-  const last = view.journal.history.findLast(({ type }) => type === "RepairCorruption");
-  return last?.outcome === "Failed" ? last.message : null;
+  const lastRepair = view.journal.history.findLast(({ type }) => type === "RepairCorruption");
+  return lastRepair?.outcome === "Failed" ? lastRepair.message : null;
 }
 
 export function planCorruptionRepairStep(
@@ -60,9 +67,9 @@ export function planCorruptionRepairStep(
   if (!view.observed.alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
   // The operation may have cleared the alarms itself (see `planDivergentMember`). It then continues until the divergent member
   // has left the member list.
-  const mayDivergentRemain =
+  const mayDivergentStillBeMember =
     view.memberList === null || isMember(view, operation.divergentId ?? null);
-  if (corruptAlarms(view).length === 0 && !mayDivergentRemain)
+  if (corruptAlarms(view).length === 0 && !mayDivergentStillBeMember)
     return finish(view, "Done", "all members have the same history");
   if (planReplacementStart(view) !== null)
     return finish(view, "Abandoned", "a member that has lost its data must be replaced first");
@@ -132,8 +139,11 @@ function compareHistories(
 }
 
 /**
- * Replaces the divergent member, after clearing any alarm that prevents this. A member that a CORRUPT alarm names stops serving
- * reads. So if the alarm names a healthy member, the divergent member is recorded in the journal, and then the alarm is cleared.
+ * Replaces the divergent member as soon as the other members form a healthy quorum without it.
+ *
+ * A member that a CORRUPT alarm names stops serving reads. So an alarm that wrongly names a member of the majority can prevent
+ * that quorum, and must be cleared first. The divergent member is recorded in the journal before that, because the repair must
+ * continue even if no alarm is left.
  */
 function planDivergentMember(
   view: ClusterView,
@@ -157,8 +167,9 @@ function planDivergentMember(
 }
 
 /**
- * Returns how the repair is interrupted. Once a divergent member is recorded, the repair yields only to an outage. The alarms
- * that named other members are cleared then, so only the operation knows which member is divergent.
+ * Returns what may interrupt the repair. At first, any other work may, because the alarm will start the repair again. Once a
+ * divergent member is recorded, alarms are being cleared, and only this operation knows about that member. From then on, only an
+ * outage interrupts the repair.
  */
 export function exitOfCorruptionRepair(
   _view: ClusterView,

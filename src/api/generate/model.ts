@@ -1,4 +1,4 @@
-/** The parsed form of `.proto` files. */
+/** The parsed form of `.proto` files, from which `npm run generate` writes the TypeScript codecs in `src/api/gen`. */
 
 export const SCALARS = ["bool", "bytes", "string", "int32", "uint32", "int64", "uint64"] as const;
 export type Scalar = (typeof SCALARS)[number];
@@ -76,7 +76,7 @@ export function camel(name: string): string {
   return joined.charAt(0).toLowerCase() + joined.slice(1);
 }
 
-/** `NOT_EQUAL` -> `notEqual`. */
+/** Converts a name in upper case, such as that of an enum value: `NOT_EQUAL` -> `notEqual`. */
 export function camelUpper(name: string): string {
   return camel(name.toLowerCase());
 }

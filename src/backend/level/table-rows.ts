@@ -1,6 +1,7 @@
 /**
- * Iterates over a range of records, first in LevelDB's table files and then through LevelDB for the records that are not in a
- * table yet. The records of the range must have been written in the order of their keys.
+ * The iterator with which a compaction of old revisions reads a range of records. It reads LevelDB's table files directly, which
+ * is faster than LevelDB's own iterator. The newest records are not in a table yet, so LevelDB's iterator continues after the
+ * last key of the tables. That misses no record only if the records of the range were written in the order of their keys.
  */
 import type { BackendIterator, BackendRow } from "../backend.ts";
 import { withStorageErrors } from "./errors.ts";
@@ -12,9 +13,10 @@ export class TableRows implements BackendIterator {
   readonly #iterate: (from: Uint8Array) => BackendIterator;
   #scan: TableScan;
   /** The iterator of LevelDB, which takes over when the scan of the tables has ended. */
-  #rest: BackendIterator | null = null;
-  #rows: BackendRow[] = [];
-  #bytes = 0;
+  #levelIterator: BackendIterator | null = null;
+  /** The rows that the current call of `next` has collected. */
+  #batch: BackendRow[] = [];
+  #batchBytes = 0;
 
   /** `iterate` reads the records after the tables' last one through LevelDB. */
   constructor(
@@ -26,35 +28,39 @@ export class TableRows implements BackendIterator {
     this.#directory = directory;
     this.#end = end;
     this.#iterate = iterate;
-    this.#scan = new TableScan(directory, from, end, this.#add);
+    this.#scan = new TableScan(directory, from, end, this.#addRow);
   }
 
   async next(rowsMax: number, bytesMax: number = Infinity): Promise<readonly BackendRow[]> {
-    const rows: BackendRow[] = (this.#rows = []);
-    this.#bytes = 0;
-    const isEnough = (): boolean => rows.length >= rowsMax || this.#bytes >= bytesMax;
-    while (this.#rest === null && rows.length === 0) {
+    const rows: BackendRow[] = (this.#batch = []);
+    this.#batchBytes = 0;
+    const isEnough = (): boolean => rows.length >= rowsMax || this.#batchBytes >= bytesMax;
+    while (this.#levelIterator === null && rows.length === 0) {
       const scan = this.#scan;
       const outcome = await withStorageErrors("read the store", async () => scan.run(isEnough));
+      // The scan pauses when the batch is full, and the next call continues it.
       if (outcome === "paused") break;
       await scan.close();
-      // If a merge has replaced a table, a new scan continues in the new tables. If the old scan made no progress, LevelDB takes
-      // over instead, so that this loop always ends.
+      // The scan has reached the end of the tables, or LevelDB has merged away ("replaced") a table that the scan needs. After a
+      // merge, a new scan continues in the new tables, but only if the old scan made progress, so that this loop always ends. In
+      // all other cases, LevelDB takes over. Either one begins at the first key that the old scan has not visited.
       if (outcome === "replaced" && scan.hasMoved)
-        this.#scan = new TableScan(this.#directory, scan.rest, this.#end, this.#add);
-      else this.#rest = this.#iterate(scan.rest);
+        this.#scan = new TableScan(this.#directory, scan.rest, this.#end, this.#addRow);
+      else this.#levelIterator = this.#iterate(scan.rest);
     }
-    return rows.length > 0 || this.#rest === null ? rows : this.#rest.next(rowsMax, bytesMax);
+    if (rows.length > 0 || this.#levelIterator === null) return rows;
+    return this.#levelIterator.next(rowsMax, bytesMax);
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#scan.close(), this.#rest?.close()]);
+    await Promise.all([this.#scan.close(), this.#levelIterator?.close()]);
   }
 
-  readonly #add = (key: Uint8Array, value: Uint8Array): void => {
+  readonly #addRow = (key: Uint8Array, value: Uint8Array): void => {
+    // The scan reuses the memory of the key, but not that of the value.
     const copy = Buffer.allocUnsafe(key.length);
     for (let at = 0; at < key.length; at++) copy[at] = key[at] as number;
-    this.#rows.push([copy, value]);
-    this.#bytes += key.length + value.length;
+    this.#batch.push([copy, value]);
+    this.#batchBytes += key.length + value.length;
   };
 }

@@ -1,7 +1,12 @@
 /**
- * Finds the snapshot (the base) in an archive from which a target is restored. A target is a time, a revision, or the newest
- * state. An archive can hold the logs of several clusters, because a restore or a switch gives the same data a new cluster ID. A
- * history is the archived log of one cluster. A span is a period of a history that can be restored without a gap.
+ * The first step of a point-in-time restore: finds the snapshot in an archive from which the log is replayed up to the target.
+ * A target is a time, a revision, or the newest state.
+ *
+ * - A history is the archived log of one cluster, with its snapshots (bases). An archive can hold the histories of several
+ *   clusters, because a restore or a switch gives the same data a new cluster ID.
+ * - A run is a stretch of a history's log in which no entry is missing.
+ * - A span is the range of times and revisions that can be restored from one run.
+ * - A mark is a record in the archived log that gives the revision, and usually the time, of an entry.
  */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";
@@ -18,9 +23,12 @@ import { type Span, firstMark } from "./restorable.ts";
 export interface Wanted {
   readonly archive: ArchiveStore;
   readonly target: RestoreTarget;
-  /** Hexadecimal. Only this cluster and those that it has replaced are restored; absent or null: any in the folder. */
+  /**
+   * The hexadecimal ID of the cluster to restore. The histories of the clusters that it has replaced are searched too. If this is
+   * absent or null, all histories in the archive are searched.
+   */
   readonly clusterId?: string | null;
-  /** If true, the clusters that this one has replaced are left out, because the same revision means other data there. */
+  /** If true, only the histories of `clusterId` itself are searched. In a replaced cluster, a revision may mean other data. */
   readonly isOwnOnly?: boolean;
   readonly signal: AbortSignal;
 }
@@ -31,7 +39,8 @@ export interface Found {
   readonly manifest: Manifest;
 }
 
-const NAME_ONE = "specify one with --cluster-id, or with clusterID in the source of the restore";
+const SPECIFY_CLUSTER_HINT =
+  "specify one with --cluster-id, or with clusterID in the source of the restore";
 
 /**
  * Returns the spans of a cluster and of the clusters that it has replaced, the oldest first. Rejects with "NotFound" if only
@@ -47,12 +56,15 @@ export async function findSpans(
   if (clusterId !== null && ids.length > 0 && !ids.includes(clusterId))
     throw new TransferError(
       "NotFound",
-      `${archive.objects.uri(archive.folder)} has no archive of the cluster ${clusterId}, only of ${ids.join(", ")}: if that is the data that you want, ${NAME_ONE}`,
+      `${archive.objects.uri(archive.folder)} has no archive of the cluster ${clusterId}, only of ${ids.join(", ")}: if that is the data that you want, ${SPECIFY_CLUSTER_HINT}`,
     );
   return await lineageOf(archive, histories, clusterId, signal);
 }
 
-/** Finds the snapshot from which the target is reached soonest. Rejects with "NotFound", saying what the archive has instead. */
+/**
+ * Finds the snapshot that needs the least log to reach the target. Rejects with "NotFound" if the target cannot be restored, and
+ * says what the archive has instead.
+ */
 export async function findRestore(wanted: Wanted): Promise<Found> {
   const { archive, target, clusterId = null, isOwnOnly = false, signal } = wanted;
   const all = await archive.inventory(signal);
@@ -66,7 +78,7 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   if (rivals.length > 0)
     throw lacking(
       wanted,
-      `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${NAME_ONE}`,
+      `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${SPECIFY_CLUSTER_HINT}`,
     );
   // If the log continues after the last span, the end of that span is not the newest state.
   if (target.kind === "end" && (await hasNewerLog(wanted, span, histories)))
@@ -75,7 +87,7 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
       `its newest log has no snapshot yet. The earlier history ends at ${timeText(span.toMs)} with revision ${span.revision}: specify that revision to restore it`,
     );
   // Take the newest snapshot that is known to precede the target. If there is none, the loop ends with the oldest one. The target
-  // may lie between that snapshot and its first timestamp, and only the restore itself can tell.
+  // may then lie between that snapshot and the first mark after it, and only the restore itself can tell.
   let found: Found | null = null;
   for (const base of span.run.bases.toReversed()) {
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
@@ -111,28 +123,34 @@ function contains(span: Span, target: RestoreTarget): boolean {
   }
 }
 
-/** Whether the archive has log that is newer than its last span: after a gap, or from a cluster that has replaced this one. */
+/** Whether the archive has log that is newer than `span`, its last span. Such log has no snapshot to be restored from yet. */
 async function hasNewerLog(
   { archive, clusterId = null, signal }: Wanted,
   span: Span,
   histories: readonly History[],
 ): Promise<boolean> {
   const { history, run, toMs } = span;
-  if (history.segments.some(({ last }) => last > run.last)) return true;
-  if (clusterId !== null && clusterId !== history.clusterId) return true;
+  const continuesAfterGap = history.segments.some(({ last }) => last > run.last);
+  if (continuesAfterGap) return true;
+  // If the last span is that of a replaced cluster, the wanted cluster has a history but no span yet.
+  const isSpanOfPredecessor = clusterId !== null && clusterId !== history.clusterId;
+  if (isSpanOfPredecessor) return true;
   for (const other of histories) {
     if (other.clusterId === history.clusterId) {
+      // A cluster begins a history with the next number if its log goes back, because its members got older disks.
       if (other.number > history.number) return true;
     } else if (clusterId === null && !other.bases.some(({ isComplete }) => isComplete)) {
       // Another cluster without a snapshot has no span. Its log is newer if its history was created after this span ended.
+      // The two times come from different clocks, which may differ by `SKEW_MS_MAX`.
       const origin = await archive.json(originKey(other.folder), signal).catch(nullIfDamaged);
-      if (Date.parse(String(origin?.["created"])) > toMs - SKEW_MS_MAX) return true;
+      const createdMs = Date.parse(String(origin?.["created"]));
+      if (createdMs > toMs - SKEW_MS_MAX) return true;
     }
   }
   return false;
 }
 
-/** Whether the snapshot is known to precede the target, by the first mark (a time with its revision) in the log after it. */
+/** Whether the snapshot is known to precede the target. It does if the first mark after the snapshot is not past the target. */
 async function precedesTarget(
   { span: { history, run }, base, manifest }: Found,
   { archive, target, signal }: Wanted,
@@ -161,11 +179,11 @@ function outsideSpansError(
   const others = [...new Set(histories.map((each) => each.clusterId))].filter(
     (id) => !known.has(id),
   );
-  const more =
+  const otherClustersText =
     clusterId === null || others.length === 0
       ? ""
-      : `. It also has clusters that are not predecessors of this one (${others.join(", ")}): to restore those, ${NAME_ONE}`;
-  return lacking(wanted, `it has ${ranges.join(", and ")}${more}`);
+      : `. It also has clusters that are not predecessors of this one (${others.join(", ")}): to restore those, ${SPECIFY_CLUSTER_HINT}`;
+  return lacking(wanted, `it has ${ranges.join(", and ")}${otherClustersText}`);
 }
 
 /** Describes a span by its times if the target is a time and the span has times, and otherwise by its revisions. */

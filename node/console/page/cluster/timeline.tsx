@@ -7,7 +7,7 @@ import type { Route } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
 import { Empty, Loaded } from "../base/states.tsx";
 
-const EVERY_MS = 5_000;
+const EVENTS_POLL_MS = 5_000;
 const EVENTS_MAX = 500;
 const SPAN_MS_MIN = 60_000;
 
@@ -21,13 +21,15 @@ const FILTER: Choice<"all" | "trouble"> = {
 type MemberEvent = Answer<"events">["events"][number];
 
 interface TimelineProps extends Pick<Route, "query"> {
+  /** How far into the past events are shown. */
   readonly backMs: number;
+  /** Any value. When it changes, the events are reloaded at once. */
   readonly version: unknown;
   readonly members: readonly string[];
 }
 
 export function Timeline({ backMs, version, query, members }: TimelineProps): VNode {
-  const report = useAnswer("events", {}, { everyMs: EVERY_MS, backMs, version });
+  const report = useAnswer("events", {}, { everyMs: EVENTS_POLL_MS, backMs, version });
   const filter = chosen(FILTER, query);
   return (
     <Card title="Events" tools={<Choices choice={FILTER} value={filter} />}>
@@ -71,10 +73,12 @@ function Lanes(
 ): VNode {
   const { events, members, backMs } = props;
   const endMs = Date.now();
+  const msSinceFirstEvent = endMs - (events[0]?.unixMs ?? 0);
   // The lanes begin 3% before the first event, so that it does not touch the edge.
-  const spanMs = Math.min(backMs, Math.max(SPAN_MS_MIN, (endMs - (events[0]?.unixMs ?? 0)) * 1.03));
+  const spanMs = Math.min(backMs, Math.max(SPAN_MS_MIN, msSinceFirstEvent * 1.03));
   // Returns a time's position in a lane, from 0 at the left edge to 1 for now.
-  const share = (unixMs: number): number => Math.max(0, Math.min(1, 1 - (endMs - unixMs) / spanMs));
+  const positionOf = (unixMs: number): number =>
+    Math.max(0, Math.min(1, 1 - (endMs - unixMs) / spanMs));
   const reveal = (event: MemberEvent): void => document.getElementById(idOf(event))?.focus();
   return (
     <div class="lanes" aria-hidden="true">
@@ -91,8 +95,8 @@ function Lanes(
                   title={`${moment(event.unixMs)} ${event.text}`}
                   onClick={() => reveal(event)}
                   style={{
-                    left: `${share(event.unixMs) * 100}%`,
-                    right: `${(1 - share(event.unixMs + event.durationMs)) * 100}%`,
+                    left: `${positionOf(event.unixMs) * 100}%`,
+                    right: `${(1 - positionOf(event.unixMs + event.durationMs)) * 100}%`,
                   }}
                 />
               ))}
