@@ -1,6 +1,7 @@
 /**
- * Reads and writes the file `FORCE`, which has the identity of a forced cluster. The file is written before anything changes.
- * While the file exists, each start completes the change, even if the ticket or flag that asked for it is gone.
+ * Reads and writes the file `FORCE`. After a cluster has lost its quorum for good, one member can force a new cluster from its
+ * own data (`force-new.ts`). The file names the member's new identity and store, and is written before the member switches to
+ * them. While the file exists, each start completes that switch, even if the boot ticket or flag that asked for it is gone.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Index, MemberId, Term } from "../../src/raft/types.ts";

@@ -30,18 +30,18 @@ export function packedBytesOf([key, value]: BackendRow): number {
 }
 
 /**
- * Packs rows into a pooled buffer, which the caller returns with `giveBuffer`. `read` fetches the records that are in value
- * files. Rejects with "corruption" if a record is damaged. Without this check, the peer would reject every attempt, and this
- * member would not learn that its own data is damaged.
+ * Packs rows into a pooled buffer, which the caller returns with `giveBuffer`. `readValues` copies records from value files into
+ * that buffer. Rejects with "corruption" if a record is damaged. Without this check, the peer would reject every attempt, and
+ * this member would not learn that its own data is damaged.
  */
 export async function packRows(
   rows: readonly BackendRow[],
-  read: (reads: readonly ValueRead[]) => Promise<void>,
+  readValues: (reads: readonly ValueRead[]) => Promise<void>,
 ): Promise<Buffer> {
   const sizes = rows.map(packedBytesOf);
   const bytes = takeBuffer(sizes.reduce((sum, size) => sum + size, 0));
   const reads: ValueRead[] = [];
-  const packed: BackendRow[] = [];
+  const rowsToCheck: BackendRow[] = [];
   let end = 0;
   for (const [index, [key, value]] of rows.entries()) {
     const rowAt = end;
@@ -51,35 +51,35 @@ export async function packRows(
     bytes.writeUInt32LE(key.length, rowAt);
     bytes.writeUInt32LE(end - valueAt, rowAt + 4);
     bytes.set(key, keyAt);
-    packed.push([key, bytes.subarray(valueAt, end)]);
+    rowsToCheck.push([key, bytes.subarray(valueAt, end)]);
     const summary = summaryOf(key, value);
     if (summary === null) bytes.set(value, valueAt);
     else {
-      // `read` later fills in the record from its value file. The CRC after the record comes from the summary.
+      // `readValues` later fills in the record from its value file. The CRC after the record comes from the summary.
       reads.push({ ...positionOf(key), into: bytes, at: valueAt });
       bytes.writeUInt32LE(summary.crc, end - CRC_BYTES);
     }
   }
-  if (reads.length > 0) await read(reads);
-  for (const [key, value] of packed) checkRecord(key, value);
+  if (reads.length > 0) await readValues(reads);
+  for (const [key, value] of rowsToCheck) checkRecord(key, value);
   return bytes.subarray(0, end);
 }
 
 /** Reads rows from chunks. */
 export class RowUnpacker {
-  #rest: Buffer = Buffer.alloc(0);
+  #unfinishedRow: Buffer = Buffer.alloc(0);
 
   /** Bytes of an incomplete row. */
   get unfinishedBytes(): number {
-    return this.#rest.length;
+    return this.#unfinishedRow.length;
   }
 
   /** Returns the rows that `chunk` completes. They may be views of `chunk`. */
   add(chunk: Uint8Array): BackendOperation[] {
     const bytes =
-      this.#rest.length === 0
+      this.#unfinishedRow.length === 0
         ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
-        : Buffer.concat([this.#rest, chunk]);
+        : Buffer.concat([this.#unfinishedRow, chunk]);
     const rows: BackendOperation[] = [];
     let at = 0;
     while (bytes.length - at >= ROW_HEAD_BYTES) {
@@ -101,7 +101,7 @@ export class RowUnpacker {
       });
       at = valueAt + valueBytes;
     }
-    this.#rest = Buffer.from(bytes.subarray(at));
+    this.#unfinishedRow = Buffer.from(bytes.subarray(at));
     return rows;
   }
 }

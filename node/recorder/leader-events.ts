@@ -1,4 +1,7 @@
-/** Records elections, and why this member lost the leader before them. */
+/**
+ * Records elections in the member's events, with the reason why the member lost the previous leader. `quorate ctl doctor` reads
+ * these events. `recorder.ts` calls `onSoftState` when Raft's leader, term, or role changes, and `tick` at each heartbeat.
+ */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
@@ -9,11 +12,13 @@ import type { RecorderContext } from "./context.ts";
  * How many election timeouts a starting member waits before it records that there is no leader. The members of a cluster do not
  * all start at the same moment.
  */
-const START_ELECTIONS = 5;
+const START_ELECTION_TIMEOUTS = 5;
 
+/** How the current period without a leader began. The member's start counts as a loss too. */
 interface Loss {
   readonly cause: EventCauses["noLeader"];
   readonly formerLeader: MemberId;
+  /** The term before the loss. */
   readonly term: number;
   /** When the member noticed the loss. */
   readonly atMs: number;
@@ -23,12 +28,14 @@ interface Loss {
 
 export class LeaderEvents {
   readonly #context: RecorderContext;
+  /** Records a period without a leader as one event with a duration. */
   readonly #noLeader: Condition;
   /** Null while there is a leader. */
   #loss: Loss | null;
-  #leaderMessages = 0;
+  /** The Raft loop counts the appends and heartbeats that it receives. This is that count at the previous `tick`. */
+  #leaderMessagesAtLastTick = 0;
   /** When this member last got a message from a leader, to within a heartbeat. */
-  #heardMs = 0;
+  #leaderHeardAtMs = 0;
 
   constructor(context: RecorderContext) {
     this.#context = context;
@@ -67,12 +74,13 @@ export class LeaderEvents {
   /** Called at each heartbeat. Records that there is no leader, once that has lasted for an election timeout. */
   tick(): void {
     const { config, loop } = this.#context;
-    if (loop.leaderMessages !== this.#leaderMessages) this.#heardMs = performance.now();
-    this.#leaderMessages = loop.leaderMessages;
+    if (loop.leaderMessages !== this.#leaderMessagesAtLastTick)
+      this.#leaderHeardAtMs = performance.now();
+    this.#leaderMessagesAtLastTick = loop.leaderMessages;
     if (this.#loss === null) return;
     const { cause, formerLeader, term, atMs } = this.#loss;
-    const elections = cause === "start" ? START_ELECTIONS : 1;
-    if (performance.now() - atMs < elections * config.electionMs) return;
+    const electionTimeouts = cause === "start" ? START_ELECTION_TIMEOUTS : 1;
+    if (performance.now() - atMs < electionTimeouts * config.electionMs) return;
     this.#noLeader.holds({ kind: "noLeader", cause, formerLeader, term }, this.leaderlessMs);
   }
 
@@ -89,20 +97,25 @@ export class LeaderEvents {
   }
 
   #unnoticedMs(cause: Loss["cause"]): number {
+    // A leader steps down only after it has not heard from a quorum for an election timeout.
     if (cause === "quorumLost") return this.#context.config.electionMs;
-    return cause === "leaderSilent" ? performance.now() - this.#heardMs : 0;
+    return cause === "leaderSilent" ? performance.now() - this.#leaderHeardAtMs : 0;
   }
 
-  /** Ends the time without a leader. Records an election, or else that this member has found a leader that was already there. */
+  /**
+   * Ends the period without a leader, and records one of these events:
+   * - `leaderFound` with the cause "start", if the member has just started and has not voted. The leader was already there.
+   * - `leaderFound` with the cause "contact", if the term is unchanged. The member had only lost contact with the leader.
+   * - `election` otherwise.
+   */
   #onLeader({ leader: peer, term }: SoftState, loss: Loss): void {
     const { events, loop } = this.#context;
     const fields = { peer, term, formerLeader: loss.formerLeader, totalMs: this.leaderlessMs };
     this.#noLeader.end();
     this.#loss = null;
-    this.#heardMs = performance.now();
-    // A starting member that has not voted has found an existing leader, and has not seen an election.
-    const hasVoted = term > loss.term && this.#context.raftStatus().vote !== NO_MEMBER;
-    if (loss.cause === "start" && !hasVoted)
+    this.#leaderHeardAtMs = performance.now();
+    const hasVotedInNewTerm = term > loss.term && this.#context.raftStatus().vote !== NO_MEMBER;
+    if (loss.cause === "start" && !hasVotedInNewTerm)
       events.add({ kind: "leaderFound", cause: "start", ...fields });
     else if (term === loss.term) events.add({ kind: "leaderFound", cause: "contact", ...fields });
     else {

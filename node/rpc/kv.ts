@@ -1,4 +1,7 @@
-/** The KV service. */
+/**
+ * The handlers of etcd's KV service. Reads are served by `range/`, and writes are proposed to Raft. The received `message` is
+ * only borrowed, so a handler that has to wait copies it.
+ */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
@@ -44,6 +47,8 @@ export const range: Unary = (context, call, message, principal) => {
     return;
   }
   const query = toQuery(request);
+  // `whenNewEnough` and `whenFresh` matter only in a standby or a read replica, whose data may be old. Elsewhere, they proceed at
+  // once.
   if (request.serializable)
     whenNewEnough(context, call, () => serveRange(context, call, query, principal));
   else if (context.isLearner()) fail(call, nonVoterError(context));
@@ -75,6 +80,7 @@ export const txn: Unary = (context, call, message, principal) => {
     return;
   }
   if (isReadOnly(request)) {
+    // `request` refers to the borrowed bytes, and the read may have to wait. So it is decoded again from a copy.
     readOnlyTxn(context, call, decodeTxnRequest(copyBytes(message)), principal);
     return;
   }
@@ -108,7 +114,8 @@ function proposeWrite(
 ): void {
   const { kind } = write;
   const answer = kind === "put" ? answerPut : answerOp;
-  // Note what the call would write, for the statistics of who writes most. It is counted once the outcome is known.
+  // For the statistics of who writes most, the call carries a note of what it would write, an `Intent`. It is counted once the
+  // outcome is known.
   call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
   const bytes = writtenBytes(write);
   const error = bytes > 0 ? context.spaceError(bytes) : null;
@@ -121,21 +128,25 @@ function proposeWrite(
     proposeCall(context, call, CommandField[kind], message, answer, principal);
     return;
   }
-  const kept = copyBytes(message);
-  const caughtUp = mayExceedLimit ? context.prefixLimits.catchUp(kept.length) : linearize(context);
+  const messageCopy = copyBytes(message);
+  const caughtUp = mayExceedLimit
+    ? context.prefixLimits.catchUp(messageCopy.length)
+    : linearize(context);
   caughtUp
     .then(() => {
-      const found = toPortable(context.machine, decodeWrite(kind, kept), principal);
-      if ("error" in found) {
-        fail(call, found.error);
+      const converted = toPortable(context.machine, decodeWrite(kind, messageCopy), principal);
+      if ("error" in converted) {
+        fail(call, converted.error);
         return;
       }
-      if (context.prefixLimits.rejects(found.write)) {
+      if (context.prefixLimits.rejects(converted.write)) {
         failForSpace(context, call, API_ERRORS.noSpace);
         return;
       }
-      const body = found.write.kind === "txn" ? encodeForLog(found.write.value) : kept;
-      proposeCall(context, call, CommandField[kind], body, answer, found.origin);
+      const body =
+        converted.write.kind === "txn" ? encodeForLog(converted.write.value) : messageCopy;
+      // `origin` is the user in whose name the entry is applied, which the conversion may have changed.
+      proposeCall(context, call, CommandField[kind], body, answer, converted.origin);
     })
     .catch((thrown: unknown) => failWith(call, thrown));
 }

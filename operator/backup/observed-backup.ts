@@ -62,7 +62,9 @@ export type BackupAction =
   | { readonly kind: "finalizer"; readonly present: boolean }
   /** If `isRemoval`, the Job deletes the stored file. If a terminating namespace rejects that Job, the finalizer is removed. */
   | { readonly kind: "createJob"; readonly job: Job; readonly isRemoval: boolean }
-  /** The Job remains until its pods have ended, unless `leavesPods` is set. */
+  /**
+   * The Job remains until its pods have ended (foreground deletion). With `leavesPods`, it goes at once (background deletion).
+   */
   | { readonly kind: "deleteJob"; readonly job: Job; readonly leavesPods?: true }
   /** Deletes a pod whose attempt has failed but which a sidecar keeps running, so that the Job tries again. */
   | { readonly kind: "deletePod"; readonly pod: HeldPod }
@@ -77,7 +79,7 @@ export interface BackupDecision {
   readonly afterMs: number | null;
 }
 
-/** Interval of reconciles for changes that no watch reports. */
+/** How often to reconcile while waiting for a change that no watch reports. */
 export const LOOK_MS = 30_000;
 
 /** Returns the status with these changes, and with the conditions that follow from its phase. All conditions get `reason`. */
@@ -94,32 +96,32 @@ export function statusOf(
     Reconciling: phase === "Pending" || phase === "Running" || phase === "Deleting",
     Stalled: phase === "Failed",
   });
-  // While reconciles keep failing, conditions have the reason ReconcileFailed, and `setConditions` does not replace those. The
-  // status of a failed backup is never written again, however, so they are dropped here to make room for the real reason.
-  const before = backup.status?.conditions?.filter(
+  // `setConditions` keeps a condition with the reason ReconcileFailed, which reports that reconciles keep failing. But this is
+  // the last status that a failed backup gets, and it must show why the backup failed. So those conditions are dropped first.
+  const previousConditions = backup.status?.conditions?.filter(
     (each) => phase !== "Failed" || each.reason !== RECONCILE_FAILED,
   );
   return {
     ...backup.status,
     ...changes,
     observedGeneration: generation,
-    conditions: setConditions(before, observations, generation, timeText(now)),
+    conditions: setConditions(previousConditions, observations, generation, timeText(now)),
   };
 }
 
 /** Returns the status after Kubernetes has rejected a Job. `announced` is the status that was written before the attempt. */
 export function refusedStatus(
-  facts: Pick<ObservedBackup, "backup" | "now">,
+  observed: Pick<ObservedBackup, "backup" | "now">,
   announced: QuorateBackupStatus,
   why: string,
 ): QuorateBackupStatus {
   const message = `Kubernetes rejects the Job: ${why}`;
   const isRemoval = announced.phase === "Deleting";
   return statusOf(
-    facts,
+    observed,
     isRemoval
       ? { phase: "Deleting", message }
-      : { phase: "Failed", message, completedAt: timeText(facts.now) },
+      : { phase: "Failed", message, completedAt: timeText(observed.now) },
     "Refused",
   );
 }
@@ -133,6 +135,7 @@ export function storageOf(
   return store === null ? null : bucketOf(store);
 }
 
+/** Describes a volume claim as a place for backups. `isOnOneNode` means that only pods on the same node can share the claim. */
 export function storageOn({ metadata, spec }: Claim): BackupStorage {
   const modes = spec?.accessModes ?? [];
   const isOnOneNode = modes.includes("ReadWriteOnce") && !modes.includes("ReadWriteMany");

@@ -40,13 +40,11 @@ export function isValidRange(key: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end === null || from < end;
 }
 
-/**
- * An immutable set of intervals. Invariant: they are sorted, and each ends before the next begins. In the methods, `reach` is the
- * end of an interval of the set, which is null if the interval has no end.
- */
+/** An immutable set of keys, stored as intervals. Invariant: they are sorted, and each ends before the next begins. */
 export class Coverage {
-  readonly #from: Key[] = [];
-  readonly #end: (Key | null)[] = [];
+  /** The interval at position `at` is [#starts[at], #ends[at]). Its end is null if it has none. */
+  readonly #starts: Key[] = [];
+  readonly #ends: (Key | null)[] = [];
 
   constructor(intervals: readonly Interval[]) {
     const sorted = intervals.toSorted((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0));
@@ -56,52 +54,52 @@ export class Coverage {
   /** Returns whether every key of the interval is in the set; false for an interval that is empty or ends before it begins. */
   covers({ from, end }: Interval): boolean {
     if (end !== null && from >= end) return false;
-    const at = this.#lastBeginningBy(from);
+    const at = this.#lastIntervalAtOrBefore(from);
     if (at < 0) return false;
-    const reach = this.#end[at] as Key | null;
-    return reach === null || (end !== null && end <= reach);
+    const storedEnd = this.#ends[at] as Key | null;
+    return storedEnd === null || (end !== null && end <= storedEnd);
   }
 
   /** Returns whether the key is in the set. */
   has(key: Key): boolean {
-    const at = this.#lastBeginningBy(key);
-    const reach = this.#end[at];
-    return at >= 0 && (reach === null || (reach !== undefined && key < reach));
+    const at = this.#lastIntervalAtOrBefore(key);
+    const storedEnd = this.#ends[at];
+    return at >= 0 && (storedEnd === null || (storedEnd !== undefined && key < storedEnd));
   }
 
   /** Returns the parts of the interval that are in the set, in order. */
   within({ from, end }: Interval): Interval[] {
-    return this.#from
+    return this.#starts
       .map((begin, at): Interval => {
-        const reach = this.#end[at] as Key | null;
-        const endsEarlier = reach !== null && (end === null || reach < end);
-        return { from: begin > from ? begin : from, end: endsEarlier ? reach : end };
+        const storedEnd = this.#ends[at] as Key | null;
+        const endsEarlier = storedEnd !== null && (end === null || storedEnd < end);
+        return { from: begin > from ? begin : from, end: endsEarlier ? storedEnd : end };
       })
       .filter((part) => part.end === null || part.from < part.end);
   }
 
   /** Adds an interval that begins at or after all earlier ones. If it touches or overlaps the last one, the two are merged. */
   #append(from: Key, end: Key | null): void {
-    const last = this.#end.length - 1;
-    const reach = this.#end[last];
+    const last = this.#ends.length - 1;
+    const storedEnd = this.#ends[last];
     // The last interval has no end, so it already contains the new one.
-    if (reach === null) return;
-    // `reach` is undefined while the set is empty.
-    if (reach === undefined || reach < from) {
-      this.#from.push(from);
-      this.#end.push(end);
-    } else if (end === null || reach < end) {
-      this.#end[last] = end;
+    if (storedEnd === null) return;
+    // `storedEnd` is undefined while the set is empty.
+    if (storedEnd === undefined || storedEnd < from) {
+      this.#starts.push(from);
+      this.#ends.push(end);
+    } else if (end === null || storedEnd < end) {
+      this.#ends[last] = end;
     }
   }
 
   /** Finds the last interval that begins at or before `key`; -1 if there is none. */
-  #lastBeginningBy(key: Key): number {
+  #lastIntervalAtOrBefore(key: Key): number {
     let low = 0;
-    let high = this.#from.length;
+    let high = this.#starts.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#from[middle] as Key) <= key) low = middle + 1;
+      if ((this.#starts[middle] as Key) <= key) low = middle + 1;
       else high = middle;
     }
     return low - 1;

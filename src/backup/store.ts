@@ -13,7 +13,7 @@ export type StoreErrorKind =
   | "denied"
   /** The bucket, the directory or the object does not exist. */
   | "notFound"
-  /** An object of another owner exists. */
+  /** The object exists, and another backup wrote it (see `PutOptions.owner`). */
   | "conflict"
   /** A retention policy, lock or hold forbids replacing or deleting the object. */
   | "immutable"

@@ -69,21 +69,21 @@ export class Endpoints {
     deadline: Deadline,
     previousError: ClientError | null,
   ): Promise<Endpoint> {
-    let failure = previousError;
+    let errorToReport = previousError;
     for (let round = 0; ; round++) {
       if (this.#list.some((endpoint) => endpoint.isBackingOff))
         await this.#awaitConnecting(tried, deadline);
-      deadline.check(failure);
-      const fresh = this.#pick((endpoint) => !tried.has(endpoint));
-      if (fresh !== null) return fresh;
+      deadline.check(errorToReport);
+      const untried = this.#pick((endpoint) => !tried.has(endpoint));
+      if (untried !== null) return untried;
       if (tried.size > 0 && this.#pick((endpoint) => tried.has(endpoint)) !== null) {
         // All connected members were tried. Tries them again after a pause.
         await deadline.wait(retryPauseMs(round));
         tried.clear();
         continue;
       }
-      await this.#anyReady(this.#list, deadline);
-      failure = previousError ?? unreached(this.#list);
+      await this.#awaitAnyConnected(this.#list, deadline);
+      errorToReport = previousError ?? noConnectionError(this.#list);
     }
   }
 
@@ -101,20 +101,20 @@ export class Endpoints {
     );
   }
 
-  /** Waits until the endpoint is connected. */
+  /** Like `acquire`, for a call that must go to the endpoint with this name. */
   async await(
     name: string,
     deadline: Deadline,
     previousError: ClientError | null,
   ): Promise<Endpoint> {
-    let failure = previousError;
+    let errorToReport = previousError;
     for (;;) {
-      deadline.check(failure);
+      deadline.check(errorToReport);
       // `replace` may have closed the endpoint that had this name in the last round.
       const endpoint = this.named(name);
       if (endpoint.isReady) return endpoint;
-      await this.#anyReady([endpoint], deadline);
-      failure = previousError ?? unreached([endpoint]);
+      await this.#awaitAnyConnected([endpoint], deadline);
+      errorToReport = previousError ?? noConnectionError([endpoint]);
     }
   }
 
@@ -122,6 +122,7 @@ export class Endpoints {
     for (const endpoint of this.#all()) endpoint.close();
   }
 
+  /** Returns the wanted, connected endpoint whose turn it is, preferably one that is not backing off; null if there is none. */
   #pick(isWanted: (endpoint: Endpoint) => boolean): Endpoint | null {
     const ready = this.#list.filter((endpoint) => isWanted(endpoint) && endpoint.isReady);
     const preferred = ready.filter((endpoint) => !endpoint.isBackingOff);
@@ -137,22 +138,25 @@ export class Endpoints {
     if (deadline.leftMs <= AWAIT_CONNECTING_MS_MIN) return;
     const untilMs = performance.now() + deadline.leftMs / 2;
     while (performance.now() < untilMs && !deadline.isAborted) {
-      const good = this.#list.filter((endpoint) => !tried.has(endpoint) && !endpoint.isBackingOff);
-      const expected = good.filter((endpoint) => endpoint.isExpected);
-      if (expected.length === 0 || good.some((endpoint) => endpoint.isReady)) return;
+      const candidates = this.#list.filter(
+        (endpoint) => !tried.has(endpoint) && !endpoint.isBackingOff,
+      );
+      const expected = candidates.filter((endpoint) => endpoint.isExpected);
+      if (expected.length === 0 || candidates.some((endpoint) => endpoint.isReady)) return;
       const progress = Promise.race(expected.map((endpoint) => endpoint.progress()));
       await deadline.wait(untilMs - performance.now(), progress);
     }
   }
 
-  async #anyReady(endpoints: readonly Endpoint[], deadline: Deadline): Promise<void> {
-    let done = (): void => {};
-    const until = new Promise<void>((resolve) => (done = resolve));
-    const ready = endpoints.map((endpoint) => endpoint.ready(until));
+  /** Waits until one of the endpoints is connected, the deadline is reached, or the call is aborted. */
+  async #awaitAnyConnected(endpoints: readonly Endpoint[], deadline: Deadline): Promise<void> {
+    let stopWaiting = (): void => {};
+    const waitEnded = new Promise<void>((resolve) => (stopWaiting = resolve));
+    const ready = endpoints.map((endpoint) => endpoint.ready(waitEnded));
     try {
       await deadline.wait(Number.POSITIVE_INFINITY, Promise.race(ready));
     } finally {
-      done();
+      stopWaiting();
     }
   }
 
@@ -173,7 +177,7 @@ const HINTS: readonly (readonly [reason: RegExp, hint: string])[] = [
   ],
 ];
 
-function unreached(endpoints: readonly Endpoint[]): ClientError {
+function noConnectionError(endpoints: readonly Endpoint[]): ClientError {
   const each = endpoints.map(({ name, connectError }) =>
     connectError === "" ? name : `${name}: ${connectError}`,
   );

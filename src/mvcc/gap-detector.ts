@@ -1,7 +1,10 @@
 /**
- * Finds records that are missing in a part of the history. A gap between the sub revisions of one main revision always means that
- * a record is missing. A gap between main revisions may come from a restore that raised the revision, so it counts only if the
- * index has a revision there.
+ * Notices records that are missing from the store while `history.ts` reads past changes for a watcher. A record's revision has
+ * two parts: the main revision numbers the write, and the sub revision numbers the changes within that write, from 0.
+ *
+ * - If 7.0 is followed by 7.2, the record 7.1 is missing.
+ * - If 7.0 is followed by 10.0, a restore may have raised the revision. So this gap counts as damage only if the index of keys
+ *   has the revision 8 or 9.
  */
 import { Bucket } from "../backend/buckets.ts";
 import { corruption, toRecordKey } from "../backend/record.ts";
@@ -11,6 +14,7 @@ import { SUB_MAX } from "./key-index.ts";
 import { type Revision, toRevisionKey } from "./revision.ts";
 import type { Leaf } from "./tree-node.ts";
 
+/** The main revisions in [from, end), for which no record was read. */
 interface Gap {
   readonly from: number;
   readonly end: number;
@@ -21,36 +25,36 @@ export class GapDetector {
   readonly #compactRevision: number;
   readonly #gaps: Gap[] = [];
   /** The lowest main revision that was not read yet. */
-  #next: number;
-  #main = -1;
-  #sub = -1;
+  #nextMain: number;
+  #lastMain = -1;
+  #lastSub = -1;
 
   constructor(from: number, compactRevision: number) {
     this.#compactRevision = compactRevision;
-    this.#next = Math.max(from, compactRevision + 1);
+    this.#nextMain = Math.max(from, compactRevision + 1);
   }
 
   /** Throws "corruption" if an earlier change of the same main revision is missing. */
   add(main: number, sub: number): void {
     if (main <= this.#compactRevision) return;
-    const expected = main === this.#main ? this.#sub + 1 : 0;
-    if (sub !== expected) throw lost(main, expected);
-    if (main > this.#next) this.#gaps.push({ from: this.#next, end: main });
-    this.#main = main;
-    this.#sub = sub;
-    this.#next = main + 1;
+    const expected = main === this.#lastMain ? this.#lastSub + 1 : 0;
+    if (sub !== expected) throw missingRecordError(main, expected);
+    if (main > this.#nextMain) this.#gaps.push({ from: this.#nextMain, end: main });
+    this.#lastMain = main;
+    this.#lastSub = sub;
+    this.#nextMain = main + 1;
   }
 
   /** Called if all records below `end` were read. */
   finish(end: number): void {
-    if (end > this.#next) this.#gaps.push({ from: this.#next, end });
+    if (end > this.#nextMain) this.#gaps.push({ from: this.#nextMain, end });
   }
 
   /** Rejects with "corruption" if the index has a revision in a gap. */
   async check(core: Core): Promise<void> {
     for (const { from, end } of this.#gaps) {
       if (await anySlot(core, (leaf, slot) => hasRevision(leaf, slot, from, end))) {
-        throw lost(from, 0);
+        throw missingRecordError(from, 0);
       }
     }
   }
@@ -61,6 +65,7 @@ function hasRevision(leaf: Leaf, slot: number, from: number, end: number): boole
   const newest = leaf.mains[slot] as number;
   if (newest < from) return false;
   if (newest < end) return true;
+  // Looks for the key's newest revision below `end`, from the newest generation to the oldest.
   for (let generation = leaf.historyAt(slot); generation !== null; generation = generation.older) {
     const at = generation.search(end - 1, SUB_MAX);
     if (at >= 0) return (generation.mains[at] as number) >= from;
@@ -68,7 +73,7 @@ function hasRevision(leaf: Leaf, slot: number, from: number, end: number): boole
   return false;
 }
 
-function lost(main: number, sub: number): Error {
+function missingRecordError(main: number, sub: number): Error {
   const recordKey = toRecordKey(Bucket.keys, toRevisionKey(main as Revision, sub, false));
   return corruption(recordKey, "it is missing from the history");
 }

@@ -21,7 +21,7 @@ const TAG_VERSION = 0x20;
 const TAG_VALUE = 0x2a;
 const TAG_LEASE = 0x30;
 /** Shorter keys are copied by a loop, which is faster than a call into C++. */
-const LOOP_BYTES_MAX = 24;
+const NATIVE_COPY_BYTES_MIN = 24;
 
 function leaseSize(lease: bigint): number {
   if (lease === 0n) return 0;
@@ -42,7 +42,7 @@ function writeLease(bytes: Uint8Array, at: number, lease: bigint): number {
   return at;
 }
 
-/** The fields of a put without its value. */
+/** The fields of a put without its value. `create` and `mod` are create_revision and mod_revision. */
 export interface RecordFields {
   readonly key: Key;
   readonly create: number;
@@ -51,13 +51,17 @@ export interface RecordFields {
   readonly lease: bigint;
 }
 
-/** Size of the record of a put without value and lease. */
+/**
+ * Size of a record's head: the key and the three numbers, each with a tag of one byte. The value and the lease follow the head.
+ */
 export function headSize(keySize: number, create: number, mod: number, version: number): number {
   const numbers = 3 + varintSize(create) + varintSize(mod) + varintSize(version);
   return 1 + varintSize(keySize) + keySize + numbers;
 }
 
-/** Writes the record of a put without value and lease at the offset `at`. Leaves a gap for the key, and returns its offset. */
+/**
+ * Writes a record's head at the offset `at`, except for the bytes of the key. Returns the offset to which the caller copies them.
+ */
 export function writeHeadAround(
   bytes: Uint8Array,
   at: number,
@@ -120,7 +124,7 @@ export function encodeRecord(fields: RecordFields, value: Uint8Array): Buffer {
 function writeKey(bytes: Buffer, at: number, key: Key): number {
   bytes[at++] = TAG_KEY;
   at = writeVarint(bytes, at, key.length);
-  if (key.length >= LOOP_BYTES_MAX) return at + bytes.write(key, at, "latin1");
+  if (key.length >= NATIVE_COPY_BYTES_MIN) return at + bytes.write(key, at, "latin1");
   for (let from = 0; from < key.length; from++) bytes[at++] = key.charCodeAt(from);
   return at;
 }
@@ -169,7 +173,7 @@ export class RecordReader {
     this.#end = end;
     if (end < 2 || record[0] !== TAG_KEY) {
       if (end !== 0) throw damaged();
-      this.#readRaised();
+      this.#readEmptyRecord();
       return;
     }
     this.#at = 1;
@@ -178,11 +182,11 @@ export class RecordReader {
     this.keyEnd = this.#at + keyLength;
     if (keyLength === 0 || this.keyEnd > end) throw damaged();
     this.#at = this.keyEnd;
-    this.create = this.#field(record, TAG_CREATE);
-    this.mod = this.#field(record, TAG_MOD);
-    this.version = this.#field(record, TAG_VERSION);
+    this.create = this.#optionalField(record, TAG_CREATE);
+    this.mod = this.#optionalField(record, TAG_MOD);
+    this.version = this.#optionalField(record, TAG_VERSION);
     this.valueTag = this.#at;
-    const valueLength = this.#field(record, TAG_VALUE);
+    const valueLength = this.#optionalField(record, TAG_VALUE);
     this.valueFrom = this.#at;
     this.valueEnd = this.#at + valueLength;
     if (this.valueEnd > end) throw damaged();
@@ -214,14 +218,15 @@ export class RecordReader {
    * Reads an empty record, which `--bump-revision` writes at the new revision of a restore, as etcd does. It counts as the first
    * version of the empty key, which no request can address.
    */
-  #readRaised(): void {
+  #readEmptyRecord(): void {
     this.keyFrom = this.keyEnd = 0;
     this.create = this.mod = 0;
     this.version = 1;
     this.valueTag = this.valueFrom = this.valueEnd = this.leaseTag = 0;
   }
 
-  #field(record: Uint8Array, tag: number): number {
+  /** Reads the varint of the next field if that field has this tag. Otherwise the field is absent, and its value is 0. */
+  #optionalField(record: Uint8Array, tag: number): number {
     if (this.#at >= this.#end || record[this.#at] !== tag) return 0;
     this.#at++;
     return this.#varint(record);

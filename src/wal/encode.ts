@@ -18,7 +18,10 @@ import {
   VERSION,
 } from "./format.ts";
 
-/** From this size on, `fill` copies faster than `set`, because `set` copies byte by byte into memory that threads share. */
+/**
+ * Data of at least this size is copied with `fill`, which is then faster than `set`. The buffer is shared between threads, and
+ * `set` copies into such memory byte by byte.
+ */
 const FILL_BYTES_MIN = 256;
 
 /**
@@ -28,11 +31,14 @@ const FILL_BYTES_MIN = 256;
 export class BatchEncoder {
   #bytes: Buffer = Buffer.alloc(0);
   #view: DataView = new DataView(new ArrayBuffer(0));
+  /** The offset after the last byte that was written. The header is left free until `finish`. */
   #end = HEADER_SIZE;
   #count = 0;
   #first = 0 as Index;
-  #term = 0 as Term;
-  #runs: TermRun[] = [];
+  /** The term of the previous entry. An entry stores its own term only if it differs. */
+  #lastTerm = 0 as Term;
+  /** Each change of term within the batch. */
+  #termRuns: TermRun[] = [];
 
   get capacity(): number {
     return this.#bytes.length;
@@ -48,8 +54,8 @@ export class BatchEncoder {
     this.#end = HEADER_SIZE;
     this.#count = 0;
     this.#first = first;
-    this.#term = previousTerm;
-    this.#runs = [];
+    this.#lastTerm = previousTerm;
+    this.#termRuns = [];
   }
 
   metadata(metadata: Uint8Array): void {
@@ -66,16 +72,16 @@ export class BatchEncoder {
     let at = this.#end;
     for (const { term, index, kind, data } of entries) {
       assert(index === this.#first + this.#count, "the entries of a batch are contiguous");
-      if (term === this.#term) {
+      if (term === this.#lastTerm) {
         bytes[at] = kind;
         at += 1;
       } else {
-        assert(term > this.#term, "terms never fall along the log");
+        assert(term > this.#lastTerm, "terms never fall along the log");
         bytes[at] = kind | TERM_FOLLOWS;
         putU64(view, at + 1, term);
         at += 9;
-        this.#term = term;
-        this.#runs.push({ first: index, term });
+        this.#lastTerm = term;
+        this.#termRuns.push({ first: index, term });
       }
       view.setUint32(at, data.length, true);
       if (data.length < FILL_BYTES_MIN) bytes.set(data, at + 4);
@@ -86,7 +92,10 @@ export class BatchEncoder {
     this.#end = at;
   }
 
-  /** Adds header, checksum and padding. The returned bytes are a view of the buffer, in whole blocks. */
+  /**
+   * Adds header, checksum and padding. `offset` is where the batch will begin in its segment. The returned bytes are a view of
+   * the buffer, in whole blocks.
+   */
   finish(head: BatchHeader, offset: number): EncodedBatch {
     const view = this.#view;
     const size = toBlocks(this.#end);
@@ -116,7 +125,7 @@ export class BatchEncoder {
       first: head.first,
       previousTerm: head.previousTerm,
       count: this.#count,
-      runs: this.#runs,
+      runs: this.#termRuns,
       reset: (head.flags & FLAG_RESET) !== 0,
     };
   }

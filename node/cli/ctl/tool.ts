@@ -34,6 +34,7 @@ export interface Tool {
 
 export interface Found {
   readonly command: CtlCommand;
+  /** The arguments without the words of the command's name. */
   readonly rest: readonly string[];
 }
 
@@ -61,6 +62,7 @@ export function findCommand(tool: Tool, args: readonly string[]): Found | string
   if (word !== undefined && word !== "options") return descend(tool, "", word, rest);
   // The result is not needed. Parsing rejects an invalid flag before the help is printed.
   parseLine({ ...HELP_FLAG, ...tool.flags }, rest);
+  // `options` is not in the list of commands. It prints only the flags that all commands share.
   if (word === "options")
     return `The following options can be passed to any command:\n\n${flagLines(tool.flags)}`;
   return `usage: ${tool.name} [FLAGS] COMMAND [ARGUMENTS]
@@ -82,16 +84,17 @@ function takeNextWord(
   group: string,
   args: readonly string[],
 ): ReturnType<typeof takeWord> {
-  const own = within(commands, group).flatMap((each) => Object.entries(each.flags ?? {}));
-  return takeWord({ ...Object.fromEntries(own), ...flags }, args);
+  const commandFlags = within(commands, group).flatMap((each) => Object.entries(each.flags ?? {}));
+  return takeWord({ ...Object.fromEntries(commandFlags), ...flags }, args);
 }
 
 /** Finds the command or subgroup that `word` names within `group`. `word` may be an unambiguous prefix of the name. */
 function descend(tool: Tool, group: string, word: string, args: readonly string[]): Found | string {
   const names = nextWords(tool.commands, group);
   const abbreviated = nextWords(tool.abbreviated, group).filter((one) => one.startsWith(word));
-  const [name, other] = names.includes(word) ? [word] : abbreviated;
-  if (name === undefined || other !== undefined) {
+  const matches = names.includes(word) ? [word] : abbreviated;
+  const [name] = matches;
+  if (name === undefined || matches.length > 1) {
     // The word matches no command, or several. This is an error even within a group, where etcdctl prints the help and exits with
     // 0, which a script mistakes for success.
     const parent = `${tool.name} ${group}`.trim();

@@ -20,6 +20,7 @@ export const COMMAND = command({
 export async function statusOf(path: string, io: CommandIo): Promise<Result> {
   const file = await SnapshotFile.open(path);
   try {
+    // A database that was copied from a data directory has no checksum at its end.
     await file.checkDigest(io, "ifPresent");
     const { hash, keys, revision, version } = await examine(file, io);
     const totalSize = file.database.bytes;
@@ -52,6 +53,7 @@ async function examine(file: SnapshotFile, io: CommandIo): Promise<Summary> {
         progress.add(key.length + value.length);
       },
     });
+    // Building the index of keys reads the database to its end, which runs the callbacks above.
     const index = await indexOf(reading);
     const { revision, storageVersion } = reading.facts();
     return { hash, keys: index.liveCount, revision, version: storageVersion };

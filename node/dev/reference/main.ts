@@ -1,6 +1,6 @@
 /**
- * `npm run generate` writes the pages of docs/reference that list what the member's code defines. They are committed, and
- * `test/unit/node/dev/reference.test.ts` compares them with the code.
+ * `npm run generate` writes the pages of docs/reference that list what the member's code defines, and the operator's copy of some
+ * flag names. These files are committed, and `test/unit/node/dev/reference.test.ts` compares them with the code.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,4 +1,7 @@
-/** The Job that checks whether stored files exist. Only a Job can mount a claim or use a store's ServiceAccount. Pure. */
+/**
+ * Builds the Job with which `check-kept.ts` checks that the files of a schedule's backups still exist. The operator cannot look
+ * itself, because only a Job can mount a claim or use a store's ServiceAccount. Pure.
+ */
 import type { QuorateBackupSchedule } from "../../api/gen/types.ts";
 import type { BackupStorage } from "../../cluster/model/backup-port.ts";
 import { TRANSFER_CONTAINER } from "../../cluster/model/transfer-pod.ts";
@@ -13,6 +16,7 @@ const DEADLINE_SECONDS = 600;
 export interface ExistsJobInput extends Pick<JobInput, "image" | "template" | "assignsIds"> {
   readonly schedule: QuorateBackupSchedule;
   readonly place: BackupStorage;
+  /** The paths of the files in the bucket or claim. */
   readonly keys: readonly string[];
 }
 
@@ -28,6 +32,7 @@ export function buildExistsJob({ schedule, place, keys, ...rest }: ExistsJobInpu
     memoryLimit: MEMORY_LIMIT,
     deadlineSeconds: DEADLINE_SECONDS,
     args: ["exists", `${KEYS_FLAG}${keys.join(",")}`],
+    // The Job gets read-only access.
     attached: [attachStorage(place, true)],
   });
 }

@@ -67,8 +67,8 @@ export interface SourceCluster extends ClusterKey {
   /** The size of the database; absent if it is not known. */
   readonly sizeBytes?: number;
   /**
-   * The names to expect in the members' certificates, each of which has one of them. If the list is empty, a certificate must
-   * have the host name of the member's URL.
+   * The names that the Job accepts in a member's certificate, which must have one of them. If the list is empty, the certificate
+   * must have the host name of the member's URL.
    */
   readonly serverNames: readonly string[];
   /** Version of the members; null if unknown. */
@@ -118,7 +118,7 @@ export function buildBackupJob(input: BackupJobInput): Job {
   const connection = connectionTo(cluster);
   const readOnly = false;
   return buildJob({
-    ...commonOf(input, "backup"),
+    ...commonJobInput(input, "backup"),
     deadlineSeconds: deadlineSecondsOf(spec, cluster.sizeBytes),
     args: [
       "backup",
@@ -139,14 +139,14 @@ export function buildDeleteJob(input: Omit<BackupJobInput, "cluster">): Job {
   const { backup, spec, place } = input;
   const readOnly = false;
   return buildJob({
-    ...commonOf(input, "delete"),
+    ...commonJobInput(input, "delete"),
     deadlineSeconds: DELETE_DEADLINE_SECONDS,
     args: ["delete", ...identityArguments(backup, spec)],
     attached: [attachStorage(place, readOnly)],
   });
 }
 
-function commonOf(
+function commonJobInput(
   {
     backup,
     image,
@@ -316,11 +316,11 @@ function affinityOf(attached: readonly Attached[]): { readonly affinity?: object
 /** Makes the program write its result as the container's termination message, which the operator reads from the pod's status. */
 const RESULT_FLAGS = [`--result=${TERMINATION_FILE}`];
 
-/** Builds the pod's spec. The container's arguments are `args`, then those of `input.attached`, then `last`. */
+/** Builds the pod's spec. The container's arguments are `args`, then those of `input.attached`, then `trailingArgs`. */
 export function buildPod(
   input: Pick<JobInput, "image" | "attached" | "memoryLimit" | "diskBytes" | "assignsIds">,
   args: readonly string[],
-  last: readonly string[] = [],
+  trailingArgs: readonly string[] = [],
 ): PodSpec {
   const { image, attached, memoryLimit, diskBytes, assignsIds } = input;
   const account = attached.flatMap(({ serviceAccountName }) => serviceAccountName ?? [])[0];
@@ -338,7 +338,7 @@ export function buildPod(
         image: image.image,
         imagePullPolicy: image.pullPolicy,
         command: ["quorate-operator"],
-        args: [...args, ...attached.flatMap((each) => each.args), ...last],
+        args: [...args, ...attached.flatMap((each) => each.args), ...trailingArgs],
         env: attached.flatMap(({ env }) => env),
         resources: {
           requests: {

@@ -90,11 +90,11 @@ export interface ClusterView {
 export function buildView(observed: ObservedState, journal: Journal): ClusterView {
   const memberList = valueOf(observed.memberList);
   const states = [...observed.members.values()].flatMap(({ state }) => valueOf(state) ?? []);
-  const lastIndex = states.reduce((most, { raftIndex }) => Math.max(most, raftIndex), 0);
+  const highestRaftIndex = states.reduce((most, { raftIndex }) => Math.max(most, raftIndex), 0);
   const slots = ordinals(observed, journal, memberList).map((ordinal) =>
-    buildSlot(observed, journal, memberList, ordinal, lastIndex),
+    buildSlot(observed, journal, memberList, ordinal, highestRaftIndex),
   );
-  const isPlaced = (url: string): boolean =>
+  const belongsToSlot = (url: string): boolean =>
     slots.some(({ peerUrl }) => isSameAddress(peerUrl, url));
   const members = memberList ?? [];
   return {
@@ -105,7 +105,7 @@ export function buildView(observed: ObservedState, journal: Journal): ClusterVie
     memberList,
     voters: members.filter(({ isLearner }) => !isLearner),
     learners: members.filter(({ isLearner }) => isLearner),
-    unknownMembers: members.filter(({ peerUrls }) => !peerUrls.some(isPlaced)),
+    unknownMembers: members.filter(({ peerUrls }) => !peerUrls.some(belongsToSlot)),
     leader: leaderOf(slots),
   };
 }
@@ -158,17 +158,18 @@ function buildSlot(
   journal: Journal,
   memberList: readonly MemberEntry[] | null,
   ordinal: number,
-  lastIndex: number,
+  highestRaftIndex: number,
 ): MemberSlot {
   const cluster = observed.cluster.metadata.name;
   const name = podName(cluster, ordinal);
   const ownUrl = peerUrlOf(observed, journal, ordinal);
   const isOwn = (url: string): boolean => isSameAddress(url, ownUrl);
-  const found = observed.members.get(name);
-  const boot = valueOf(found?.boot);
-  const state = valueOf(found?.state);
+  const answers = observed.members.get(name);
+  const boot = valueOf(answers?.boot);
+  const state = valueOf(answers?.state);
   const member = memberList?.find(({ peerUrls }) => peerUrls.some(isOwn)) ?? null;
   const pod = observed.pods.get(name) ?? null;
+  // The listed member runs in its pod, knows a leader, is not far behind, and has answered a linearizable read.
   const isActive =
     member !== null &&
     pod !== null &&
@@ -177,10 +178,10 @@ function buildSlot(
     state !== null &&
     state.memberId === member.id &&
     state.leader !== null &&
-    state.appliedIndex + LAG_MAX >= lastIndex &&
-    (found?.linearizableRead.known === true || mayFailReads(observed));
-  // The state in the boot report says whether a quorum can rely on the member. The member knows that several seconds before the
-  // kubelet's probes do.
+    state.appliedIndex + LAG_MAX >= highestRaftIndex &&
+    (answers?.linearizableRead.known === true || mayFailReads(observed));
+  // `counts` says whether a quorum can rely on a member in the state that it reports. The member knows that several seconds
+  // before the kubelet's probes do.
   const isReliable = isActive && traitsOf(boot).counts;
   return {
     ordinal,
@@ -269,8 +270,8 @@ export function healthyVoters(view: ClusterView, without: string | null = null):
 }
 
 /**
- * Whether this voter is healthy, or may only seem unhealthy. `isHealthy` is a single observation. That is enough to delay an
- * action, but not enough to give up a copy of the data.
+ * Whether this is a voter that is healthy, or that runs and has been unhealthy for less than `DOWN_AFTER_MS`. `isHealthy` is a
+ * single observation, which may be wrong. That is enough to delay an action, but not enough to give up a copy of the data.
  */
 export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): boolean {
   const { member, pod, boot, name } = slot;
@@ -282,7 +283,7 @@ export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): 
   return (observed.unhealthyMs?.get(member.id) ?? 0) < DOWN_AFTER_MS;
 }
 
-/** Whether the remaining healthy voters form a quorum once this member is removed (operator-2). */
+/** Whether the remaining healthy voters form a quorum once this member is removed (rule operator-2 in operator/DESIGN.md). */
 export function canRemove(view: ClusterView, slot: MemberSlot): boolean {
   if (view.memberList === null) return false;
   const remaining = view.voters.filter(({ id }) => id !== slot.member?.id).length;

@@ -19,8 +19,8 @@ import { REMEDIES } from "./remedies.ts";
 const ATTEMPTS_MAX = 3;
 /** An action that has not worked for this long is reported as stalled, since more attempts alone are not expected to help. */
 const STALLED_AFTER_MS = 60_000;
-/** An action has worked if it is not needed for this long. Another controller may undo it within this time. */
-const LASTS_MS = 1_000;
+/** An action has worked only if it is not needed again within this time, in which another controller may undo it. */
+const UNDO_WINDOW_MS = 1_000;
 /** The shortest pause before an action that is set aside is tried again. */
 const PAUSE_MS_MIN = 2_000;
 /** Members reject a membership change until they have been connected for five seconds, as is usual right after a join. */
@@ -28,6 +28,7 @@ const CONNECTING_MS = 15_000;
 
 interface Attempts {
   action: Action;
+  /** The number of attempts. It is 0 if `action` is a wait, which is never attempted. */
   count: number;
   readonly firstAt: number;
   lastAt: number;
@@ -58,28 +59,32 @@ export class Setbacks {
   /** The entries for the actions that the current plan has proposed. */
   readonly #planned = new Set<Attempts>();
   /** The UID and generation of the cluster for which the attempts were made. */
-  #subject = "";
+  #specIdentity = "";
 
   /** Starts a plan. Forgets all attempts if the spec has changed, because the new spec may be the remedy. */
   begin({ cluster: { metadata } }: ObservedState): void {
-    const subject = `${metadata.uid}/${metadata.generation}`;
-    if (subject !== this.#subject) this.#attempts.clear();
-    this.#subject = subject;
+    const specIdentity = `${metadata.uid}/${metadata.generation}`;
+    if (specIdentity !== this.#specIdentity) this.#attempts.clear();
+    this.#specIdentity = specIdentity;
     this.#planned.clear();
   }
 
   /**
-   * Returns the action without the parts that are set aside. If no part is left, returns a wait that says why. If `action` is
-   * itself a wait, it is reported like an action that is set aside, since the plan continues without it.
+   * Filters an action that the plan proposes:
+   * - If no part of it is set aside, returns the whole action.
+   * - If some parts are set aside, returns the action without them.
+   * - If all parts are set aside, returns a wait that says why.
+   *
+   * The plan also passes a wait here if it skips that wait and continues. Such a wait is stored, so that `all` reports it too.
    */
   admit(observed: ObservedState, action: Action): Action {
     if (action.kind === "settled") return action;
     if (action.kind === "wait") this.#attemptsOf(observed, action).wait = action;
     // For each part, why it is set aside, or null if it may run.
     const waits = partsOf(action).map((part) => this.#noteProposal(observed, part));
-    const [first] = waits;
-    // Every part is set aside.
-    if (first != null && !waits.includes(null)) return first;
+    const [firstWait] = waits;
+    const areAllSetAside = !waits.includes(null);
+    if (firstWait != null && areAllSetAside) return firstWait;
     const mayRun = (_part: unknown, at: number): boolean => waits[at] === null;
     if (action.kind === "apply") return { ...action, objects: action.objects.filter(mayRun) };
     if (action.kind === "metadata") return { ...action, changes: action.changes.filter(mayRun) };
@@ -87,17 +92,19 @@ export class Setbacks {
   }
 
   /**
-   * Called after each plan, to forget actions that are no longer needed. `isIdle` means that the plan found nothing to do, so it
-   * has proposed every action that is still needed.
+   * Called after each plan. Forgets an action that the plan did not propose, in two cases:
+   * - The plan found nothing to do (`isIdle`), so it has proposed every action that is still needed. A busy plan may have stopped
+   *   before it came to the action.
+   * - No plan has proposed the action for `STALLED_AFTER_MS`.
    */
   end({ now }: ObservedState, isIdle: boolean): void {
     for (const [key, each] of this.#attempts) {
       if (this.#planned.has(each)) continue;
       // A recent success is remembered, so that the action's count continues if another controller undoes it.
       const hasSucceeded = each.failure === null && each.count !== 0;
-      const mayForget = !hasSucceeded || now - each.lastAt >= LASTS_MS;
+      const isRecentSuccess = hasSucceeded && now - each.lastAt < UNDO_WINDOW_MS;
       const isLongUnplanned = now - each.plannedAt > STALLED_AFTER_MS;
-      if ((isIdle && mayForget) || isLongUnplanned) this.#attempts.delete(key);
+      if ((isIdle && !isRecentSuccess) || isLongUnplanned) this.#attempts.delete(key);
     }
   }
 
@@ -105,7 +112,8 @@ export class Setbacks {
   nextRetry(): { readonly action: Action; readonly at: number } | null {
     const retries = [...this.#planned].flatMap(({ action, wait: why, firstAt, lastAt }) => {
       if (why === null || action.kind === "wait") return [];
-      // The pause is as long as the attempts have lasted so far, so it doubles each time, up to the interval of the wait.
+      // The pause is as long as the attempts have lasted so far, up to the wait's own interval, `afterMs`. For example, attempts
+      // at 0 and 2 seconds are followed by attempts at 4, 8, and 16 seconds.
       const pauseMs = Math.min(why.afterMs, Math.max(PAUSE_MS_MIN, lastAt - firstAt));
       return [{ action, at: lastAt + pauseMs }];
     });
@@ -125,6 +133,7 @@ export class Setbacks {
     return attempts.wait !== null;
   }
 
+  /** The actions that are set aside, each with the reason, for the cluster's status. */
   get all(): Setback[] {
     return [...this.#attempts.values()].flatMap(({ action, wait: why }) =>
       why === null ? [] : [{ action, wait: why }],
@@ -166,8 +175,9 @@ function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | 
   const thrown = failure?.thrown;
   if (isRefusal(thrown))
     return stalled("Refused", `Kubernetes refuses a request: ${thrown.message}`);
-  const isUnhealthy = thrown instanceof Error && thrown.message.includes(API_ERRORS.unhealthy.text);
-  if (isUnhealthy && lastAt - firstAt < CONNECTING_MS)
+  const isRejectedAsUnhealthy =
+    thrown instanceof Error && thrown.message.includes(API_ERRORS.unhealthy.text);
+  if (isRejectedAsUnhealthy && lastAt - firstAt < CONNECTING_MS)
     return wait(
       "AwaitConnections",
       "the membership can change only after the members have been connected for a few seconds",
@@ -176,7 +186,7 @@ function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | 
   const what = describe(action);
   const why =
     failure === null
-      ? wait("NoEffect", `the request ${what} has no lasting effect${suspectOf(action)}`)
+      ? wait("NoEffect", `the request ${what} has no lasting effect${noEffectHint(action)}`)
       : wait(
           "RequestFailed",
           `the request ${what} keeps failing: ${thrown instanceof Error ? thrown.message : String(thrown)}`,
@@ -185,7 +195,7 @@ function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | 
 }
 
 /** Returns a hint at why the action has no lasting effect, or "" for a membership change or a leadership transfer. */
-function suspectOf(action: Action): string {
+function noEffectHint(action: Action): string {
   const field = action.kind === "apply" ? action.objects[0]?.changedField : undefined;
   if (field !== undefined)
     return `: Kubernetes, a webhook or another controller drops or changes ${field}. ${REMEDIES.acceptChange()}, or ${REMEDIES.exemptObject()}`;

@@ -41,9 +41,10 @@ export function planClusterCreation(observed: ObservedState): Action {
     (claim) => claimOrdinalOf(name, claim) ?? [],
   );
   const size = Math.max(spec.replicas, ...ordinals.map((ordinal) => ordinal + 1));
+  // A cluster with no replicas and no claims needs no journal yet.
   if (size === 0) return { kind: "settled" };
-  const unfinished = planUnfinishedCopy(observed);
-  if (unfinished !== null) return unfinished;
+  const copyDeletion = planUnfinishedCopyDeletion(observed);
+  if (copyDeletion !== null) return copyDeletion;
   const { accepted, pinned } = firstSpecAndSettings(observed, generation);
   const priorClaims = [...observed.claims.values()].map(({ metadata }) => metadata.uid ?? "");
   const start = firstOperation(observed, priorClaims, size);
@@ -78,7 +79,7 @@ export function planClusterCreation(observed: ObservedState): Action {
  * Deletes a claim that a restore has copied from a VolumeSnapshot, if the cluster or its journal was deleted before the restore
  * finished. A pod with that claim would start a member of another cluster. Returns null if there is no such claim.
  */
-function planUnfinishedCopy({ claims }: ObservedState): Action | null {
+function planUnfinishedCopyDeletion({ claims }: ObservedState): Action | null {
   for (const claim of claims.values()) {
     const { name, uid = "", annotations } = claim.metadata;
     if (annotations?.[COPY_ANNOTATION] === undefined) continue;
@@ -105,8 +106,11 @@ function firstSpecAndSettings(
 }
 
 /**
- * Accepts the spec, and chooses the image. After the loss of a journal, the members keep their image, unless the spec asks for a
- * version to which they are allowed to change.
+ * Accepts the spec, and chooses the image. A new cluster gets the image of the spec, or the operator's default. If members exist,
+ * because the journal was lost, there are three cases:
+ * - The spec names no version, or the one that runs. The members keep their tag.
+ * - The spec names a version to which the members may change. They get that version.
+ * - The spec names a version to which they may not change. They keep their image, and the accepted spec records why.
  */
 function acceptFirstSpec(
   observed: ObservedState,
@@ -117,18 +121,18 @@ function acceptFirstSpec(
   const settings = initialSettings(observed);
   const running = runningImage(observed);
   if (running === null) return acceptSpec(spec, generation, settings, null);
-  // The members keep their tag if the spec names no version, that tag, or the version in that tag.
-  const keepsTag = [undefined, running.version, versionInTag(running.version)].includes(
-    spec.version,
-  );
+  // A tag may be longer than its version, as 1.4.2-0a1b2c3d is. The spec may name either.
+  const runningNames = [running.version, versionInTag(running.version)];
+  const keepsTag = spec.version === undefined || runningNames.includes(spec.version);
   const version = keepsTag ? running.version : settings.version;
   const allowedDowngrade = null;
   const refusal = refuseVersion(running.version, version, allowedDowngrade);
   if (refusal !== null) {
     // The members keep their repository and digest too. The spec's repository may lack the running version, and the spec's digest
     // would run the rejected version.
-    const { repository: _rejected, digest, ...rest } = spec.image;
-    const image = digest === undefined ? rest : { ...rest, ...runningDigest(observed) };
+    const { repository: _rejected, digest, ...otherFields } = spec.image;
+    const image =
+      digest === undefined ? otherFields : { ...otherFields, ...runningDigest(observed) };
     return acceptSpec({ ...spec, image }, generation, { ...settings, ...running }, refusal);
   }
   const repository = spec.image.repository === undefined ? running.repository : settings.repository;
@@ -136,8 +140,9 @@ function acceptFirstSpec(
 }
 
 /**
- * Returns the spec with the StorageClass and size of the existing claim template, if the spec asks for another class or a smaller
- * size that no member has yet. Such settings are accepted only once they are proven to work (`model/proven-volumes.ts`).
+ * Returns the spec, without volume settings that may not work. Another StorageClass or a smaller size is accepted only once a
+ * member has such a volume (`model/proven-volumes.ts`). Until then, the class and size of the existing StatefulSet's claim
+ * template stay.
  */
 function withExistingVolumes({
   cluster,
@@ -177,6 +182,7 @@ function runningDigest(observed: ObservedState): { readonly digest?: string } {
   return digest === undefined ? {} : { digest };
 }
 
+/** Returns the settings to pin. `acceptFirstSpec` may still replace the version and the repository with those that run. */
 function initialSettings(observed: ObservedState): PinnedSettings {
   const { cluster, defaults, served } = observed;
   // Only OpenShift serves this kind, and OpenShift assigns the user and group IDs of pods.
@@ -206,11 +212,12 @@ function templateQuota(statefulSet: StatefulSet | null): number {
  * returns the transport that works with all of them.
  */
 function existingTransport({ statefulSet, pods }: ObservedState): Transport | null {
-  const template = transportOf(statefulSet?.spec.template, CONTAINER);
-  if (template !== null) return template;
+  const templateTransport = transportOf(statefulSet?.spec.template, CONTAINER);
+  if (templateTransport !== null) return templateTransport;
   const found = new Set([...pods.values()].flatMap((pod) => transportOf(pod, CONTAINER) ?? []));
   const [only = null] = found;
   if (found.size < 2) return only;
+  // Both mixed transports serve plaintext and TLS. They differ in the scheme that the member advertises.
   return found.has("Plaintext") || found.has("MixedHttp") ? "MixedHttp" : "MixedHttps";
 }
 

@@ -22,14 +22,15 @@ const SEED_BACKOFF: Backoff = { firstMs: 2 * MINUTE_MS, longestMs: 60 * MINUTE_M
 export function planFollowedCluster(view: ClusterView): Action | null {
   const { journal, observed } = view;
   const { follow: pinnedFollow, ...otherPinned } = journal.pinned;
-  // `followed` has the source's settings as they were found now. It is null if the spec names no source.
-  const { followed } = observed;
-  // If the source cannot be found now, the members keep their current settings.
-  if (followed?.known === false || !mayAccept(view)) return null;
+  // The settings for the source that the spec names now; null if it names none.
+  const { followed: wantedSource } = observed;
+  // The members keep their settings if the source cannot be found, or if a running operation holds back changes of the spec.
+  if (wantedSource?.known === false || !mayAccept(view)) return null;
   // If `spec.follow` is removed while members still follow, the settings stay. Without them, members could neither follow nor
   // accept writes.
-  if (followed === null && (pinnedFollow === undefined || mayFollow(observed))) return null;
-  const follow = valueOf(followed ?? undefined);
+  if (wantedSource === null && (pinnedFollow === undefined || mayStillBeFollowing(observed)))
+    return null;
+  const follow = valueOf(wantedSource ?? undefined);
   if (isSameJson(follow, pinnedFollow ?? null)) return null;
   const pinned = follow === null ? otherPinned : { ...otherPinned, follow };
   const template = { spec: journal.accepted.spec, pinned };
@@ -37,7 +38,7 @@ export function planFollowedCluster(view: ClusterView): Action | null {
 }
 
 /** Whether the members may be following another cluster. This is false only if they report that they are not. */
-function mayFollow({ following }: ClusterView["observed"]): boolean {
+function mayStillBeFollowing({ following }: ClusterView["observed"]): boolean {
   return valueOf(following ?? undefined)?.phase !== "Off";
 }
 
@@ -58,6 +59,7 @@ export function planSeedAgain(view: ClusterView): Action | null {
     .filter((age) => age < DAY_MS);
   const delayMs = backoffMs(SEED_BACKOFF, recentRestoreAgesMs.length);
   const isTooSoon = recentRestoreAgesMs.some((age) => age < delayMs);
+  // Seeding is a restore in place, which stops all members.
   if (isTooSoon || reasonNotToStop(view) !== null) return null;
   return begin(view, restoreInPlace(view, { followed: { clusterId: report.clusterId } }));
 }

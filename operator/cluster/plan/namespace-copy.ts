@@ -3,7 +3,8 @@
  * original's ID and peer URLs. So all members are fenced, which keeps them from running with those disks. Then the member with
  * the newest log continues under a new cluster ID. That ID keeps the copy away from the original and its archive.
  *
- * A slot's `boot` is the member's report about its disk. Its `memberId` is null if the disk is empty.
+ * A slot's `boot` is the member's report about its disk. Its `memberId` is null if the disk is empty. `copyOf` is always the
+ * namespace of the original.
  */
 import { parsePodUrl } from "../../../src/api/boot.ts";
 import { type Action, stalled } from "../model/action.ts";
@@ -17,12 +18,12 @@ import { argumentsOf } from "../model/transport.ts";
 import { beginQuorumRecovery, bestSurvivor, fencesOfNextIncarnation } from "./quorum-recovery.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-const ADVERTISED = "--initial-advertise-peer-urls=";
+const PEER_URLS_FLAG = "--initial-advertise-peer-urls=";
 
 /** If the cluster is a copy, fences all members and begins `Bootstrap`, which examines their disks. Otherwise returns null. */
 export function planCopyFencing(view: ClusterView): Action | null {
   const { journal, observed, slots, spec } = view;
-  const copyOf = originalOfJournal(view) ?? originalOfDisks(view);
+  const copyOf = originalNamespaceOfJournal(view) ?? originalNamespaceOfDisks(view);
   if (copyOf === null) return null;
   const { operation } = journal;
   // A new cluster that is still being restored has no data yet, and its claim may be the unfinished copy of a VolumeSnapshot.
@@ -47,47 +48,54 @@ export function planCopyFencing(view: ClusterView): Action | null {
  * Returns the namespace that the journal was copied from, or null. A journal of an earlier release records no namespace, but the
  * pods that were copied with it have one in their command line.
  */
-function originalOfJournal({ journal, observed }: ClusterView): string | null {
+function originalNamespaceOfJournal({ journal, observed }: ClusterView): string | null {
   const { cluster, pods, statefulSet } = observed;
-  const recorded =
+  const namespaces =
     journal.namespace === undefined
       ? [...pods.values(), statefulSet?.spec.template].map(advertisedNamespace)
       : [journal.namespace];
-  return recorded.find((each) => each !== null && each !== cluster.metadata.namespace) ?? null;
+  return namespaces.find((each) => each !== null && each !== cluster.metadata.namespace) ?? null;
 }
 
+/** Returns the namespace in the peer URL that a pod or a pod template advertises, or null. */
 function advertisedNamespace(pod: object | undefined): string | null {
-  const flag = argumentsOf(pod, CONTAINER)?.find((each) => each.startsWith(ADVERTISED));
-  return parsePodUrl(flag?.slice(ADVERTISED.length) ?? "")?.namespace ?? null;
+  const flag = argumentsOf(pod, CONTAINER)?.find((each) => each.startsWith(PEER_URLS_FLAG));
+  return parsePodUrl(flag?.slice(PEER_URLS_FLAG.length) ?? "")?.namespace ?? null;
 }
 
 /**
  * Returns the namespace that the disks were copied from, or null. Volumes may be copied without the journal. All disks must be
  * copies, so that one stray disk does not fence a whole cluster.
  */
-function originalOfDisks(view: ClusterView): string | null {
+function originalNamespaceOfDisks(view: ClusterView): string | null {
   const { journal, slots } = view;
   const { operation, clusterId } = journal;
   const withData = slots.filter(({ boot }) => boot?.memberId != null);
-  const originals = withData.map((slot) => originalOf(view, slot));
-  const areAllCopies = !originals.includes(null);
+  const originalNamespaces = withData.map((slot) => originalNamespaceOfDisk(view, slot));
+  const areAllCopies = !originalNamespaces.includes(null);
   if (operation?.type === "RecoverQuorum" || !areAllCopies) return null;
-  // During `Bootstrap`, every member must have reported, and the copy must not be known already. At other times, the disks must
-  // have the journal's cluster ID. Otherwise they may be old disks that a recovery has already fenced.
-  const isCertain =
+  // Disks that look like copies are not always a reason to fence:
+  // - During `Bootstrap`, every member must have reported its disk. If the operation has `copyOf`, the members are fenced
+  //   already.
+  // - At other times, the disks must have the journal's cluster ID. Otherwise they may be old disks that a recovery has fenced.
+  const needsFencing =
     operation?.type === "Bootstrap"
       ? operation.copyOf === undefined && slots.every(({ boot }) => boot !== null)
       : withData.every(({ boot }) => boot?.clusterId === clusterId);
-  return isCertain ? (originals[0] ?? null) : null;
+  return needsFencing ? (originalNamespaces[0] ?? null) : null;
 }
 
 /**
- * Returns the namespace that one member's disk was copied from, or null. A member without peers cannot tell that it is a copy, so
- * it runs, but the member list still has its old URL.
+ * Returns the namespace that one member's disk was copied from, or null. A member normally finds that out from the URLs of its
+ * peers, and reports it. The only member of a cluster has no peers, so it runs, and only its old URL in the member list gives it
+ * away.
  */
-function originalOf({ observed, memberList }: ClusterView, { boot }: MemberSlot): string | null {
-  const listed = memberList?.find(({ id }) => id === boot?.memberId)?.peerUrls[0];
-  const namespace = boot?.copyOf ?? parsePodUrl(listed ?? "")?.namespace ?? null;
+function originalNamespaceOfDisk(
+  { observed, memberList }: ClusterView,
+  { boot }: MemberSlot,
+): string | null {
+  const listedUrl = memberList?.find(({ id }) => id === boot?.memberId)?.peerUrls[0];
+  const namespace = boot?.copyOf ?? parsePodUrl(listedUrl ?? "")?.namespace ?? null;
   return namespace === observed.cluster.metadata.namespace ? null : namespace;
 }
 
@@ -95,6 +103,7 @@ function originalOf({ observed, memberList }: ClusterView, { boot }: MemberSlot)
 export function planCopiedPodDeletion(view: ClusterView): Action | null {
   for (const slot of view.slots) {
     const { pod } = slot;
+    // Deleting a pod would lose data while Velero still fills its volume, or while its claim is being deleted.
     if (pod === null || isTerminating(pod) || isBeingRestored(pod) || isOnDeletedClaim(view, slot))
       continue;
     const isCopied = advertisedNamespace(pod) !== view.observed.cluster.metadata.namespace;
@@ -126,10 +135,10 @@ export function planCopyRecovery(view: ClusterView): Action | null {
 
 /** Reports a copy whose volumes are empty. Starting an empty cluster would hide that the volumes were not copied. */
 export function emptyCopy({ observed }: ClusterView, copyOf: string): Action {
-  const { journal } = clusterNames(observed.cluster.metadata.name);
+  const { journal: journalName } = clusterNames(observed.cluster.metadata.name);
   return stalled(
     "DataLost",
     `this is a copy from namespace ${copyOf}, and its volumes are empty: ${REMEDIES.restoreBackup()}, or ` +
-      REMEDIES.beginEmpty(journal),
+      REMEDIES.beginEmpty(journalName),
   );
 }

@@ -1,6 +1,7 @@
 /**
- * Builds the events of a cluster, from the differences between its old status and its new one. A problem (`problems.ts`) becomes
- * a warning. A wait is the action of a reconcile that can do nothing now.
+ * Builds the Kubernetes Events of a QuorateCluster, from the differences between its previous status and its new one. A problem
+ * (`problems.ts`) becomes a warning. A wait is the action of a reconcile that can do nothing now. A wait that needs a person is
+ * "stalled", and is also a problem.
  */
 import { findCondition, type Reason } from "../../api/conditions.ts";
 import type {
@@ -19,7 +20,7 @@ import type { Outcome } from "./problems.ts";
 import { spaceWarnings } from "./space.ts";
 import type { StatusEvent } from "./new-state.ts";
 
-type Note = Omit<StatusEvent, "type">;
+type UntypedEvent = Omit<StatusEvent, "type">;
 
 /** Returns the events for the change from `cluster.status`, which is the previous status, to `status`. */
 export function eventsOf(
@@ -28,19 +29,22 @@ export function eventsOf(
   view: ClusterView | null,
   { action, problems }: Outcome,
 ): StatusEvent[] {
-  const typed = (type: StatusEvent["type"], notes: readonly Note[]): StatusEvent[] =>
-    notes.map(({ reason, message }) => ({ type, reason, message }));
+  const withType = (type: StatusEvent["type"], events: readonly UntypedEvent[]): StatusEvent[] =>
+    events.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
   const waitReason = action.kind === "wait" ? action.reason : null;
-  // The wait may be one of the problems. That problem is not new if Stalled already had its reason. Waits are compared by their
-  // reason, because the message of a wait may change all the time.
+  // A wait that is also a problem gets only the problem's warning.
   const isWaitAProblem = problems.some(({ reason }) => reason === waitReason);
+  // A wait's message may change in every reconcile, and `newWarnings` would report each new message. So the wait is left out once
+  // the condition Stalled has its reason.
   const wasWaitReported = findCondition(before.conditions, "Stalled")?.reason === waitReason;
-  const candidates = problems.filter(({ reason }) => reason !== waitReason || !wasWaitReported);
+  const reportableProblems = problems.filter(
+    ({ reason }) => reason !== waitReason || !wasWaitReported,
+  );
   return [
     ...(isWaitAProblem ? [] : actionEvents(before, action)),
-    ...typed("Warning", newWarnings(before, status, candidates, view)),
-    ...typed("Normal", [
+    ...withType("Warning", newWarnings(before, status, reportableProblems, view)),
+    ...withType("Normal", [
       ...repairedSpace(before, view),
       ...newTlsStages(cluster, status),
       ...newFences(cluster, status),
@@ -74,26 +78,16 @@ function actionEvents(before: QuorateClusterStatus, action: Action): StatusEvent
 function newWarnings(
   before: QuorateClusterStatus,
   status: QuorateClusterStatus,
-  problems: readonly Note[],
+  problems: readonly UntypedEvent[],
   view: ClusterView | null,
-): Note[] {
-  const lost = findCondition(status.conditions, "QuorumLost");
-  const otherWarnings: Note[] = [];
-  if (lost?.status === "True") otherWarnings.push({ reason: "QuorumLost", message: lost.message });
-  const memory = findCondition(status.conditions, "MemoryPressure");
-  const shortages = [
-    ...(memory?.status === "True" ? [memory] : []),
-    ...(view === null ? [] : spaceWarnings(view)),
-  ];
-  for (const warning of shortages)
-    if (!problems.some(({ reason }) => reason === warning.reason)) otherWarnings.push(warning);
-  const degraded = findCondition(status.conditions, "Degraded");
-  if (degraded?.reason === "MembersImpaired") otherWarnings.push(degraded);
+): UntypedEvent[] {
+  const otherWarnings = warningsBesidesProblems(status, problems, view);
+  // Ready gets the reason NoQuorum at once, while the condition QuorumLost waits to see whether the quorum comes back.
   const ready = findCondition(status.conditions, "Ready");
-  const hasLostQuorum =
+  const isNoQuorumNew =
     ready?.reason === "NoQuorum" &&
     findCondition(before.conditions, "Ready")?.reason !== ready.reason;
-  const isNew = ({ reason, message }: Note): boolean => {
+  const isNew = ({ reason, message }: UntypedEvent): boolean => {
     const hasMessage = ({ conditions = [] }: QuorateClusterStatus): boolean =>
       conditions.some((each) => each.message.includes(message));
     // The reason of Stalled is that of the first problem that needs a person.
@@ -105,10 +99,34 @@ function newWarnings(
       (isReasonOfStalled(status) && !isReasonOfStalled(before))
     );
   };
-  return [...[...problems, ...otherWarnings].filter(isNew), ...(hasLostQuorum ? [ready] : [])];
+  return [...[...problems, ...otherWarnings].filter(isNew), ...(isNoQuorumNew ? [ready] : [])];
 }
 
-function repairedSpace({ alarms = [] }: QuorateClusterStatus, view: ClusterView | null): Note[] {
+/** Returns the warnings for a lost quorum, for a shortage of memory or space that `problems` lacks, and for impaired members. */
+function warningsBesidesProblems(
+  status: QuorateClusterStatus,
+  problems: readonly UntypedEvent[],
+  view: ClusterView | null,
+): UntypedEvent[] {
+  const lost = findCondition(status.conditions, "QuorumLost");
+  const warnings: UntypedEvent[] = [];
+  if (lost?.status === "True") warnings.push({ reason: "QuorumLost", message: lost.message });
+  const memory = findCondition(status.conditions, "MemoryPressure");
+  const shortages = [
+    ...(memory?.status === "True" ? [memory] : []),
+    ...(view === null ? [] : spaceWarnings(view)),
+  ];
+  for (const warning of shortages)
+    if (!problems.some(({ reason }) => reason === warning.reason)) warnings.push(warning);
+  const degraded = findCondition(status.conditions, "Degraded");
+  if (degraded?.reason === "MembersImpaired") warnings.push(degraded);
+  return warnings;
+}
+
+function repairedSpace(
+  { alarms = [] }: QuorateClusterStatus,
+  view: ClusterView | null,
+): UntypedEvent[] {
   const hasEnded =
     alarms.some((alarm) => alarm.startsWith("NOSPACE")) &&
     valueOf(view?.observed.alarms)?.length === 0;
@@ -129,7 +147,7 @@ const TLS_STAGES: ReadonlySet<Reason> = new Set([
 function newTlsStages(
   { status: before }: QuorateCluster,
   { conditions = [] }: QuorateClusterStatus,
-): Note[] {
+): UntypedEvent[] {
   // The part of the message after the last "; " says what clients have to do.
   const advice = ({ reason, message }: Condition): string =>
     `${reason} ${message.slice(message.lastIndexOf("; "))}`;
@@ -143,10 +161,10 @@ function newTlsStages(
 function newFences(
   { status: before }: QuorateCluster,
   { members = [] }: QuorateClusterStatus,
-): Note[] {
+): UntypedEvent[] {
   const isFenced = (member: MemberStatus | undefined): boolean =>
     member?.phase === "Fenced" && member.reason === FENCED;
-  return members.flatMap((member): Note[] => {
+  return members.flatMap((member): UntypedEvent[] => {
     const { name } = member;
     const wasFenced = isFenced(before?.members?.find((each) => each.name === name));
     if (isFenced(member) === wasFenced) return [];

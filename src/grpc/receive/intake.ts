@@ -10,9 +10,11 @@ const SHORT_SHARE = 1 / 4;
 
 /** The part of `Engine` that is used here. */
 interface IntakeHost {
+  /** `roomBytes` returns how many bytes of large requests the services can accept now. */
   readonly options: { readonly roomBytes?: () => number };
   readonly counters: { readonly heldBytes: number };
   readonly limits: { readonly heldBytesMax: number };
+  /** Makes the engine call `settle` at the end of this turn of the event loop. */
   wake(): void;
 }
 
@@ -76,6 +78,7 @@ export class Intake {
     this.#engine.wake();
   }
 
+  /** Called when a connection no longer has a message that waits. */
   leave(connection: Sender): void {
     this.#waiting.delete(connection);
   }
@@ -87,15 +90,16 @@ export class Intake {
   }
 
   /**
-   * Admits one message of each waiting connection after the other, until no more fit. Called at the end of an event-loop turn.
+   * Goes around the waiting connections and admits one message of each, until a whole round admits none. Called at the end of a
+   * turn of the event loop.
    */
   settle(): void {
-    let moved = this.#waiting.size > 0;
-    while (moved) {
-      moved = false;
+    let hasAdmitted = this.#waiting.size > 0;
+    while (hasAdmitted) {
+      hasAdmitted = false;
       for (const connection of this.#waiting) {
         if (!connection.admitNext(this.roomBytes)) continue;
-        moved = true;
+        hasAdmitted = true;
         // The connection moves to the back, behind those whose message was too large for now.
         this.#waiting.delete(connection);
         if (connection.isWaiting) this.#waiting.add(connection);

@@ -1,11 +1,15 @@
 /**
- * Finds faults of the network: cuts, in which links between members are down, and slow links. A member sees only that a peer is
- * slow or silent, not whose fault that is. So these rules leave out the links that a fault at either end explains. A cut is
- * reported with every cause that the members have recorded.
+ * The rules of `doctor` that find faults of the network: cuts, in which links between members are down, and slow links. A member
+ * sees only that a peer is slow or silent, not whose fault that is. So these rules leave out the links that a fault at either end
+ * explains, such as a crash. A cut is reported with every cause that the members have recorded.
  *
- * The rules work on spells. A spell is a period in which one member, the observer, had trouble with one peer. It comes from an
- * episode, which is an event that the observer has recorded for a lasting condition. Or it comes from the present state of the
- * link, and is then undated: its start is unknown.
+ * The rules work on spells. A spell is a period in which one member, the observer, had trouble with one peer. It has one of two
+ * sources:
+ * - An episode, which is an event with a duration that the observer has recorded. Such a spell is "dated".
+ * - The present state of the link. Such a spell is "undated", because its start is unknown.
+ *
+ * A member whose `vitals` are null runs etcd or an older release, and records no events. A fault whose `severity` is null is
+ * minor: it is reported only if it explains something else, such as an election.
  */
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
@@ -16,8 +20,10 @@ import { type Fault, now, overlaps, type Period, periodOf, runsOf } from "./faul
 import { indexByTime, type Near } from "./time-index.ts";
 import { counted, list } from "./words.ts";
 
-/** A shorter cut is not worth a finding. This is also the tolerance with which the times of a spell and a fault are compared. */
+/** A shorter cut is only a minor fault. */
 const CUT_MS = 2_000;
+/** The tolerance with which the times of a spell and a fault are compared. */
+const SPELL_TOLERANCE_MS = CUT_MS;
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
 /** The threshold for the fastest of the recent round trips, which load does not raise. */
@@ -30,10 +36,12 @@ const SLOW_EPISODE = { meanMs: 150, trips: 5 };
  */
 const DISTANT_TRIP_MS = 150;
 
+const NETWORK_REMEDY = ADVICE.partition[1];
+
 /** The description and the remedy for each cause of the event `peerUnreachable`. */
 export const LINK_CAUSES = {
-  silent: { what: "no answer", remedy: ADVICE.partition[1] },
-  gone: { what: "the connection was refused or closed", remedy: ADVICE.partition[1] },
+  silent: { what: "no answer", remedy: NETWORK_REMEDY },
+  gone: { what: "the connection was refused or closed", remedy: NETWORK_REMEDY },
   rejecting: {
     what: "the peer rejects the member",
     remedy:
@@ -59,23 +67,25 @@ const CERTIFICATE = {
 /** Returns the faults of the links. `faults` are the faults of the members themselves, which may explain a link's trouble. */
 export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[] {
   const names = evidence.members.map(({ name }) => name);
-  const isMember = ({ peer }: Spell): boolean => names.includes(peer);
-  const near = indexByTime(faults, (fault) => fault);
+  const isPeerAMember = ({ peer }: Spell): boolean => names.includes(peer);
+  const faultsNear = indexByTime(faults, (fault) => fault);
   const tlsFailures = evidence.events
     .filter(({ kind, cause }) => kind === "rejectedConnections" && cause === "peerTls")
     .map((event) => ({ ...event, ...periodOf(event, evidence) }));
   const tlsFailuresNear = indexByTime(tlsFailures, (failure) => failure);
 
-  const unreachable = cutSpells(evidence).filter(isMember);
+  const unreachable = cutSpells(evidence).filter(isPeerAMember);
   const unexplained = new Set(
-    unreachable.filter((spell) => !near(spell).some((fault) => explainsCut(fault, spell))),
+    unreachable.filter((spell) => !faultsNear(spell).some((fault) => explainsCut(fault, spell))),
   );
-  // All spells decide which members were cut off. But a cut is reported only if an unexplained spell overlaps it.
+  // Explained spells still count when `cutsOf` works out which members were cut off. But a cut is reported only if an unexplained
+  // spell overlaps it.
   const cuts = cutsOf(unreachable, names)
     .map((cut) => ({ ...cut, spells: cut.spells.filter((spell) => unexplained.has(spell)) }))
     .filter((cut) => cut.spells.some((spell) => overlaps(spell, cut, 0)));
   const slow = slowSpells(evidence).filter(
-    (spell) => isMember(spell) && !near(spell).some((fault) => explainsDelay(fault, spell)),
+    (spell) =>
+      isPeerAMember(spell) && !faultsNear(spell).some((fault) => explainsDelay(fault, spell)),
   );
   return [
     ...cuts.map((cut) => partition(cut, tlsFailuresNear, evidence)),
@@ -83,8 +93,8 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
   ];
 }
 
-const BUSY: ReadonlySet<string> = new Set(["paused", "stalled", "throttled", "heavyCaller"]);
-const ENDED: ReadonlySet<string> = new Set(["down", "crashed", "restarted"]);
+const BUSY_KINDS: ReadonlySet<string> = new Set(["paused", "stalled", "throttled", "heavyCaller"]);
+const PROCESS_END_KINDS: ReadonlySet<string> = new Set(["down", "crashed", "restarted"]);
 
 /**
  * Whether a fault of a member at either end explains why the link was down. The process must have ended, or have stood still for
@@ -92,26 +102,29 @@ const ENDED: ReadonlySet<string> = new Set(["down", "crashed", "restarted"]);
  */
 function explainsCut(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
-  const hasProcessEnded = ENDED.has(fault.kind);
+  const hasProcessEnded = PROCESS_END_KINDS.has(fault.kind);
   if (!hasProcessEnded && (fault.worstMs ?? 0) < CUT_MS) return false;
   if (fault.kind === "down") return spell.isOngoing || spell.untilMs > fault.fromMs;
 
   // A restart explains refused connections for however long the member took to open its port.
-  if (hasProcessEnded && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
+  if (hasProcessEnded && spell.cause === "gone") return overlaps(fault, spell, SPELL_TOLERANCE_MS);
   // Otherwise the fault must cover the whole spell, apart from the time to connect again.
-  return spell.fromMs >= fault.fromMs - CUT_MS && spell.untilMs <= fault.untilMs + RECONNECT_MS;
+  return (
+    spell.fromMs >= fault.fromMs - SPELL_TOLERANCE_MS &&
+    spell.untilMs <= fault.untilMs + RECONNECT_MS
+  );
 }
 
 /** Whether a member at either end was busy for about half of the spell or more, which explains the slow round trips. */
 function explainsDelay(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
-  // A fault without a severity counts only if it is a stall, and only for an episode. Short stalls raise the mean of an episode,
+  // Of the minor faults, only a stall counts, and only for a dated spell. Short stalls raise the mean round trip of an episode,
   // but not the fastest round trip, on which an undated spell is based.
-  const isEnough =
+  const isSevereEnough =
     fault.severity !== null || (fault.kind === "stalled" && spell.isUndated !== true);
-  if (!BUSY.has(fault.kind) || !isEnough) return false;
+  if (!BUSY_KINDS.has(fault.kind) || !isSevereEnough) return false;
   const sharedMs = Math.min(fault.untilMs, spell.untilMs) - Math.max(fault.fromMs, spell.fromMs);
-  return sharedMs + CUT_MS >= (spell.untilMs - spell.fromMs) / 2;
+  return sharedMs + SPELL_TOLERANCE_MS >= (spell.untilMs - spell.fromMs) / 2;
 }
 
 /** Returns a spell for each event of this kind. */
@@ -159,10 +172,16 @@ function slowSpells(evidence: Evidence): Spell[] {
     const medianMicros = vitals?.peers.find(({ name }) => name === peer)?.roundTripMicros ?? 0;
     return medianMicros / 1000 >= SLOW_EPISODE.meanMs / 2;
   };
-  const dated = episodes.map((one) => ({ ...one, isOngoing: one.isOngoing && isStillSlow(one) }));
-  return [...dated, ...present];
+  const recorded = episodes.map((one) => ({
+    ...one,
+    isOngoing: one.isOngoing && isStillSlow(one),
+  }));
+  return [...recorded, ...present];
 }
 
+/**
+ * Returns the fault for a cut. It is a problem only while the cut lasts and some members have no path to each other (`isSplit`).
+ */
 function partition(cut: Cut, tlsFailures: Near<ShownEvent & Period>, evidence: Evidence): Fault {
   const { member, spells, isSplit, ...period } = cut;
   const lastedMs = period.untilMs - period.fromMs;
@@ -210,9 +229,9 @@ interface CutRecord {
 /** Returns a record for each direction of a link and each cause, such as "m0 to m1: no answer (39 s)". */
 function linkRecords(cut: Cut): CutRecord[] {
   const recordOf = ({ observer, peer, cause, reason }: Spell): CutRecord => {
-    const plain = Object.entries(LINK_CAUSES).find(([name]) => name === cause)?.[1];
+    const knownCause = Object.entries(LINK_CAUSES).find(([name]) => name === cause)?.[1];
     const { what, remedy } =
-      reason && cause !== "rejecting" ? CERTIFICATE : (plain ?? LINK_CAUSES.silent);
+      reason && cause !== "rejecting" ? CERTIFICATE : (knownCause ?? LINK_CAUSES.silent);
     return { text: `${observer} to ${peer}: ${what}${reason ? `: ${reason}` : ""}`, remedy };
   };
   return [...Map.groupBy(cut.spells, (spell) => recordOf(spell).text).values()]
@@ -221,7 +240,7 @@ function linkRecords(cut: Cut): CutRecord[] {
       const { isUndated, ...period } = datedPeriod(run);
       if (run[0] === undefined || !overlaps(period, cut, 0)) return [];
       const { text, remedy } = recordOf(run[0]);
-      return { text: isUndated ? text : text + lengthText(period, cut), remedy };
+      return { text: isUndated ? text : text + durationSuffix(period, cut), remedy };
     })
     .toSorted((a, b) => a.text.localeCompare(b.text));
 }
@@ -232,7 +251,8 @@ function tlsRecord({ member, count, address, reason }: ShownEvent): CutRecord {
   return { text: reason ? `${text}: ${reason}` : text, remedy: CERTIFICATE.remedy };
 }
 
-function lengthText({ fromMs, untilMs, isOngoing }: Period, cut: Cut): string {
+/** Returns a text such as " (39 s)", or " (39 s, over)" if the period has ended while the cut goes on. */
+function durationSuffix({ fromMs, untilMs, isOngoing }: Period, cut: Cut): string {
   return ` (${span(untilMs - fromMs)}${cut.isOngoing && !isOngoing ? ", over" : ""})`;
 }
 
@@ -268,8 +288,9 @@ function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
   const takes = `${period.isOngoing ? "takes" : "took"} ${span(tripMs)}`;
   const [member] = common;
   if (member === undefined || common.length === 2) {
-    const isEveryLink = member === undefined || evidence.members.length === 2;
-    const severity = isEveryLink && tripMs < DISTANT_TRIP_MS ? null : "warning";
+    // Slow links without a common end, or the only link of two members, suggest that the whole network is slow.
+    const isWholeNetwork = member === undefined || evidence.members.length === 2;
+    const severity = isWholeNetwork && tripMs < DISTANT_TRIP_MS ? null : "warning";
     const cause = `A round trip between ${list(ends)} ${takes}.`;
     return { ...fault, member: null, severity, cause };
   }

@@ -1,6 +1,7 @@
 /**
- * Adds details to the ongoing findings, such as a prefix and the client that writes there. These details may contain keys, so
- * they are not part of the evidence, which people share. Most are read only if a finding needs them.
+ * Adds details to the ongoing findings of `doctor`, such as a prefix and the client that writes there. These details may contain
+ * keys, so they are not part of the evidence, which is the data that `doctor` judges and that people share. Most details are read
+ * only if a finding needs them.
  */
 import { Follow } from "../../api/gen/methods.ts";
 import { size } from "../../base/columns.ts";
@@ -59,10 +60,11 @@ const READERS: Partial<Readonly<Record<FindingKind, readonly Reader[]>>> = {
   secondWriter: [OTHER_CLUSTER],
 };
 
+/** Appends the details to the `cause` of each finding. A detail that cannot be read is explained in the report's `gaps`. */
 export async function withParticulars(diagnosis: Diagnosis, sources: Sources): Promise<Diagnosis> {
   const gaps = [...diagnosis.gaps];
   const { signal } = sources.options;
-  const attempt = async ({ what, read }: Reader): Promise<string[]> => {
+  const readOrNoteGap = async ({ what, read }: Reader): Promise<string[]> => {
     const timeout = AbortSignal.timeout(TIMEOUT_MS);
     try {
       return await read(sources, AbortSignal.any(signal ? [timeout, signal] : [timeout]));
@@ -73,13 +75,12 @@ export async function withParticulars(diagnosis: Diagnosis, sources: Sources): P
       return [];
     }
   };
-  const current = diagnosis.findings.filter(({ isOngoing }) => isOngoing);
+  const ongoing = diagnosis.findings.filter(({ isOngoing }) => isOngoing);
   const findings = diagnosis.findings.map(async (finding) => {
     // Only the first ongoing finding of each kind gets the details.
-    const isFirst = current.find(({ kind }) => kind === finding.kind) === finding;
-    const sentences = await Promise.all(
-      (isFirst ? (READERS[finding.kind] ?? []) : []).map(attempt),
-    );
+    const isFirst = ongoing.find(({ kind }) => kind === finding.kind) === finding;
+    const readers = isFirst ? (READERS[finding.kind] ?? []) : [];
+    const sentences = await Promise.all(readers.map(readOrNoteGap));
     return { ...finding, cause: [finding.cause, ...sentences.flat()].join(" ") };
   });
   return { ...diagnosis, findings: await Promise.all(findings), gaps };
@@ -91,7 +92,8 @@ async function largestPart(
 ): Promise<string[]> {
   // In a store that is still far from full, the largest part need not be the one that grows.
   if (membersNearQuota(evidence).length === 0) return [];
-  // Members without vitals (etcd and older releases) cannot count their own keys, so this client would have to read them all.
+  // etcd and older releases, which report no `vitals`, cannot count their own keys, so this client would have to read them all.
+  // The error's message completes "Could not find out what fills the store: …".
   const mustScan = evidence.members.some(
     ({ status, vitals }) => status !== null && vitals === null,
   );
@@ -117,7 +119,8 @@ function limitedPrefixes({ writers }: Sources): string[] {
   return (writers?.limits ?? [])
     .filter(isNearLimit)
     .flatMap(({ prefix, usedBytes, limitBytes }) => {
-      // Writes are counted by the first segments of their keys, which may be more or less than the limited prefix.
+      // A writer's prefix is the first segments of the keys that it writes. It may be longer or shorter than the limited prefix,
+      // so either one may begin with the other.
       const writer = writers?.writers.find(
         ({ prefix: { text } }) =>
           text !== "" && (text.startsWith(prefix.text) || prefix.text.startsWith(text)),

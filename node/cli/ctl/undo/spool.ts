@@ -18,7 +18,8 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 export class Spool implements AsyncDisposable {
   /** For each batch, its serialized steps if it is in memory, or its length in bytes if it is in the file. */
   readonly #batches: (Buffer | number)[] = [];
-  #bytes = 0;
+  /** The total size of `#batches`. Once it exceeds `MEMORY_BYTES_MAX`, all further batches go to the file. */
+  #serializedBytes = 0;
   #file: FileHandle | null = null;
   /** The batch that is still being filled. It is not in `#batches` yet. */
   #current: Step[] = [];
@@ -34,12 +35,12 @@ export class Spool implements AsyncDisposable {
   }
 
   async *batches(): AsyncGenerator<readonly Step[], void, undefined> {
-    let position = 0;
+    let fileOffset = 0;
     for (const batch of this.#batches) {
       const bytes = typeof batch === "number" ? Buffer.alloc(batch) : batch;
       if (typeof batch === "number") {
-        await this.#file?.read(bytes, 0, batch, position);
-        position += batch;
+        await this.#file?.read(bytes, 0, batch, fileOffset);
+        fileOffset += batch;
       }
       yield deserialize(bytes) as Step[];
     }
@@ -55,8 +56,8 @@ export class Spool implements AsyncDisposable {
     const bytes = serialize(this.#current);
     this.#current = [];
     this.#currentBytes = 0;
-    this.#bytes += bytes.length;
-    if (this.#bytes <= MEMORY_BYTES_MAX) {
+    this.#serializedBytes += bytes.length;
+    if (this.#serializedBytes <= MEMORY_BYTES_MAX) {
       this.#batches.push(bytes);
       return;
     }
