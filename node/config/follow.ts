@@ -1,4 +1,7 @@
-/** Reads the `--follow-…` flags, which tell the leader how to reach the cluster that it follows. */
+/**
+ * Reads and checks the `--follow-…` flags. They tell the leader of a standby or a read replica how to reach the cluster that it
+ * follows, which may be Quorate or etcd.
+ */
 import type { TlsOptions } from "../../src/client/client.ts";
 import { throwConfigError } from "./flag.ts";
 import type { MemberFlags } from "./flags.ts";
@@ -17,13 +20,13 @@ export interface FollowConfig {
 export function readFollow(flags: MemberFlags): FollowConfig {
   return {
     endpoints: flags["follow-endpoints"],
-    tls: tlsOf(flags),
-    user: userOf(flags),
+    tls: readTls(flags),
+    user: readUser(flags),
     maxStalenessMs: flags["follow-max-staleness"],
   };
 }
 
-function tlsOf(flags: MemberFlags): TlsOptions | null {
+function readTls(flags: MemberFlags): TlsOptions | null {
   const [ca, cert, key] = (["trusted-ca", "cert", "key"] as const).map((name) => {
     const file = flags[`follow-${name}-file`];
     return file === "" ? undefined : { file };
@@ -33,11 +36,11 @@ function tlsOf(flags: MemberFlags): TlsOptions | null {
   if (key !== undefined && cert === undefined)
     throwConfigError("--follow-key-file needs --follow-cert-file: add it");
   const serverName = flags["follow-server-name"] || undefined;
-  const isSet = [ca, cert, serverName].some((each) => each !== undefined);
-  return isSet ? { ca, cert, key, serverName } : null;
+  const hasTlsFlag = [ca, cert, serverName].some((each) => each !== undefined);
+  return hasTlsFlag ? { ca, cert, key, serverName } : null;
 }
 
-function userOf(flags: MemberFlags): FollowConfig["user"] {
+function readUser(flags: MemberFlags): FollowConfig["user"] {
   const name = flags["follow-user"];
   const passwordFile = flags["follow-password-file"];
   if (name !== "" && passwordFile === "")

@@ -1,7 +1,10 @@
 /**
- * Counts what fills the store, from the sizes in the index. A count groups the keys, for example by prefix, and has one row for
- * each of the largest groups. Each request gets its own count. The member also counts all keys from time to time. That periodic
- * count serves the metrics, the measurement of growth, and the requests whose own count would take too long.
+ * Measures what fills the store, for `quorate ctl usage` and the console. A "count" goes through the keys in the index, adds up
+ * their sizes by group, for example by prefix, and has one row for each of the largest groups. There are two kinds:
+ *
+ * - Each request gets its own count (`node/rpc/usage.ts`).
+ * - The periodic count covers all keys. It serves the metrics, and the requests whose own count would take too long. `UsageFile`
+ *   keeps the last one, and some earlier ones as samples that show how each group has grown.
  */
 import {
   type UsageCount,
@@ -23,6 +26,7 @@ import type { StoreSpace } from "../storage/store-size.ts";
 import { type Forecast, QuotaForecast } from "./quota-forecast.ts";
 import { UsageFile } from "./usage-file.ts";
 
+/** The rows that a count is asked for: how to group the keys, and how many of the largest groups to keep. */
 export type Rows = Grouping & { readonly limit: number };
 
 const ALL = "" as Key;
@@ -30,7 +34,7 @@ export const BY_RESOURCE: Grouping = { prefix: ALL, by: UsageGrouping.resource, 
 /** The groupings that the periodic count keeps. A depth of four segments reaches the namespaces of a custom resource. */
 const PERIODIC: readonly Rows[] = [
   ...[1, 2, 3, 4].map((depth) => ({ prefix: ALL, by: UsageGrouping.prefix, depth, limit: 64 })),
-  // Groups by the first byte, for the total of the prefix `/`.
+  // With a depth of 0, this groups all keys by their first byte. The row `/` then has the total of that prefix.
   { prefix: "/" as Key, by: UsageGrouping.prefix, depth: 0, limit: 256 },
   { ...BY_RESOURCE, limit: 192 },
   { prefix: ALL, by: UsageGrouping.namespace, depth: 1, limit: 128 },
@@ -45,13 +49,16 @@ const PAUSE_FACTOR = 500;
 const PAUSE_MS_MIN = 60_000;
 const PAUSE_MS_MAX = 1_800_000;
 /**
- * The shorter pause, also as a multiple of the work. It applies if a client was given the last count instead of its own. It also
- * applies if the last count is misleading, and the store is idle or nearly full.
+ * Replaces `PAUSE_FACTOR` if the next count is needed soon, which is in these cases:
+ *
+ * - A client was given the last periodic count instead of its own.
+ * - The last count is misleading (see `CHANGED_SHARE`), and the store is idle or nearly full.
  */
-const HURRIED_FACTOR = 20;
+const HURRIED_PAUSE_FACTOR = 20;
 /** The store is idle if it had no new revision, and fewer than `IDLE_READS_MAX` reads, in this many seconds. */
 const IDLE_SECONDS = 3;
 const IDLE_READS_MAX = 1_000;
+/** The store is nearly full at this share of its quota. */
 const NEARLY_FULL = 0.8;
 /**
  * A count is misleading once the change since then reaches both this share of the total and `CHANGED_BYTES_MIN`. The change is
@@ -65,8 +72,14 @@ const CHANGED_BYTES_MIN = 1024 * 1024;
 const SLEEP_FACTOR = 3;
 /** The `earlierBytes` of a group whose earlier size is not known. */
 const UNKNOWN_BYTES = -1;
+/** A periodic count with fewer rows than a request wants still answers it with this many rows, or this share of the bytes. */
+const ENOUGH_ROWS = 20;
+const ENOUGH_BYTES_SHARE = 0.9;
 
-/** The most that a group of `grouping` can have had if a periodic count has no row for it. */
+/**
+ * An upper bound for the groups that a periodic count has left out. A count keeps only the largest groups. So if it kept 64, and
+ * the smallest of them has 5 MB, any other group of that grouping had at most 5 MB.
+ */
 interface Floor {
   readonly grouping: Rows;
   readonly floorBytes: number;
@@ -82,15 +95,16 @@ export class Usage {
   readonly #context: UsageContext;
   #opening: Promise<UsageFile> | null = null;
   #file: UsageFile | null = null;
-  /** The revision of `#store`, and the number of reads so far, at each of the last seconds. */
-  #revisions: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
+  /** One entry for each of the last `WRITE_SECONDS` seconds: the revision of `#store`, and the number of reads so far. */
+  #activity: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
+  /** The store at the last tick. If the member has replaced it, the activity and the forecast start over. */
   #store: Store | null = null;
   #forecast: QuotaForecast | null = null;
   /**
    * About the last periodic count: when it ended (at first, when the member started), how long it worked, and the store's totals
    * when it began.
    */
-  #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0, createdBytes: 0 };
+  #lastCountRun = { atMs: performance.now(), workMs: 0, recordBytes: 0, createdBytes: 0 };
   #isCounting = false;
   #isWantedSoon = false;
   #saving: Promise<void> = Promise.resolve();
@@ -105,7 +119,7 @@ export class Usage {
     this.#context = context;
   }
 
-  /** The last periodic count, which may be from before the start. */
+  /** The last periodic count, which may be from before the member's last start. */
   get last(): UsageCount | null {
     return this.#file?.last ?? null;
   }
@@ -115,7 +129,7 @@ export class Usage {
     return this.#forecast?.of(this.#context.space.roomBytes) ?? null;
   }
 
-  /** Resolves once `last` and the growth are known from the file. */
+  /** Reads the file with the last periodic count and the samples, unless that has been done. */
   async load(): Promise<UsageFile> {
     const { dataDir, identity } = this.#context;
     this.#opening ??= UsageFile.open(dataDir.usagePath, identity.clusterId);
@@ -128,7 +142,7 @@ export class Usage {
     const { store } = machine;
     if (store !== this.#store) {
       this.#store = store;
-      this.#revisions = [];
+      this.#activity = [];
       this.#forecast = new QuotaForecast(config.autoCompaction);
       void this.load();
     }
@@ -141,15 +155,15 @@ export class Usage {
       compactRevision: store.compactRevision,
     });
     const reads = this.#context.stats.readActivity;
-    if (this.#revisions.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
-      this.#revisions.shift();
+    if (this.#activity.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
+      this.#activity.shift();
     if (!this.#isCounting) this.#maybeCountAll(store, nowMs, reads);
   }
 
   /** Starts the periodic count if the pause since the last one is over. `reads` is the number of reads so far. */
   #maybeCountAll(store: Store, nowMs: number, reads: number): void {
     const { machine, config } = this.#context;
-    const { atMs, workMs, recordBytes, createdBytes } = this.#counted;
+    const { atMs, workMs, recordBytes, createdBytes } = this.#lastCountRun;
     const costMs = Math.max(workMs, store.keyCount * KEY_MS);
     const changedBytes = Math.max(
       Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes),
@@ -157,12 +171,15 @@ export class Usage {
       store.counts.createdBytes - createdBytes,
     );
     const isMisleading = changedBytes >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
-    const before = this.#revisions.at(-1 - IDLE_SECONDS);
-    const isIdle = before?.revision === store.revision && reads - before.reads < IDLE_READS_MAX;
+    const idleStart = this.#activity.at(-1 - IDLE_SECONDS);
+    const isIdle =
+      idleStart?.revision === store.revision && reads - idleStart.reads < IDLE_READS_MAX;
     const isNearlyFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
     const isHurried = this.#isWantedSoon || (isMisleading && (isIdle || isNearlyFull));
     const usualPauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
-    const pauseMs = isHurried ? Math.min(usualPauseMs, workMs * HURRIED_FACTOR) : usualPauseMs;
+    const pauseMs = isHurried
+      ? Math.min(usualPauseMs, workMs * HURRIED_PAUSE_FACTOR)
+      : usualPauseMs;
     if (nowMs - atMs >= pauseMs) void this.#countAll(isMisleading);
   }
 
@@ -188,10 +205,11 @@ export class Usage {
     const unixMs = Date.now();
     // A count also has the number of recent writes of each group. They are counted from the versions in the index, so the period
     // can begin no earlier than the last compaction. `writesMs` is the length of that period, or 0 if it is too short or unknown.
-    const since = this.#revisions.find((then) => then.revision >= store.compactRevision);
-    const sinceMs = since === undefined ? 0 : Math.round(performance.now() - since.atMs);
-    const writesMs = sinceMs < 1_000 || store !== this.#store ? 0 : sinceMs;
-    const writes = { after: since?.revision ?? revision, upTo: revision };
+    const periodStart = this.#activity.find((entry) => entry.revision >= store.compactRevision);
+    const periodMs =
+      periodStart === undefined ? 0 : Math.round(performance.now() - periodStart.atMs);
+    const writesMs = periodMs < 1_000 || store !== this.#store ? 0 : periodMs;
+    const writes = { after: periodStart?.revision ?? revision, upTo: revision };
     const tally = new Tally(groupings);
     for (const { from, end } of ranges)
       await store.measure({ from, end: end ?? OPEN_END, writes, visit: tally.add }, pause);
@@ -205,8 +223,8 @@ export class Usage {
     if (last === null || total === null) return null;
     const rows = last.rows.filter((row) => isRowOf(wanted, row)).slice(0, wanted.limit);
     const bytes = rows.reduce((sum, row) => sum + bytesOf(row), 0);
-    // The rows will do if there are as many as wanted, or 20, or if they cover 90% of the bytes.
-    if (rows.length < Math.min(wanted.limit, 20) && bytes < 0.9 * bytesOf(total)) return null;
+    const hasTooFewRows = rows.length < Math.min(wanted.limit, ENOUGH_ROWS);
+    if (hasTooFewRows && bytes < ENOUGH_BYTES_SHARE * bytesOf(total)) return null;
     const largest = last.largest.filter(({ name }) => toKey(name).startsWith(wanted.prefix));
     return { ...last, total, rows, largest };
   }
@@ -217,7 +235,8 @@ export class Usage {
     const floors = floorsOf(earlier);
     const withEarlier = (row: UsageGroup): UsageGroup => {
       if (earlier === null) return { ...row, earlierBytes: UNKNOWN_BYTES };
-      // A group that the earlier count lacks counts as new if it had at most a tenth of its present size then.
+      // If the earlier count has no row for the group, only its floor is known. The group is regarded as new, with an earlier
+      // size of 0, if that floor is at most a tenth of its present size.
       const isNew = floors.some(
         ({ grouping, floorBytes }) => floorBytes <= bytesOf(row) / 10 && isRowOf(grouping, row),
       );
@@ -228,6 +247,7 @@ export class Usage {
     const isComparable = (row: UsageGroup): boolean =>
       row.kind !== UsageKind.keysOfNamespace ||
       isRowOf({ prefix, by: UsageGrouping.namespace, depth: 1 }, row);
+    // The total is first compared like a row named `prefix`. If `#totalIn` finds the earlier total, that takes precedence.
     const earlierTotal = earlier && this.#totalIn(earlier, prefix);
     const total = count.total && withEarlier({ ...count.total, name: fromKey(prefix) });
     return {
@@ -255,8 +275,8 @@ export class Usage {
   }
 
   /**
-   * Runs the periodic count. Saves the result if it became a sample of the growth, or if the previous count was misleading. Never
-   * rejects, because the member works without the count.
+   * Runs the periodic count. Saves the file if it has kept the result as a sample, or if the previous count was misleading.
+   * Never rejects, because the member works without the count.
    */
   async #countAll(wasMisleading: boolean): Promise<void> {
     const { machine, logger } = this.#context;
@@ -282,7 +302,7 @@ export class Usage {
       if (!this.#isStopped && machine === this.#context.machine)
         logger.warn({ reason }, "cannot count what fills the store");
     } finally {
-      this.#counted = { atMs: performance.now(), workMs, recordBytes, createdBytes };
+      this.#lastCountRun = { atMs: performance.now(), workMs, recordBytes, createdBytes };
       this.#isCounting = this.#isWantedSoon = false;
     }
   }
@@ -299,7 +319,10 @@ export class Usage {
   }
 }
 
-/** Returns the floor of each grouping: the size of its smallest row, or 0 if it is below its limit and so lacks no group. */
+/**
+ * Returns the `Floor` of each periodic grouping. It is 0 if the grouping has fewer rows than its limit, since no group was left
+ * out then.
+ */
 function floorsOf(count: UsageCount | null): Floor[] {
   return PERIODIC.map((grouping) => {
     const smallest = count?.rows.filter((row) => isRowOf(grouping, row))[grouping.limit - 1];

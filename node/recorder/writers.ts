@@ -1,7 +1,9 @@
 /**
- * Counts the writes of this member's clients, by client and prefix. A client is one user's program on one host, however many
- * connections it has. Only the prefixes with the most writes are kept. The counts of the others move to a remainder, so a
- * client's total stays correct.
+ * Counts the writes of this member's clients, by client and prefix, so that `quorate ctl usage` and the console can show who
+ * writes most. `node/rpc/kv.ts` reports each write. A client is one user's program on one host, however many connections it has.
+ *
+ * To bound the memory, only the clients that write most are kept, and for each of them only the prefixes that it writes most. The
+ * counts of the others move to a remainder, so that the totals stay correct.
  */
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import type { WriterCount } from "../../src/api/gen/usage.ts";
@@ -21,6 +23,7 @@ const PREFIXES_KEPT = 16;
 const CALLERS_MAX = 2_048;
 const PROGRAM_LENGTH_MAX = 64;
 
+/** The identity of a client. `program` is the first word of its user agent. */
 interface Caller {
   /** Tells clients apart. */
   readonly id: string;
@@ -38,7 +41,7 @@ const OTHERS: Caller = { id: "", host: "", user: "", program: "" };
  */
 export class Intent {
   readonly caller: Caller;
-  /** Null for a transaction. */
+  /** The prefixes under which the key's writes are counted. Null for a transaction. */
   readonly place: Place | null;
   /** 0 for a deletion and for a transaction. */
   readonly bytes: number;
@@ -55,30 +58,32 @@ export class Intent {
   }
 }
 
-/** The writes of one client, by prefix. `Heaviest` keeps the prefixes with the most writes, and the others go into `rest`. */
+/** The writes of one client, by prefix. When `Heaviest` drops a prefix, its writes are added to `otherPrefixes`. */
 class ClientWrites {
   caller = OTHERS;
-  readonly rest = new WriteLoad();
+  readonly otherPrefixes = new WriteLoad();
   readonly prefixes = new Heaviest(
     PREFIXES_KEPT,
     () => new WriteLoad(),
-    // `inner` and `lead` name the subfolder with most of a prefix's writes, which has no meaning for the remainder.
-    ({ writes, bytes, rejected }) => this.rest.add({ writes, bytes, rejected, inner: "", lead: 0 }),
+    // The remainder mixes prefixes, so it has no busiest subfolder (`inner` and `lead`; see `#count`).
+    ({ writes, bytes, rejected }) =>
+      this.otherPrefixes.add({ writes, bytes, rejected, inner: "", lead: 0 }),
   );
 
-  absorb({ rest, prefixes }: ClientWrites): void {
-    this.rest.add(rest);
+  absorb({ otherPrefixes, prefixes }: ClientWrites): void {
+    this.otherPrefixes.add(otherPrefixes);
     for (const [prefix, load] of prefixes) this.prefixes.add(prefix, load.weight).add(load);
   }
 }
 
+/** The writes of one period, by client. When `Heaviest` drops a client, its writes are added to `otherClients`. */
 class Period {
   readonly beganMs: number;
-  readonly rest = new ClientWrites();
+  readonly otherClients = new ClientWrites();
   readonly clients = new Heaviest(
     CLIENTS_KEPT,
     () => new ClientWrites(),
-    (dropped) => this.rest.absorb(dropped),
+    (dropped) => this.otherClients.absorb(dropped),
   );
 
   constructor(beganMs: number) {
@@ -92,24 +97,24 @@ export class Writers {
   /** The last caller at each address. A proxy or a Unix socket has many callers at one address. */
   readonly #callers = new Map<string, Caller>();
   #current: Period;
-  #before: Period;
+  #previous: Period;
 
   /** `sizeOf` tells the size of a key's current version, if that is known. */
   constructor(nowMs: number, sizeOf: (key: Key) => number | null) {
     this.#sizeOf = sizeOf;
     this.#current = new Period(nowMs);
-    this.#before = new Period(nowMs);
+    this.#previous = new Period(nowMs);
   }
 
   /** The time since which `counts` has counted. */
   get sinceMs(): number {
-    return this.#before.beganMs;
+    return this.#previous.beganMs;
   }
 
   /** Called once a second. */
   tick(nowMs: number): void {
     if (nowMs - this.#current.beganMs < PERIOD_MS) return;
-    this.#before = this.#current;
+    this.#previous = this.#current;
     this.#current = new Period(nowMs);
   }
 
@@ -154,24 +159,8 @@ export class Writers {
 
   /** Returns the counts of both periods. The same client and prefix may appear several times. */
   counts(): WriterCount[] {
-    return [this.#before, this.#current].flatMap((period) =>
-      // The remainders of the clients and of each client's prefixes are listed with an empty name.
-      [...period.clients, ["", period.rest] as const].flatMap(([, { caller, prefixes, rest }]) =>
-        [...prefixes, ["", rest] as const]
-          .filter(([, { writes }]) => writes > 0)
-          .map(([prefix, { writes, bytes, rejected, inner, lead }]) => ({
-            host: caller.host,
-            user: caller.user,
-            program: caller.program,
-            isOthers: caller === OTHERS,
-            prefix: fromKey(prefix as Key),
-            writes,
-            bytes,
-            rejected,
-            inner: fromKey(inner as Key),
-            lead,
-          })),
-      ),
+    return [this.#previous, this.#current].flatMap(({ clients, otherClients }) =>
+      [...clients, ["", otherClients] as const].flatMap(([, client]) => countsOfClient(client)),
     );
   }
 
@@ -217,9 +206,28 @@ export class Writers {
     const client = this.#current.clients.add(caller.id, weight);
     client.caller = caller;
     const load = client.prefixes.add(place.prefix, weight);
-    // The write also votes, with its weight, for its own subfolder (`inner`) as the one with most of the prefix's writes.
+    // `WriteLoad` also finds the prefix's busiest subfolder, such as `/registry/pods/prod/` in `/registry/pods/`, by a running
+    // majority vote. This write votes for its own subfolder (`inner`) with its weight (`lead`).
     load.add({ writes, bytes, rejected, inner: place.inner, lead: weight });
   }
+}
+
+/** Returns one count for each prefix that the client has written. The remainder is listed with an empty prefix. */
+function countsOfClient({ caller, prefixes, otherPrefixes }: ClientWrites): WriterCount[] {
+  return [...prefixes, ["", otherPrefixes] as const]
+    .filter(([, { writes }]) => writes > 0)
+    .map(([prefix, { writes, bytes, rejected, inner, lead }]) => ({
+      host: caller.host,
+      user: caller.user,
+      program: caller.program,
+      isOthers: caller === OTHERS,
+      prefix: fromKey(prefix as Key),
+      writes,
+      bytes,
+      rejected,
+      inner: fromKey(inner as Key),
+      lead,
+    }));
 }
 
 function programOf(userAgent: string): string {

@@ -52,6 +52,7 @@ export class LogOutput {
       } catch (error) {
         if (!isBusy(error)) return;
         tries++;
+        // Sleeps without returning to the event loop.
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
       }
     }
@@ -68,19 +69,19 @@ export class LogOutput {
 
   #startWrite(): void {
     if (this.#writing || this.#lines.length === 0) return;
-    const lines = this.#lines.length;
+    const lineCount = this.#lines.length;
     this.#writing = true;
-    this.#write(this.#take(), lines);
+    this.#write(this.#take(), lineCount);
   }
 
-  #write(bytes: Buffer, lines: number): void {
+  #write(bytes: Buffer, lineCount: number): void {
     write(this.descriptor, bytes, (error, written) => {
       if (error !== null && isBusy(error)) {
-        setTimeout(() => this.#write(bytes, lines), RETRY_MS).unref();
+        setTimeout(() => this.#write(bytes, lineCount), RETRY_MS).unref();
       } else if (error === null && written < bytes.length) {
-        this.#write(bytes.subarray(written), lines);
+        this.#write(bytes.subarray(written), lineCount);
       } else {
-        if (error !== null) this.dropped += lines;
+        if (error !== null) this.dropped += lineCount;
         this.#writing = false;
         this.#startWrite();
       }

@@ -1,4 +1,7 @@
-/** Checks whether the bucket of a QuorateBackupStore can be read, by sending one request with the credentials from its Secret. */
+/**
+ * Checks whether the bucket of a QuorateBackupStore can be read, by sending one request with the credentials from its Secret.
+ * `reconcile-store.ts` reports the result in the store's status.
+ */
 import { decodeLoosely } from "../../src/base/text.ts";
 import { SECRET } from "../kube/resources.ts";
 import type {
@@ -68,7 +71,7 @@ export class MissingSecret extends Error {
  * Made-up credentials for an S3 store without a Secret. The store rejects them, but any response shows that the endpoint is
  * right. The operator's own credentials are not used, since they say nothing about those of Jobs.
  */
-const DUMMY: S3Credentials = {
+const DUMMY_CREDENTIALS: S3Credentials = {
   accessKeyId: "quorate-operator",
   secretAccessKey: "quorate-operator",
   sessionToken: null,
@@ -83,7 +86,7 @@ type ReadKey = (secret: LocalReference, key: string) => Promise<string>;
 export async function targetOf(
   kube: KubeApi,
   namespace: string,
-  place: Bucket,
+  bucket: Bucket,
 ): Promise<ProbeTarget | null> {
   const read: ReadKey = async ({ name }, key) => {
     const secret = await kube.get<Secret>(SECRET, { namespace, name });
@@ -99,13 +102,13 @@ export async function targetOf(
       );
     return decodeLoosely(bytes).trim();
   };
-  switch (place.kind) {
+  switch (bucket.kind) {
     case "s3":
-      return { kind: "s3", settings: await s3Settings(place.s3, read) };
+      return { kind: "s3", settings: await s3Settings(bucket.s3, read) };
     case "gcs":
-      return await gcsTarget(place.gcs, read);
+      return await gcsTarget(bucket.gcs, read);
     case "azure":
-      return await azureTarget(place.azure, read);
+      return await azureTarget(bucket.azure, read);
   }
 }
 
@@ -127,7 +130,7 @@ async function s3Settings(s3: DefaultedS3StoreSpec, read: ReadKey): Promise<S3Se
   const { bucket, region, endpoint = null, forcePathStyle, checksums } = s3;
   const { caSecretRef, credentialsSecretRef: secret } = s3;
   const ca = caSecretRef === undefined ? null : await read(caSecretRef, "ca.crt");
-  const credentials = secret === undefined ? DUMMY : await s3Credentials(secret, read);
+  const credentials = secret === undefined ? DUMMY_CREDENTIALS : await s3Credentials(secret, read);
   return {
     bucket,
     region,
@@ -136,6 +139,7 @@ async function s3Settings(s3: DefaultedS3StoreSpec, read: ReadKey): Promise<S3Se
     checksums,
     ca,
     credentials,
+    // The settings for new objects do not matter, because a probe writes nothing.
     objects: null,
   };
 }

@@ -22,8 +22,8 @@ export async function reconcileRecord(
   const [backup, record] = await writeRecord(context, found);
   const { phase } = backup.status ?? {};
   // An original without a result still has to take its snapshot, and a backup that has ended already has its status.
-  const isNew = record.result === undefined && !isCopy(backup);
-  if (isNew || phase === "Complete" || phase === "Failed") return backup;
+  const isUnfinishedOriginal = record.result === undefined && !isCopy(backup);
+  if (isUnfinishedOriginal || phase === "Complete" || phase === "Failed") return backup;
   const status = recordedStatus(backup, record, context.wall());
   await writeStatus(kube, QUORATE_BACKUP, backup, status);
   recorder.event(backup, "Warning", NOT_REPEATED, status.message ?? "");
@@ -53,13 +53,13 @@ function recordedStatus(
   const hasData = result?.phase === "Complete";
   const phase = hasData ? "Complete" : "Failed";
   const { completedAt = timeText(now), message: failure = "" } = result ?? {};
-  const ended = hasData
+  const originalOutcome = hasData
     ? `It contains the data as of ${completedAt}`
     : `The original failed (${failure}) at ${completedAt}`;
   const what =
     result === undefined
       ? "is a copy of a backup whose result is unknown"
-      : `was created again. ${ended}`;
+      : `was created again. ${originalOutcome}`;
   const message = `no new snapshot was taken: this backup ${what}. To back up the current data, create a backup with another name`;
   return statusOf({ backup, now }, { ...result, phase, message, completedAt }, NOT_REPEATED);
 }

@@ -35,9 +35,9 @@ import { type ScheduleDecision, backupNameOf, planSchedule } from "./schedule-pl
 import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
 
 /** Longest delay between reconciles, in case the wall clock changes. */
-const LOOK_MS_MAX = 600_000;
+const REQUEUE_MS_MAX = 600_000;
 /** Longest delay between reconciles while the cluster hibernates. This controller does not watch clusters. */
-const HIBERNATING_MS = 30_000;
+const HIBERNATING_REQUEUE_MS = 30_000;
 /** The largest tolerated difference between clocks. A scheduled time that is further ahead came from a wrong clock. */
 const SKEW_MS_MAX = 3_600_000;
 /** The most names that the schema allows in `status.active`. */
@@ -74,8 +74,8 @@ export async function reconcileSchedule(
   const status = statusOf(schedule, pause, backups, decision, now);
   context.gauges.schedule(ref, gaugesOf(spec, cron, decision, status));
   const { action } = decision;
-  // The backup that was missed during hibernation may start late only while the status still says "Hibernating". So the old
-  // status stays until that backup exists.
+  // After the cluster wakes, `decide` lifts the starting deadline for the missed backup, but only while the stored status says
+  // "Hibernating". So that status is not overwritten until the backup exists.
   const isCatchingUp = action.kind === "create" && wasHibernating(schedule);
   if (!isCatchingUp) await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
   // With concurrencyPolicy Replace, each reconcile deletes one unfinished backup. The new backup is created when none is left.
@@ -85,7 +85,7 @@ export async function reconcileSchedule(
     return { afterMs: 0 };
   }
   let expired: readonly string[] = [];
-  let isChecking = false;
+  let isCheckInProgress = false;
   // `doAll` runs the steps in order, even if one fails. Expired backups must be deleted even if the creation fails, because a
   // quota may reject a new backup until an old one is gone.
   await doAll([
@@ -96,14 +96,16 @@ export async function reconcileSchedule(
     },
     async () => {
       const kept = backups.filter(({ metadata }) => !expired.includes(metadata.name));
-      isChecking = await checkKept(context, schedule, kept);
+      // Takes the next step of the periodic check that the snapshots of these backups still exist.
+      isCheckInProgress = await checkKept(context, schedule, kept);
     },
   ]);
   if (action.kind === "create" || expired.length > 0) return { afterMs: 0 };
-  if (pause?.reason === "Hibernating") return { afterMs: HIBERNATING_MS };
+  if (pause?.reason === "Hibernating") return { afterMs: HIBERNATING_REQUEUE_MS };
   // `until` is the next scheduled time, or the time at which a blocked backup is skipped.
   const until = action.until ?? Number.POSITIVE_INFINITY;
-  return { afterMs: Math.min(isChecking ? LOOK_MS : LOOK_MS_MAX, Math.max(0, until - now)) };
+  const pollMs = isCheckInProgress ? LOOK_MS : REQUEUE_MS_MAX;
+  return { afterMs: Math.min(pollMs, Math.max(0, until - now)) };
 }
 
 /** Why a schedule makes no backups for now. */
@@ -168,8 +170,12 @@ function plausibleScheduledAt(backup: QuorateBackup): number {
 }
 
 /**
- * Returns the latest scheduled time that has had a backup, or null if there is none. Times from a clock that was ahead are
- * ignored, because such a time would prevent all backups until that time is reached.
+ * Returns the latest scheduled time that has had a backup, or null if there is none. It allows for a wrong clock in the operator:
+ *
+ * - If the clock was ahead earlier, a recorded time may be far in the future. Such a time is ignored, because it would prevent
+ *   all backups until it is reached.
+ * - If the clock is behind now, correct times seem to be in the future, and are ignored too. So each backup also counts with
+ *   `plausibleScheduledAt`, which relies on the API server's clock instead of `now`.
  */
 function lastScheduledAt(
   { status }: QuorateBackupSchedule,
@@ -178,7 +184,6 @@ function lastScheduledAt(
 ): number | null {
   const recorded = [Date.parse(status?.lastScheduleTime ?? ""), ...backups.map(scheduledAt)];
   const notAhead = recorded.filter((at) => at <= now + SKEW_MS_MAX);
-  // The operator's clock may also be behind now, so each backup also counts with a time that does not depend on `now`.
   const times = [...notAhead, ...backups.map(plausibleScheduledAt)];
   return times.length === 0 ? null : Math.max(...times);
 }
@@ -287,7 +292,7 @@ function statusOf(
   { action, next, missed }: ScheduleDecision,
   now: number,
 ): QuorateBackupScheduleStatus {
-  const { metadata, status: before = {} } = schedule;
+  const { metadata, status: oldStatus = {} } = schedule;
   const generation = metadata.generation ?? 1;
   const newestFirst = backups.toSorted((a, b) => plausibleScheduledAt(b) - plausibleScheduledAt(a));
   const [newest] = newestFirst;
@@ -303,9 +308,9 @@ function statusOf(
     Stalled: hasFailed,
   });
   const lastAt = lastScheduledAt(schedule, backups, now);
-  const lastSuccessTime = success?.status?.completedAt ?? before.lastSuccessTime;
-  const lastRevision = success?.status?.revision ?? before.lastRevision;
-  const lastBackup = newest?.metadata.name ?? before.lastBackup;
+  const lastSuccessTime = success?.status?.completedAt ?? oldStatus.lastSuccessTime;
+  const lastRevision = success?.status?.revision ?? oldStatus.lastRevision;
+  const lastBackup = newest?.metadata.name ?? oldStatus.lastBackup;
   return {
     observedGeneration: generation,
     ...(lastAt !== null ? { lastScheduleTime: timeText(lastAt) } : {}),
@@ -321,7 +326,7 @@ function statusOf(
     kept: backups.filter(({ status }) => status?.phase === "Complete").length,
     missed,
     message,
-    conditions: setConditions(before.conditions, observations, generation, timeText(now)),
+    conditions: setConditions(oldStatus.conditions, observations, generation, timeText(now)),
   };
 }
 
@@ -331,11 +336,11 @@ function gaugesOf(
   { next }: ScheduleDecision,
   { lastSuccessTime }: QuorateBackupScheduleStatus,
 ): ScheduleBackups {
-  const after = next === null ? null : cron.next(next);
+  const afterNext = next === null ? null : cron.next(next);
   return {
     cluster: backupTemplate.spec.clusterRef.name,
     lastSuccessSeconds: lastSuccessTime === undefined ? null : Date.parse(lastSuccessTime) / 1000,
-    intervalSeconds: next === null || after === null ? null : (after - next) / 1000,
+    intervalSeconds: next === null || afterNext === null ? null : (afterNext - next) / 1000,
   };
 }
 
@@ -348,7 +353,7 @@ function messageOf(action: ScheduleDecision["action"], failure: QuorateBackup | 
 
 /** Returns the status of a schedule whose cron expression or time zone is invalid. */
 function invalidScheduleStatus(
-  { metadata, status: before = {} }: QuorateBackupSchedule,
+  { metadata, status: oldStatus = {} }: QuorateBackupSchedule,
   reason: string,
   now: number,
 ): QuorateBackupScheduleStatus {
@@ -359,11 +364,11 @@ function invalidScheduleStatus(
     Reconciling: false,
     Stalled: true,
   });
-  const { nextScheduleTime: _, ...kept } = before;
+  const { nextScheduleTime: _, ...kept } = oldStatus;
   return {
     ...kept,
     observedGeneration: generation,
     message,
-    conditions: setConditions(before.conditions, observations, generation, timeText(now)),
+    conditions: setConditions(oldStatus.conditions, observations, generation, timeText(now)),
   };
 }

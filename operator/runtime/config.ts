@@ -49,9 +49,10 @@ export interface Environment {
  * own image under it rely on the default.
  */
 export const DEFAULT_REPOSITORY = "ghcr.io/quorate/quorate";
-const CLUSTER_DOMAIN = "cluster.local";
+const DEFAULT_CLUSTER_DOMAIN = "cluster.local";
 const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"] as const;
 const POSITIVE = { sign: "positive" } as const;
+/** The width of the column of flag names in `--help`. */
 const NAME_COLUMNS = 34;
 
 const FLAGS = {
@@ -77,10 +78,10 @@ const FLAGS = {
   "log-level": choice(LEVELS, "info", `lowest level to log: ${LEVELS.join(", ")}`),
 };
 
-/** A whole number may be written in any way that JavaScript knows, such as 8.08e3. */
+/** The operator's flag syntax: the plain one, but an integer may be written in any way that JavaScript knows, such as 8.08e3. */
 const DIALECT: Dialect = { ...PLAIN, parseInteger: (given) => (Number.isInteger(+given) ? +given : null) };
 
-function read(args: readonly string[], env: Environment["env"]): FlagValues<typeof FLAGS> {
+function readFlagValues(args: readonly string[], env: Environment["env"]): FlagValues<typeof FLAGS> {
   const given = [...scanEnvironment(FLAGS, env, "QUORATE_OPERATOR_"), ...scanFlags(FLAGS, args, DIALECT).given];
   return readFlags(FLAGS, new Map(given), DIALECT).values;
 }
@@ -101,14 +102,14 @@ export function readCredentialFlags(
   args: readonly string[],
   env: Environment["env"],
 ): { readonly kubeconfig?: string; readonly context?: string } {
-  const { kubeconfig, context } = read(args, env);
+  const { kubeconfig, context } = readFlagValues(args, env);
   return { ...(kubeconfig === "" ? {} : { kubeconfig }), ...(context === "" ? {} : { context }) };
 }
 
 /** Returns the configuration. Throws a `QuorateError` ("configuration") that names the flag if a flag is invalid. */
 export function readConfig(args: readonly string[], environment: Environment): OperatorConfig {
   const { env, resolvConf } = environment;
-  const flags = read(args, env);
+  const flags = readFlagValues(args, env);
   const namespaces = flags["watch-namespaces"];
   const namespace = env["POD_NAMESPACE"] || (environment.namespace ?? "default");
   const times = {
@@ -139,7 +140,7 @@ export function readConfig(args: readonly string[], environment: Environment): O
     operatorImage,
     repository: flags["image-repository"] || (operatorImage === null ? DEFAULT_REPOSITORY : repositoryOf(operatorImage)),
     pullsDefaultImage: flags["pull-default-image"],
-    clusterDomain: flags["cluster-domain"] || (clusterDomainOf(resolvConf) ?? CLUSTER_DOMAIN),
+    clusterDomain: flags["cluster-domain"] || (clusterDomainOf(resolvConf) ?? DEFAULT_CLUSTER_DOMAIN),
     kubeconfig: flags.kubeconfig || null,
     context: flags.context || null,
   };

@@ -56,7 +56,10 @@ export function checkDeleteRange(request: DeleteRangeRequest): ApiError | null {
   return request.key.length === 0 ? API_ERRORS.emptyKey : null;
 }
 
-/** Checks a Txn. `opsMax` is --max-txn-ops. A nested Txn may use only what the longest list of its parent leaves of the limit. */
+/**
+ * Checks a Txn. `opsMax` is --max-txn-ops, which limits each of its three lists. A nested Txn gets what its parent's longest list
+ * leaves over: with a limit of 128 and a longest list of 100, the lists of a nested Txn may have 28 entries.
+ */
 export function checkTxn(request: TxnRequest, opsMax: number): ApiError | null {
   const fault = checkTxnShape(request, opsMax);
   if (fault !== null) return fault;
@@ -116,6 +119,7 @@ function hasFlatDuplicate(ops: readonly RequestOp[]): boolean {
     if (request?.kind === "requestPut") puts++;
     else if (request?.kind === "requestDeleteRange") deletes++;
   }
+  // Most Txns cannot have a collision, and this spares them the allocations of `collectWrites`.
   if (puts === 0 || puts + deletes < 2) return false;
   return collectWrites(ops) === null;
 }
@@ -161,6 +165,7 @@ function collectWrites(ops: readonly RequestOp[]): Writes | null {
   return { puts, deletes };
 }
 
+/** Whether one of the keys in `added` is also put by `puts` or deleted by `deletes`. */
 function collides(added: ReadonlySet<Key>, puts: ReadonlySet<Key>, deletes: Intervals): boolean {
   const [small, large] = added.size < puts.size ? [added, puts] : [puts, added];
   for (const key of small) if (large.has(key)) return true;

@@ -1,4 +1,7 @@
-/** A batch of writes that can be read before it is committed to the store. */
+/**
+ * A batch of writes that can be read before it is committed to the store. `BackendBuffer` fills one batch at a time, then closes
+ * it to further writes, and commits it.
+ */
 import { toKey } from "../base/bytes.ts";
 import type { BackendOperation } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
@@ -30,7 +33,7 @@ export class PendingBatch {
   state: Uint8Array | null = null;
   readonly #overlay = new Map<string, Uint8Array | null>();
   /** Operations before this position are in `#overlay`, whatever their bucket. */
-  #overlaid = 0;
+  #overlaidCount = 0;
 
   get isFull(): boolean {
     return this.bytes >= BYTES_MAX || this.operations.length >= OPERATIONS_MAX;
@@ -67,11 +70,11 @@ export class PendingBatch {
 
   #overlayKeys(): void {
     const { operations } = this;
-    for (let at = this.#overlaid; at < operations.length; at++) {
+    for (let at = this.#overlaidCount; at < operations.length; at++) {
       const operation = operations[at];
       if (operation === undefined || operation.key[0] !== Bucket.keys) continue;
       this.#overlay.set(toKey(operation.key), operation.type === "put" ? operation.value : null);
     }
-    this.#overlaid = operations.length;
+    this.#overlaidCount = operations.length;
   }
 }

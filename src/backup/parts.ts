@@ -14,7 +14,7 @@ const EMPTY: Uint8Array = new Uint8Array();
 export async function* partsOf(
   source: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Part, Part, undefined> {
-  let [part, other]: [Uint8Array, Uint8Array] = [Buffer.allocUnsafeSlow(PART_BYTES), EMPTY];
+  let [part, spare]: [Uint8Array, Uint8Array] = [Buffer.allocUnsafeSlow(PART_BYTES), EMPTY];
   let [index, filled] = [0, 0];
   for await (const chunk of source) {
     for (let at = 0; at < chunk.length;) {
@@ -24,7 +24,8 @@ export async function* partsOf(
       filled += taken;
       if (filled < PART_BYTES) continue;
       yield { index, offset: index * PART_BYTES, bytes: part };
-      [part, other] = [other === EMPTY ? Buffer.allocUnsafeSlow(PART_BYTES) : other, part];
+      // Swap the buffers. The second one is allocated only once the first is full.
+      [part, spare] = [spare === EMPTY ? Buffer.allocUnsafeSlow(PART_BYTES) : spare, part];
       [index, filled] = [index + 1, 0];
     }
   }
@@ -32,8 +33,8 @@ export async function* partsOf(
 }
 
 /**
- * Returns a request body that is written in small slices, so that the idle timeout (`Attempt`) sees the progress of a slow
- * upload.
+ * Returns a request body that is written in small slices, so that the idle timeout (`store-attempt.ts`) sees the progress of a
+ * slow upload.
  */
 export function slicesOf(bytes: Uint8Array): Readable {
   const slices: Uint8Array[] = [];

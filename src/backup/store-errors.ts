@@ -1,4 +1,7 @@
-/** Converts the errors of the libraries for buckets to `StoreError`s, by their network codes, HTTP statuses, and causes. */
+/**
+ * Converts the errors of the S3, Google Cloud Storage, and Azure libraries to `StoreError`s, by their network codes, HTTP
+ * statuses, and causes.
+ */
 import { inspect } from "node:util";
 import { StoreError, type StoreErrorKind } from "./store.ts";
 
@@ -30,13 +33,13 @@ const BY_STATUS: Readonly<Record<number, StoreErrorKind>> = {
   404: "notFound",
   507: "full",
 };
-const DEPTH_MAX = 4;
+const CAUSE_DEPTH_MAX = 4;
 /**
  * Messages of Amazon's object lock, MinIO's lock, and Google's holds. Only the message identifies these errors: their code is
  * that of a missing permission or an invalid request.
  */
 const IMMUTABLE = /protected by object lock|WORM protected|is under active \S+ hold/i;
-const RETAINED =
+const IMMUTABLE_ADVICE =
   "the bucket does not allow replacing or deleting the object until its retention or hold ends";
 
 /** An Error, or the `error` object of a response, which Google's library throws as it is. */
@@ -70,7 +73,7 @@ export function toStoreError(
   if (signal?.aborted === true) return new StoreError("aborted", `${where}: aborted`, thrown);
   const text = describeError(thrown);
   const kind = IMMUTABLE.test(text) ? "immutable" : kindOf(thrown, kinds);
-  const advice = kind === "immutable" ? RETAINED : advise(kind);
+  const advice = kind === "immutable" ? IMMUTABLE_ADVICE : advise(kind);
   return new StoreError(kind, `${where}: ${text}${advice === null ? "" : `; ${advice}`}`, thrown);
 }
 
@@ -87,11 +90,11 @@ export function toLoginError(thrown: unknown, where: string, advice: string | nu
 }
 
 /**
- * The kind of an error by its name, its code or the HTTP status. `kinds` are the names and codes of the store itself. Looks into
- * causes and parts too: a refused connection to two addresses is an AggregateError.
+ * Returns the kind of an error by its name, its code, or the HTTP status. `kinds` has the names and codes of the store itself. If
+ * none is known, looks at the error's cause and inner errors: a refused connection to two addresses is an AggregateError.
  */
 function kindOf(thrown: unknown, kinds: ErrorKinds, depth = 0): StoreErrorKind {
-  if (!isErrorLike(thrown) || depth > DEPTH_MAX) return "failed";
+  if (!isErrorLike(thrown) || depth > CAUSE_DEPTH_MAX) return "failed";
   const names = [String(thrown.name), String(thrown.code)];
   const known = names.map((name) => kinds[name] ?? NETWORK[name]).find(Boolean);
   const kind = known ?? BY_STATUS[statusOf(thrown)];

@@ -2,6 +2,9 @@
  * The deadlines of all calls of a server, in one timing wheel: a ring of slots, each with a list of the calls that are due in it.
  * Adding or removing a deadline takes a few pointer writes. A single timer sleeps until the first deadline, so calls that end in
  * time cause no wake-ups. A deadline fires up to 10 ms late, never early.
+ *
+ * Slots are numbered from the clock's zero, and slot `n` is at the index `n & MASK` of the ring. One round of the ring takes
+ * about 10 seconds, so a list can also hold calls that are due in a later round.
  */
 import type { TurnClock } from "./clock.ts";
 
@@ -64,6 +67,7 @@ export class DeadlineWheel {
     this.#count--;
   }
 
+  /** Cancels the timer. The entries stay in the wheel. */
   close(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
@@ -81,26 +85,27 @@ export class DeadlineWheel {
 
   #tick(): void {
     this.close();
+    // The clock caches the time for one turn of the event loop, and the timer has begun a new turn.
     this.#clock.expire();
-    const current = Math.floor(this.#clock.now() / SLOT_MS);
+    const currentSlot = Math.floor(this.#clock.now() / SLOT_MS);
     // After a long stall, one round of the wheel checks every entry.
-    const from = Math.max(this.#cursor, current - SLOTS + 1);
-    this.#cursor = current + 1;
-    for (let slot = from; slot <= current; slot++) this.#fire(slot & MASK, current);
+    const from = Math.max(this.#cursor, currentSlot - SLOTS + 1);
+    this.#cursor = currentSlot + 1;
+    for (let slot = from; slot <= currentSlot; slot++) this.#fire(slot & MASK, currentSlot);
     if (this.#count === 0) return;
     let next = this.#cursor;
     while (this.#heads[next & MASK] === null) next++;
     this.#wakeBy(next, this.#clock.now());
   }
 
-  #fire(index: number, current: number): void {
+  #fire(index: number, currentSlot: number): void {
     let entry = this.#heads[index] as DeadlineEntry | null;
     while (entry !== null) {
-      // Firing removes the entry, and its handler may remove others: start again from the head then.
       const next: DeadlineEntry | null = entry.deadlineNext;
-      if (entry.deadlineSlot <= current) {
+      if (entry.deadlineSlot <= currentSlot) {
         this.leave(entry);
         entry.onDeadline();
+        // The handler may have removed other entries, including `next`, so start again from the head.
         entry = this.#heads[index] as DeadlineEntry | null;
       } else entry = next;
     }

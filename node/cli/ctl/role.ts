@@ -62,6 +62,7 @@ function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string
   const [key = "", end] = args;
   const [isPrefix, isFrom] = [ctl.flags.prefix, ctl.flags["from-key"]];
   const hasKeyAndEnd = key !== "" && end !== undefined;
+  // With both flags and a range end, the error is about the range end.
   if (isPrefix && isFrom && !hasKeyAndEnd)
     throw badArgs("--from-key and --prefix flags are mutually exclusive");
   if (hasKeyAndEnd) {
@@ -77,11 +78,11 @@ function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string
 
 function revokedText(role: string, key: string, { rangeEnd }: WireRange): string {
   const from = latin(`${key}`);
-  const rest = latin(` is revoked from role ${role}\n`);
+  const suffix = latin(` is revoked from role ${role}\n`);
   const end = Buffer.from(rangeEnd).toString("latin1");
-  if (end === "") return `Permission of key ${from}${rest}`;
-  if (end === "\0") return `Permission of range [${from}, <open ended>${rest}`;
-  return `Permission of range [${from}, ${end})${rest}`;
+  if (end === "") return `Permission of key ${from}${suffix}`;
+  if (end === "\0") return `Permission of range [${from}, <open ended>${suffix}`;
+  return `Permission of range [${from}, ${end})${suffix}`;
 }
 
 export const ROLE_COMMANDS = [
@@ -186,11 +187,11 @@ export const ROLE_COMMANDS = [
         client.call(Auth.roleRevokePermission, { role, ...which }, "write");
       // An empty KEY is sent as a zero byte. If the role has no such permission, retry with a key that is really empty. Release
       // 0.2.0 imported permissions with such a key, and no other command can revoke them.
-      const rangeEnd = more[0] === undefined ? range.rangeEnd : Buffer.from(more[0]);
+      const retryRangeEnd = more[0] === undefined ? range.rangeEnd : Buffer.from(more[0]);
       const answer = await revoke(range).catch((thrown: unknown) => {
         const isAbsent = thrown instanceof ClientError && thrown.is("permissionNotGranted");
         if (key !== "" || !isAbsent) throw thrown;
-        return revoke({ key: new Uint8Array(0), rangeEnd });
+        return revoke({ key: new Uint8Array(0), rangeEnd: retryRangeEnd });
       });
       ctl.show({
         message: ["AuthRoleRevokePermissionResponse", answer],

@@ -1,4 +1,7 @@
-/** A gateway request for a unary method. */
+/**
+ * Serves one request of the JSON gateway (`gateway.ts`) for a unary method: collects the JSON body, calls the gRPC method in this
+ * process, and responds with its reply as JSON.
+ */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMethod } from "../../../src/api/method.ts";
@@ -15,7 +18,7 @@ import { OK_HEADERS, respondWith, toFailure } from "./reply.ts";
 export class UnaryRequest implements HttpReceiver {
   readonly #exchange: Exchange;
   readonly #method: AnyMethod;
-  readonly #body: JsonSplitter;
+  readonly #splitter: JsonSplitter;
   readonly #abort = new AbortController();
   readonly #timer: Timer | null;
   /** The message is complete, and the rest of the body is ignored. */
@@ -25,7 +28,7 @@ export class UnaryRequest implements HttpReceiver {
   constructor(exchange: Exchange, method: AnyMethod) {
     this.#exchange = exchange;
     this.#method = method;
-    this.#body = new JsonSplitter(textSizeMax(exchange.options.messageBytesMax));
+    this.#splitter = new JsonSplitter(textSizeMax(exchange.options.messageBytesMax));
     this.#timer = startDeadline(exchange.timeoutMs, () => {
       this.#fail(toError(API_ERRORS.deadlineExceeded));
       this.#abort.abort();
@@ -35,14 +38,14 @@ export class UnaryRequest implements HttpReceiver {
   /** Calls the method as soon as the JSON value is complete, because the body of a WebSocket has no end. */
   onData(bytes: Buffer): void {
     if (this.#ignoresBody) return;
-    this.#body.push(bytes);
+    this.#splitter.push(bytes);
     const hasBodyEnded = false;
     this.#maybeCall(hasBodyEnded);
   }
 
   onEnd(): void {
     if (this.#ignoresBody) return;
-    this.#body.finish();
+    this.#splitter.finish();
     const hasBodyEnded = true;
     this.#maybeCall(hasBodyEnded);
   }
@@ -60,8 +63,9 @@ export class UnaryRequest implements HttpReceiver {
   #maybeCall(hasBodyEnded: boolean): void {
     const { options, caller } = this.#exchange;
     try {
-      const text = this.#body.next(hasBodyEnded);
-      this.#exchange.body.hold(text === null ? this.#body.size : 0);
+      const text = this.#splitter.next(hasBodyEnded);
+      // Only an incomplete body counts against the memory budget that all requests share. `hold` throws if that is exceeded.
+      this.#exchange.body.hold(text === null ? this.#splitter.size : 0);
       if (text === null && !hasBodyEnded) return;
       this.#ignoresBody = true;
       const request = encodeRequest(this.#method, text, options.messageBytesMax);
@@ -80,12 +84,13 @@ export class UnaryRequest implements HttpReceiver {
     const { stream, headers } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
     const rendering = new Rendering(stream, { type, bytes, line: false });
-    const all = { ...headers, ...OK_HEADERS };
+    const allHeaders = { ...headers, ...OK_HEADERS };
+    // A small reply is sent at once, and a large one in parts.
     if (rendering.whole !== null) {
-      stream.respond({ status: 200, headers: all, body: rendering.whole });
+      stream.respond({ status: 200, headers: allHeaders, body: rendering.whole });
       return;
     }
-    stream.writeHead(200, all);
+    stream.writeHead(200, allHeaders);
     rendering.writeParts(() => stream.end());
   }
 

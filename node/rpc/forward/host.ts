@@ -1,4 +1,8 @@
-/** Serves `Peer.Forward`: runs the call of a peer's client through this member's own router. */
+/**
+ * Serves `Peer.Forward`. A peer that is impaired or catching up forwards the calls of its clients to this member
+ * (`forwarder.ts`). This member hosts them: it runs each call through the same router as the calls of its own clients, and sends
+ * the responses back to the peer.
+ */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { decodeForwardRequest, type ForwardHead } from "../../../src/api/gen/peer.ts";
 import { DecodeError } from "../../../src/api/reader.ts";
@@ -32,7 +36,7 @@ export interface HostContext extends RpcContext {
  */
 export class HostedCall implements StreamReceiver {
   readonly #context: HostContext;
-  readonly #clients: Router;
+  readonly #clientRouter: Router;
   readonly #carrier: StreamCall;
   #call: ForwardedCall | null = null;
   #method: Method | null = null;
@@ -40,9 +44,9 @@ export class HostedCall implements StreamReceiver {
   #receiver: StreamReceiver | null = null;
   #hasRequest = false;
 
-  constructor(context: HostContext, clients: Router, carrier: StreamCall) {
+  constructor(context: HostContext, clientRouter: Router, carrier: StreamCall) {
     this.#context = context;
-    this.#clients = clients;
+    this.#clientRouter = clientRouter;
     this.#carrier = carrier;
     context.forwarder.hostedCount++;
   }
@@ -54,7 +58,8 @@ export class HostedCall implements StreamReceiver {
       if (call === null) return;
       for (const message of messages) if (!call.ended) this.#deliver(call, message);
       if (halfClosed && !call.ended) this.#receiver?.onHalfClose();
-      // With `recall`, the peer takes a stream back. It gets the position from which to continue the stream.
+      // With `recall`, the peer asks this member to stop serving a stream, such as a watch. The peer gets the stream's position,
+      // which has all that a member needs to continue the stream, such as the next revision of each watcher.
       if (!recall || call.ended) return;
       const position = call.handOver();
       // A stream that still waits for this member to catch up has no position. It fails, and its client opens it again.
@@ -81,7 +86,7 @@ export class HostedCall implements StreamReceiver {
 
   /** Starts the forwarded call and returns it. Returns null if the call is rejected. */
   #begin(head: ForwardHead | null): ForwardedCall | null {
-    const method = head === null ? undefined : this.#clients.get(head.path);
+    const method = head === null ? undefined : this.#clientRouter.get(head.path);
     if (head?.handshake == null || method === undefined || !PORTABLE_PATHS.has(head.path))
       return this.#reject("this call cannot be forwarded");
     const refusal = refusePeer(this.#context, head.handshake);

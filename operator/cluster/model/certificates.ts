@@ -5,6 +5,8 @@
  * and then copied. Members reload these files while they run, and report in `GET /boot` which certificates and CAs they use. A
  * new certificate is used only when every member trusts its CA, and an old CA stays trusted until no member uses its
  * certificates.
+ *
+ * In this file, a "leaf" is a certificate that is not a CA, and a "bundle" is the list of trusted CAs in a Secret's `ca.crt`.
  */
 import { X509Certificate } from "node:crypto";
 import { decodeLoosely } from "../../../src/base/text.ts";
@@ -29,9 +31,13 @@ export interface ManagedCertificate {
   readonly names: readonly string[];
   /** The Secret that it is copied from; null if the operator's CA signs it. */
   readonly from: string | null;
-  /** The Secret with another CA to trust beside the operator's; null if there is none. */
+  /**
+   * The Secret in which a user or cert-manager supplies the members' certificate for `side`; null if there is none. Its CA is
+   * trusted beside the operator's. For a server certificate, this equals `from`. A client certificate has it too, although the
+   * operator signs those, because the client must verify the members.
+   */
   readonly trusts: string | null;
-  /** A further Secret with the CA of `trusts`, for an issuer that does not return its CA; null if there is none. */
+  /** A separate Secret with that CA, for an issuer that does not put its CA into the Secret `trusts`; null if there is none. */
   readonly caFrom: string | null;
   /** The listener that its holder connects to, or serves. */
   readonly side: Side;
@@ -60,7 +66,7 @@ export function managedCertificatesOf(
   const memberNames = services
     .flatMap((service) => [`${service}.${namespace}.svc`, `${service}.${namespace}.svc.${domain}`])
     .flatMap((host) => (host.startsWith(names.peerService) ? [host, `*.${host}`] : [host]));
-  const client = [
+  const clientListenerNames = [
     ...clientNames(view, memberNames),
     ...(spec.tls?.client.extraNames ?? []),
     ...listenerNames(spec, Math.max(spec.replicas, journal.size)),
@@ -80,7 +86,7 @@ export function managedCertificatesOf(
     {
       secret: names.serverTls,
       commonName: null,
-      names: client,
+      names: clientListenerNames,
       from: serverSource,
       trusts: serverSource,
       caFrom,
@@ -105,7 +111,7 @@ export function managedCertificatesOf(
 /** Returns the names in the certificate that members show to clients, without the names that the spec adds. */
 function clientNames(
   { spec, observed }: Pick<ClusterView, "spec" | "observed">,
-  services: readonly string[],
+  serviceHosts: readonly string[],
 ): readonly string[] {
   const { name, namespace = "" } = observed.cluster.metadata;
   const { clientService } = clusterNames(name);
@@ -114,9 +120,9 @@ function clientNames(
     case "ExtraNames":
       return [];
     case "Services":
-      return services;
+      return serviceHosts;
     default:
-      return [...services, ...local];
+      return [...serviceHosts, ...local];
   }
 }
 
@@ -134,7 +140,10 @@ export function isAddress(name: string): boolean {
   return /^[0-9.]+$|:/.test(name);
 }
 
-/** A host name for which a certificate with this name is valid. */
+/**
+ * Returns a host for which a certificate with this name is valid. Any label fits a wildcard: `*.example.com` gives
+ * `quorate.example.com`.
+ */
 export function hostIn(name: string): string {
   return name.replace(/^\*\./, "quorate.");
 }
@@ -180,9 +189,9 @@ export function bundleOf(observed: ObservedState, leaf: ManagedCertificate): str
   const { secrets } = observed;
   const own = operatorCas(observed);
   if (own.length === 0) return null;
-  const given = suppliedCa(observed, leaf);
+  const supplied = suppliedCa(observed, leaf);
   const earlier = isNewestInUse(observed, leaf) ? null : textOf(secrets.get(leaf.secret), "ca.crt");
-  const others = [given, earlier].flatMap((part) => splitBundle(part ?? ""));
+  const others = [supplied, earlier].flatMap((part) => splitBundle(part ?? ""));
   return [...new Set([...own, ...others])].join("");
 }
 
@@ -248,7 +257,7 @@ function isNewestInUse(observed: ObservedState, { side, trusts }: ManagedCertifi
   // The newest certificate is the supplied one if there is one, and otherwise the one in the Secret that the members mount.
   const expected = parse(textOf(observed.secrets.get(trusts ?? mounted), "tls.crt") ?? "");
   if (expected === null) return false;
-  // A copied certificate that the spec no longer asks for is about to be replaced.
+  // The spec no longer supplies a certificate, but the Secret still has a copy of one. It is about to be replaced.
   if (trusts === null && !operatorCas(observed).some((pem) => isSignedBy(expected, pem)))
     return false;
   if (isAnySilent(observed)) return false;
@@ -282,8 +291,9 @@ export interface Pair {
  */
 export function pairOf(observed: ObservedState, leaf: ManagedCertificate): Pair | null {
   const held = readPair(observed.secrets.get(leaf.secret));
-  if (leaf.from === null) return isValid(observed, leaf) ? held : null;
+  if (leaf.from === null) return canKeepSignedCertificate(observed, leaf) ? held : null;
   const given = observed.secrets.get(leaf.from);
+  // Keep the pair that the Secret holds until the CA of the supplied (`given`) pair is known to all members.
   const isKnown = isTrustedByAll(observed, leaf.side, suppliedCa(observed, leaf));
   return held !== null && !isKnown ? held : readPair(given);
 }
@@ -305,20 +315,21 @@ function isTrustedByAll(observed: ObservedState, side: Side, authorities: string
 }
 
 /**
- * Whether the existing certificate has the right names, is not due for renewal, and was signed by the operator's CA. While
- * members do not trust that CA yet, or its key is lost, any trusted signer will do.
+ * Whether the certificate in the leaf's Secret has the right names, is not due for renewal, and was signed by the operator's
+ * current CA. That CA cannot replace the certificate while its key is lost or members do not trust it yet. In that time, any
+ * signer in the Secret's own bundle is accepted.
  */
-function isValid(observed: ObservedState, leaf: ManagedCertificate): boolean {
+function canKeepSignedCertificate(observed: ObservedState, leaf: ManagedCertificate): boolean {
   const { cluster, secrets, now } = observed;
   const secret = secrets.get(leaf.secret);
   const parsed = parse(textOf(secret, "tls.crt") ?? "");
   if (parsed === null || textOf(secret, "tls.key") === null) return false;
   const authority = secrets.get(clusterNames(cluster.metadata.name).authority);
-  const current = textOf(authority, "tls.crt");
+  const currentCa = textOf(authority, "tls.crt");
   const isCaUsable =
-    textOf(authority, "tls.key") !== null && isTrustedByAll(observed, leaf.side, current);
-  const others = isCaUsable ? null : textOf(secret, "ca.crt");
-  const signers = [current, others].flatMap((part) => splitBundle(part ?? ""));
+    textOf(authority, "tls.key") !== null && isTrustedByAll(observed, leaf.side, currentCa);
+  const otherCas = isCaUsable ? null : textOf(secret, "ca.crt");
+  const signers = [currentCa, otherCas].flatMap((part) => splitBundle(part ?? ""));
   if (!signers.some((pem) => isSignedBy(parsed, pem))) return false;
   return hasExactNames(parsed, leaf.names) && now < renewalTime(parsed);
 }

@@ -5,7 +5,7 @@ import type { Condition, Container, Pod, Quantities } from "./kube-types.ts";
 import { CONTAINER } from "./names.ts";
 
 /** A pod that the kubelet cannot resize now is restarted after this time, and may find room on another node. */
-const RESIZE_MS = 300_000;
+const RESIZE_TIMEOUT_MS = 300_000;
 
 interface Template {
   readonly spec: { readonly containers: readonly Container[] };
@@ -45,6 +45,7 @@ function needsRestart(
   if (resizePolicy?.some(({ restartPolicy }) => restartPolicy === "RestartContainer") === true)
     return true;
   if (env?.some(({ valueFrom }) => valueFrom?.resourceFieldRef !== undefined) === true) return true;
+  // The remaining reasons apply only to the member's own container, not to sidecars.
   if (name !== CONTAINER) return false;
   const [before, after] = [from["memory"], to["memory"]];
   return heapBytes(before) !== heapBytes(after) || budgetedBytes(before) !== budgetedBytes(after);
@@ -58,7 +59,10 @@ function budgetedBytes(memoryLimit: string | number | undefined): number {
   return Math.min(memoryLimit === undefined ? Infinity : quantityOf(memoryLimit), 4 * 2 ** 30);
 }
 
-/** The largest heap of a member with this memory limit, which Node.js derives from it at the start; null without a limit. */
+/**
+ * Returns the largest heap of a member with this memory limit, or null without a limit. This repeats the rule by which Node.js
+ * sizes its heap at the start: half of the limit, but between 256 MiB and 2 GiB, and 4 GiB from a limit of 15 GiB on.
+ */
 export function heapBytes(memoryLimit: string | number | undefined): number | null {
   if (memoryLimit === undefined) return null;
   const [mib, gib] = [2 ** 20, 2 ** 30];
@@ -82,14 +86,18 @@ export function resizedContainers(pod: Pod, template: object): readonly Containe
       requests: { ...requests, ...resources.limits, ...resources.requests },
       limits: { ...limits, ...resources.limits },
     };
-    if (isSame(requests, next.requests) && isSame(limits, next.limits)) return container;
+    if (hasAllQuantities(requests, next.requests) && hasAllQuantities(limits, next.limits))
+      return container;
     isChanged = true;
     return { ...container, resources: { ...container.resources, ...next } };
   });
   return isChanged ? containers : null;
 }
 
-/** Whether a container of the pod has a request or a limit that it does not have in the template. */
+/**
+ * Whether a container of the pod has a request or a limit for a resource that the template does not set. A resize cannot remove
+ * it. The amounts are not compared. A limit in the template also stands for a request, because Kubernetes defaults to that.
+ */
 export function hasOtherResources(pod: Pod, template: object): boolean {
   return (template as Template).spec.containers.some(({ name, resources }) => {
     const held = pod.spec?.containers?.find((each) => each.name === name)?.resources;
@@ -101,9 +109,10 @@ export function hasOtherResources(pod: Pod, template: object): boolean {
   });
 }
 
-function isSame(before: Quantities = {}, after: Quantities): boolean {
-  return Object.entries(after).every(([name, value]) => {
-    const held = before[name];
+/** Whether `actual` has every quantity of `wanted`, in any notation: `1` equals `1000m`. */
+function hasAllQuantities(actual: Quantities = {}, wanted: Quantities): boolean {
+  return Object.entries(wanted).every(([name, value]) => {
+    const held = actual[name];
     return held !== undefined && milliQuantityOf(held) === milliQuantityOf(value);
   });
 }
@@ -128,9 +137,9 @@ export function mayResize({ status }: Pod, now: number): boolean {
   const pending = resizeCondition(status.conditions);
   if (pending === null) return true;
   // The kubelet retries a resize that is deferred or has failed, but never one that is infeasible.
-  const isStuck = pending.reason === "Deferred" || pending.reason === "Error";
-  const isLate = now - Date.parse(pending.lastTransitionTime ?? "") > RESIZE_MS;
-  return pending.reason !== "Infeasible" && !(isStuck && isLate);
+  const isBeingRetried = pending.reason === "Deferred" || pending.reason === "Error";
+  const isLate = now - Date.parse(pending.lastTransitionTime ?? "") > RESIZE_TIMEOUT_MS;
+  return pending.reason !== "Infeasible" && !(isBeingRetried && isLate);
 }
 
 /** What the kubelet says about a resize that is not complete; null if it is. */

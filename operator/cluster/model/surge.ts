@@ -16,18 +16,21 @@ export function beginSurge(view: ClusterView): Action | null {
   const { journal, spec, voters, slots, observed } = view;
   const { size } = journal;
   if (journal.surge !== undefined || journal.operation !== null) return null;
-  if (spec.replicas !== size || voters.length !== size) return null;
-  // A claim with the next ordinal was retained after a scale-in, and belongs to the user.
+  const isAtDesiredSize = spec.replicas === size && voters.length === size;
+  if (!isAtDesiredSize) return null;
+  // The surge member needs the next ordinal. If that has a claim, it was retained after a scale-in, and belongs to the user.
   if (slots.some(({ ordinal }) => ordinal === size)) return null;
-  // A failed read in this reconcile is no reason to skip the surge member. The join waits, and is abandoned if the wait lasts.
+  // The present members must be able to form a quorum of the larger cluster. `mayServe` also counts a member that only seems
+  // unhealthy, for example after one failed request. The join then waits for that member, and is abandoned if the wait lasts.
   if (slots.filter((slot) => mayServe(view, slot)).length < quorumOf(size + 1)) return null;
   if ((valueOf(observed.alarms) ?? []).length > 0) return null;
-  // No node is known to be ready if the operator may not read nodes. `displacedMember` could then not see that two members end up
-  // in one zone.
+  // `readyNodes` is empty if the operator may not read nodes. It then does not know their zones, so `displacedMember` could not
+  // notice that the surge member has pushed two members into one zone.
   if (observed.readyNodes.size === 0 && spec.scheduling.zones !== "Ignored") return null;
   return write(view, withSurge(view));
 }
 
+/** Returns the changes to the journal that add a surge member. `move` is given for a move to other volumes. */
 export function withSurge(
   { journal: { size }, observed }: ClusterView,
   move: Pick<Surge, "formerClass"> = {},
@@ -50,9 +53,11 @@ export function unscheduledMs({ observed }: ClusterView, { pod }: MemberSlot): n
 }
 
 /**
- * Whether this is a surge member that may have taken the only place for the pod of a replacement. Always false during a move to
- * other volumes, which is when `formerClass` is set. An unscheduled replacement then usually lacks a volume, and removing the
- * surge member would cost a voter for nothing.
+ * Whether `slot` is a surge member that may have taken the only node on which the pod of a replacement fits. The sign is a pod
+ * that has not joined the cluster, and has waited for a node for longer than `repair.notReadyAfter`.
+ *
+ * Always false during a move to other volumes, which is when `formerClass` is set. An unscheduled replacement then usually lacks
+ * a volume rather than a node, so removing the surge member would cost a voter for nothing.
  */
 export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
   const patienceMs = durationMs(view.spec.repair.notReadyAfter);
@@ -77,12 +82,14 @@ export function displacedMember(view: ClusterView, surge: MemberSlot): MemberSlo
   const createdAt = ({ claim }: MemberSlot): number =>
     Date.parse(claim?.metadata.creationTimestamp ?? "");
   const members = view.slots.filter(({ ordinal }) => ordinal < surge.ordinal);
-  // A member is crowded if it would spread the members more evenly by moving to the surge member's zone or node.
+  // A member is crowded if it would spread the members more evenly by moving to the surge member's zone or node. For example,
+  // if zone A has two members and the surge member's zone has no other, a move turns 2 and 0 into 1 and 1. With 2 and 1, a move
+  // gains nothing.
   const isCrowded = (slot: MemberSlot, placeOf: typeof nodeOf): boolean => {
-    const countAt = (one: MemberSlot): number =>
+    const membersAtPlaceOf = (one: MemberSlot): number =>
       members.filter((each) => placeOf(each) === placeOf(one)).length;
     const isKnown = placeOf(slot) !== undefined && placeOf(surge) !== undefined;
-    return isKnown && countAt(slot) > countAt(surge) + 1;
+    return isKnown && membersAtPlaceOf(slot) > membersAtPlaceOf(surge) + 1;
   };
   const isDisplaced = (slot: MemberSlot): boolean =>
     (zones !== "Ignored" && isCrowded(slot, zoneOf)) ||

@@ -1,7 +1,9 @@
 /**
  * Adopts the objects that an earlier QuorateCluster with this name has left without an owner. Such objects come from a restore of
- * the namespace, or from a deletion with `--cascade=orphan`. Objects that the operator applies need no adoption, because applying
- * them sets their owner.
+ * the namespace, or from a deletion with `--cascade=orphan`. To adopt an object is to give it an owner reference to this cluster.
+ *
+ * Most objects need nothing from this file, because the operator writes them with server-side apply, which also sets their owner.
+ * This file handles the journal, the other ConfigMaps, and the TLS Secrets.
  */
 import { isSameJson } from "../../base/json.ts";
 import type { KubeObject, Resource } from "../../kube/api.ts";
@@ -16,22 +18,27 @@ import { specOf } from "../model/observed-state.ts";
 import { planCopyFencing } from "./namespace-copy.ts";
 
 /**
- * Adopts the journal by writing it, which sets its owner. This comes before all other decisions, since any other write would also
- * set the owner, and so hide that the journal needs adoption.
+ * Returns the next action that makes the journal belong to this cluster, or null if it does. This comes before all other
+ * decisions, since any other write of the journal would also set its owner, and so hide that it needs adoption.
  *
- * The generations and UIDs in an orphaned journal refer to the earlier objects. So if an operation still has to delete an object,
- * it finds another UID, regards the object as already recreated, and keeps it.
+ * - A journal without an owner is adopted by writing it. Its generation and UIDs refer to the earlier objects, so some are
+ *   updated.
+ * - A journal that has its owner may be a copy from another namespace. The copied members are then fenced.
+ *
+ * The UIDs of objects that an operation still has to delete are not updated. The operation then finds another UID than it has
+ * recorded, regards the object as already recreated, and keeps it.
  */
 export function planJournalAdoption(view: ClusterView): Action | null {
   const { cluster, configMaps, claims } = view.observed;
   const { name, namespace = "", generation = 1 } = cluster.metadata;
-  const map = configMaps.find(({ metadata }) => metadata.name === clusterNames(name).journal);
-  if (map === undefined) return null;
-  if (!isOrphanOf(map, cluster)) {
-    // The journal has its owner. If it was copied from another namespace, the copied members are first kept from serving.
-    // Journals of earlier releases do not record their namespace yet.
-    const isRecorded = view.journal.namespace === namespace;
-    return planCopyFencing(view) ?? (isRecorded ? null : write(view, { namespace }));
+  const journalMap = configMaps.find(
+    ({ metadata }) => metadata.name === clusterNames(name).journal,
+  );
+  if (journalMap === undefined) return null;
+  if (!isOrphanOf(journalMap, cluster)) {
+    // The journal records its namespace, so that a copy can be recognized. Journals of earlier releases do not have it yet.
+    const hasThisNamespace = view.journal.namespace === namespace;
+    return planCopyFencing(view) ?? (hasThisNamespace ? null : write(view, { namespace }));
   }
   const { accepted, operation } = view.journal;
   // A bootstrap checks that the claims from before the cluster are empty. It knows them by their UIDs, which may have changed.
@@ -46,7 +53,10 @@ export function planJournalAdoption(view: ClusterView): Action | null {
   });
 }
 
-/** Adopts the objects that are only written when their content changes. `kept-secrets.ts` handles the CA and the passwords. */
+/**
+ * Adopts the ConfigMaps and the TLS Secrets. The operator writes them only when their content changes, so they could stay without
+ * an owner for long. `kept-secrets.ts` handles the CA and the passwords.
+ */
 export function planAdoption({ observed }: ClusterView): Action | null {
   const { cluster, configMaps, secrets } = observed;
   const { serverTls, peerTls, clientTls, operatorTls } = clusterNames(cluster.metadata.name);

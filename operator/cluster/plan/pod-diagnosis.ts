@@ -1,7 +1,11 @@
 /**
- * Diagnoses why a pod is not running or its member is unhealthy. A slot's `boot` is the report that the member serves at `/boot`,
- * even without a quorum. It is null if the member does not answer.
+ * Diagnoses why a pod is not running or its member is unhealthy, for the operator's messages and for its decisions about repairs
+ * and rollouts.
+ *
+ * A slot is one ordinal of the StatefulSet, with its pod, claim, and member. A slot's `boot` is the report that the member serves
+ * at `/boot`, even without a quorum. It is null if the member does not answer.
  */
+import type { BootReport } from "../../../src/api/boot.ts";
 import type { Action } from "../model/action.ts";
 import type { Condition, ContainerState, Pod } from "../model/kube-types.ts";
 import { isBeingRestored, isOverdue, isTerminating, unreadySince } from "../model/kube-types.ts";
@@ -43,9 +47,19 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   const ended = container?.state?.terminated;
   if (ended !== undefined)
     return `its container exited with code ${ended.exitCode}${lastOutput(ended.message)}`;
-  // The results of the requests that the operator has sent to the member.
+  if (boot !== null) return describeAnsweringMember(view, slot, boot);
+  if (previousEnd !== undefined && !wasReadySinceStart(pod))
+    return `its container exited with code ${previousEnd.exitCode} and was restarted${lastOutput(previousEnd.message)}`;
   const reads = view.observed.members.get(slot.name);
-  if (boot !== null && boot.phase === "Running" && boot.reason === "") {
+  if (reads?.boot.known === false) return `it does not answer: ${reads.boot.why}`;
+  return "its state is not known yet";
+}
+
+/** Returns why a member is unhealthy although it answers at `/boot`. */
+function describeAnsweringMember(view: ClusterView, slot: MemberSlot, boot: BootReport): string {
+  if (boot.phase === "Running" && boot.reason === "") {
+    // The results of the requests that the operator has sent to the member. `known` is false if a request has failed.
+    const reads = view.observed.members.get(slot.name);
     const failedRead = [reads?.state, reads?.linearizableRead].find(
       (read) => read?.known === false,
     );
@@ -56,17 +70,12 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
       : "it is running, but is behind the leader";
   }
   if (
-    boot?.phase === "AwaitingTicket" &&
+    boot.phase === "AwaitingTicket" &&
     boot.memberId === null &&
     boot.reason.includes("no ticket")
   )
     return "its disk is empty, and it is waiting for the operator to let it join";
-  if (boot !== null)
-    return boot.reason === "" ? `it is ${boot.phase}` : `it is ${boot.phase}: ${boot.reason}`;
-  if (previousEnd !== undefined && !hasComeBack(pod))
-    return `its container exited with code ${previousEnd.exitCode} and was restarted${lastOutput(previousEnd.message)}`;
-  if (reads?.boot.known === false) return `it does not answer: ${reads.boot.why}`;
-  return "its state is not known yet";
+  return boot.reason === "" ? `it is ${boot.phase}` : `it is ${boot.phase}: ${boot.reason}`;
 }
 
 /** Continues a sentence which says that the member has no pod; empty if no cause is known. */
@@ -78,12 +87,12 @@ export function rejectionOf({ observed }: ClusterView, { name }: MemberSlot): st
 /** Returns a container's message without its nonfatal log lines, as the end of a sentence. Empty if nothing is left. */
 function lastOutput(message: string | undefined): string {
   const lines = (message ?? "").split("\n").filter((line) => !NONFATAL_LINE.test(line));
-  const text = lines.map(sentenceOf).join(" ").replaceAll(/\s+/g, " ").trim();
+  const text = lines.map(messageOfLogLine).join(" ").replaceAll(/\s+/g, " ").trim();
   return text === "" ? "" : `: ${text.slice(-OUTPUT_LENGTH_MAX)}`;
 }
 
 /** What a line of the log says, without its JSON. */
-function sentenceOf(line: string): string {
+function messageOfLogLine(line: string): string {
   try {
     const { msg, reason } = JSON.parse(line) as Readonly<Record<string, unknown>>;
     return typeof msg === "string" && typeof reason === "string" ? `${msg}: ${reason}` : line;
@@ -103,8 +112,10 @@ const BINDING_MS = 20_000;
 
 /**
  * Whether the pod's claim has no StorageClass that will provide a volume. The operator may not be allowed to read StorageClasses,
- * so it infers this. The scheduler waits for a claim only if its class binds at once or is missing, and for a class that exists,
- * Kubernetes notes the provisioner on the claim.
+ * so it infers this from two signs:
+ *
+ * - The scheduler reports an "unbound immediate" claim. It does so only if the class binds volumes at once, or does not exist.
+ * - The claim still names no provisioner after `BINDING_MS`. If the class existed, Kubernetes would have added that annotation.
  */
 export function lacksStorageClass({ observed }: ClusterView, { pod, claim }: MemberSlot): boolean {
   if (pod === null || claim === null || claim.status?.phase !== "Pending") return false;
@@ -154,8 +165,8 @@ const KILLED_EXITS: ReadonlySet<number> = new Set([137, 143]);
 const LOST_CONTAINER: ReadonlySet<string> = new Set(["ContainerStatusUnknown", "Unknown"]);
 
 /**
- * Whether the node has ended the container, because it restarted, was shut down or evicted the pod. A member that needs more
- * memory than its container may use is killed too, but that is the template's fault.
+ * Whether the node has ended the container, because it restarted, was shut down or evicted the pod. A container that exceeds
+ * its memory limit is killed too, but that does not count: the cause is the limit in the pod template, not the node.
  */
 function isEndedByNode({ status }: Pod, { exitCode, reason = "" }: ContainerEnd): boolean {
   if (reason === "OOMKilled") return false;
@@ -182,7 +193,7 @@ export function isOnSilentNode({ observed }: ClusterView, { pod, boot }: MemberS
   );
 }
 
-/** Deletes a pod in which nothing runs, unless it has changed since it was read. */
+/** Returns the action that deletes a pod in which nothing runs. The pod is not deleted if it has changed since it was read. */
 export function deleteDown(pod: Pod): Action {
   const { name, uid = "", resourceVersion = "" } = pod.metadata;
   return { kind: "deletePod", name, uid, resourceVersion };
@@ -210,17 +221,17 @@ const OUT_OF_MEMORY_MS = 3_600_000;
 
 export function ranOutOfMemory({ observed }: ClusterView, { pod }: MemberSlot): boolean {
   if (pod === null || isTerminating(pod) || !isOomKilled(pod)) return false;
-  const ago = observed.now - Date.parse(endOf(pod)?.finishedAt ?? "");
-  return containerOf(pod)?.state?.running === undefined || ago < OUT_OF_MEMORY_MS;
+  const agoMs = observed.now - Date.parse(endOf(pod)?.finishedAt ?? "");
+  return containerOf(pod)?.state?.running === undefined || agoMs < OUT_OF_MEMORY_MS;
 }
 
 /** Whether the member ran out of memory and has not recovered yet. Once it has recovered, any later problem has another cause. */
 export function lacksMemory(view: ClusterView, slot: MemberSlot): boolean {
-  return slot.pod !== null && ranOutOfMemory(view, slot) && !hasComeBack(slot.pod);
+  return slot.pod !== null && ranOutOfMemory(view, slot) && !wasReadySinceStart(slot.pod);
 }
 
 /** Whether the pod has been ready since its container last started. */
-function hasComeBack(pod: Pod): boolean {
+function wasReadySinceStart(pod: Pod): boolean {
   const startedAt = containerOf(pod)?.state?.running?.startedAt;
   if (startedAt === undefined) return false;
   // `Infinity` if the pod is still ready.

@@ -16,8 +16,8 @@ const CREATING: ReadonlySet<string> = new Set(["kubectl-create", "kubectl-replac
 /** Field managers of `kubectl apply`, which pipelines also use to bring back whatever is missing. */
 const APPLYING: ReadonlySet<string> = new Set(["kubectl-client-side-apply", "kubectl"]);
 /**
- * Keys by which Argo CD and Flux track their objects. The field manager is not enough, because a tool that runs kubectl gets
- * kubectl's.
+ * The labels and annotations by which Argo CD and Flux track their objects. The field manager does not always reveal these tools:
+ * if one of them runs kubectl, the field manager is kubectl's.
  */
 const TRACKING = /argocd\.argoproj\.io\/|fluxcd\.io\/|^app\.kubernetes\.io\/instance$/;
 /**
@@ -30,7 +30,11 @@ export function allowsRepeat({ metadata }: QuorateTask): boolean {
   return metadata.annotations?.[REPEAT_ANNOTATION] === "true";
 }
 
-/** Whether the task is a new request, although `earlier` has its name and action. */
+/**
+ * Whether the task is a new request, although an earlier task had its name and action. `earlier` is the journal's record of that
+ * task, and `earlier.at` is when that task was created. "When a task runs again" in `docs/reference/operator-rules.md` has the
+ * rules as a table.
+ */
 export function isAskedAgain(
   { observed, journal }: ClusterView,
   task: QuorateTask,
@@ -38,18 +42,24 @@ export function isAskedAgain(
 ): boolean {
   const { uid, creationTimestamp = "", labels, annotations, managedFields = [] } = task.metadata;
   // A record that was recovered after the loss of the journal has no UID, so the creation times are compared instead.
-  const isAnother = earlier.uid === null ? creationTimestamp > earlier.at : uid !== earlier.uid;
-  if (!isAnother) return false;
+  const isAnotherObject =
+    earlier.uid === null ? creationTimestamp > earlier.at : uid !== earlier.uid;
+  if (!isAnotherObject) return false;
   if (allowsRepeat(task)) return true;
-  // A cluster that was created again may have come from the same files as the task.
-  if (earlier.at < (observed.cluster.metadata.creationTimestamp ?? "")) return false;
+  // If the QuorateCluster was created again after the earlier task, this task may have come from the same set of manifests.
+  const isClusterRecreated = earlier.at < (observed.cluster.metadata.creationTimestamp ?? "");
+  if (isClusterRecreated) return false;
   if (Object.keys({ ...labels, ...annotations }).some((key) => TRACKING.test(key))) return false;
   // The field manager of the spec shows which program has created the task.
   const { manager = "" } = managedFields.find(({ fieldsV1 = {} }) => "f:spec" in fieldsV1) ?? {};
   if (CREATING.has(manager)) return true;
-  const hasRun = journal.history.some((entry) => entry.task !== null && entry.task === earlier.uid);
-  if (!APPLYING.has(manager) || !hasRun) return false;
-  // The earlier task cannot have expired yet, so it was deleted on purpose. Both times are the API server's.
+  // Otherwise, only `kubectl apply` can be a new request, and only if the earlier task has run and was then deleted on purpose.
+  const hasEarlierRun = journal.history.some(
+    (entry) => entry.task !== null && entry.task === earlier.uid,
+  );
+  if (!APPLYING.has(manager) || !hasEarlierRun) return false;
+  // The deletion counts as deliberate if it came too soon for the task's TTL or a cleanup to be the cause. Both creation times
+  // are the API server's.
   const ttlMs = withTaskDefaults(task.spec).ttlSecondsAfterFinished * 1_000;
   return Date.parse(creationTimestamp) - Date.parse(earlier.at) < Math.min(ttlMs, APPLY_WITHIN_MS);
 }

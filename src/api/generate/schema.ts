@@ -1,4 +1,4 @@
-/** Reads all `.proto` files of a folder into one schema, and validates it. */
+/** Reads all `.proto` files of a folder into one schema, and validates it. `npm run generate` writes the codecs from it. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SCALARS } from "./model.ts";
@@ -34,6 +34,7 @@ function checkField(schema: Schema, file: string, type: MessageType, field: Fiel
   if (field.number < 1 || field.number >= 2 ** 29) throw new Error(`${where}: bad field number`);
   const same = type.fields.filter(({ number }) => number === field.number);
   if (same.length > 1) throw new Error(`${where}: field number ${field.number} is used twice`);
+  // `id` is the field option `[(id) = true]`, which makes the value a bigint instead of a number.
   if (field.id && field.type !== "int64" && field.type !== "uint64") {
     throw new Error(`${where}: only a 64-bit integer is an id`);
   }

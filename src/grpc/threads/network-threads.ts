@@ -47,21 +47,21 @@ export class NetworkThreads {
   constructor(options: NetworkThreadsOptions) {
     this.#onError = options.onError;
     // One int32, in which all threads count their open sockets.
-    const sockets = new SharedArrayBuffer(4);
+    const socketCounter = new SharedArrayBuffer(4);
     this.#threads = Array.from(
       { length: options.count },
-      (_, at) => new NetworkThread(at, sockets, this.#listeners, options),
+      (_, index) => new NetworkThread(index, socketCounter, this.#listeners, options),
     );
   }
 
   /** Listens on one more address. Resolves with the port, or with null if the system does not allow it: see `listenShared`. */
   async listen(wanted: TcpAddress, listener: ThreadListener): Promise<number | null> {
     this.#listeners.push(listener);
-    const number = this.#listeners.length - 1;
+    const listenerIndex = this.#listeners.length - 1;
     const { options = null, allowPlaintext = false } = listener.tls ?? {};
     const tls = options === null ? null : { options, allowPlaintext };
-    return await listenShared(wanted, async (at) => {
-      await this.#order({ kind: "listen", listener: number, at, tls });
+    return await listenShared(wanted, async (address) => {
+      await this.#order({ kind: "listen", listener: listenerIndex, at: address, tls });
     });
   }
 
@@ -96,7 +96,7 @@ class NetworkThread {
   /** Callbacks that wait for the thread's answers to orders, oldest first. */
   readonly #answers: ((answer: Answer) => void)[] = [];
   /** Number of the thread's open sockets, including those whose protocol is not known yet. */
-  #open = 0;
+  #openSocketCount = 0;
   #isPublishScheduled = false;
   #stopped = false;
   readonly #ended: Promise<void>;
@@ -111,19 +111,19 @@ class NetworkThread {
   };
 
   constructor(
-    at: number,
-    sockets: SharedArrayBuffer,
+    index: number,
+    socketCounter: SharedArrayBuffer,
     listeners: readonly ThreadListener[],
     options: NetworkThreadsOptions,
   ) {
     const toThread = createRing();
     const toLoop = createRing();
     const workerData: ThreadData = {
-      networkThread: { toThread, toLoop, sockets, limits: options.limits },
+      networkThread: { toThread, toLoop, sockets: socketCounter, limits: options.limits },
     };
     const script = threadScript(import.meta.url, "network-thread");
     // The flags of this process may not suit a thread: `--eval` with `--input-type` ends it.
-    this.#worker = new Worker(script, { workerData, name: `quorate-net-${at}`, execArgv: [] });
+    this.#worker = new Worker(script, { workerData, name: `quorate-net-${index}`, execArgv: [] });
     this.#toThread = new RingSender(toThread, () => {});
     this.#fromThread = new RingReceiver(toLoop, (kind, connection, payload) =>
       this.#onRecord(kind, connection, payload),
@@ -137,8 +137,8 @@ class NetworkThread {
     this.#worker.on("exit", () => {
       if (!this.#stopped) options.onError(new AssertionError("a network thread must not end"));
       for (const socket of this.#sockets.values()) socket.onClosed();
-      options.onReleased(this.#open);
-      this.#open = 0;
+      options.onReleased(this.#openSocketCount);
+      this.#openSocketCount = 0;
       resolve();
     });
     // What a connection's handler throws ends the process, as it does without threads.
@@ -163,14 +163,16 @@ class NetworkThread {
     this.#fromThread.stop();
   }
 
+  /** Handles a record from the thread. `Kind` in `protocol.ts` says what each kind means. */
   #onRecord(kind: number, connection: number, payload: Buffer): void {
     // Copy `payload` first. It is only borrowed, and the buffers in a deserialized certificate would be views of it.
-    if (kind === Kind.open) this.#begin(connection, deserialize(Buffer.from(payload)) as Opening);
+    if (kind === Kind.open)
+      this.#onOpened(connection, deserialize(Buffer.from(payload)) as Opening);
     else if (kind === Kind.accepted) {
-      this.#open++;
+      this.#openSocketCount++;
       this.#options.onAccepted();
     } else if (kind === Kind.released) {
-      this.#open--;
+      this.#openSocketCount--;
       this.#options.onReleased(1);
     } else if (kind === Kind.refused) this.#options.onRefused();
     else if (kind === Kind.failed) this.#options.onError(new Error(payload.toString()));
@@ -182,6 +184,7 @@ class NetworkThread {
       if (socket === undefined) return;
       if (kind === Kind.data) socket.onData(payload);
       else if (kind === Kind.taken) socket.onTaken(payload.readInt32LE());
+      // From the thread, `end` confirms that everything was sent and that our half of the connection is closed.
       else if (kind === Kind.end) socket.onSent();
       else if (kind === Kind.halfClosed) socket.onHalfClosed();
       else {
@@ -192,7 +195,7 @@ class NetworkThread {
     }
   }
 
-  #begin(connection: number, opening: Opening): void {
+  #onOpened(connection: number, opening: Opening): void {
     const socket = new ThreadSocket(connection, opening, this.#toThread, this.#publish);
     this.#sockets.set(connection, socket);
     this.#listeners[opening.listener]?.onSocket(socket);

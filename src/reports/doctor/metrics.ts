@@ -1,6 +1,6 @@
 /**
- * Reads `/metrics` of a member that reports no vitals (Quorate's figures about its present state): etcd, an older release, or a
- * member at which no user can log in.
+ * Reads `/metrics` for the doctor, which falls back on them if a member reports no vitals (Quorate's figures about its present
+ * state). Such a member is etcd, an older release, or a member at which no user can log in.
  */
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure, type RequestOptions } from "node:https";
@@ -31,6 +31,7 @@ interface Sample {
   readonly value: number;
 }
 
+/** Fetches the metrics of an endpoint. Rejects with the reason why they cannot be read, in which "they" means the metrics. */
 export async function scrape(
   endpoint: string,
   tls: TlsOptions | undefined,
@@ -133,9 +134,14 @@ export function readingsOf(scraped: Scrape, names: ReadonlyMap<string, string>):
   const active = samplesOf(text, "etcd_network_active_peers");
   const peers = [...names].filter(([id]) => id !== memberIdOf(scraped));
   const links = peers.map(([id, peer]): Link => {
-    const own = trips.filter(({ labels }) => labels["To"] === id);
+    const tripsToPeer = trips.filter(({ labels }) => labels["To"] === id);
     const isConnected = active.some(({ labels, value }) => labels["Remote"] === id && value > 0);
-    return { peer, isConnected, stateMs: null, roundTripMs: quantileMs(own, 0.5, TRIPS_MIN) };
+    return {
+      peer,
+      isConnected,
+      stateMs: null,
+      roundTripMs: quantileMs(tripsToPeer, 0.5, TRIPS_MIN),
+    };
   });
   const writes = samplesOf(text, "etcd_disk_wal_fsync_duration_seconds_bucket");
   return {
