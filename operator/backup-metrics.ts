@@ -1,4 +1,7 @@
-/** Metrics of backups: the age of the last success of each cluster and schedule, and the time between two backups. */
+/**
+ * The operator's metrics of backups. A cluster has the time of its last successful backup, and whether its backups and its
+ * archive are up to date. A schedule has the time of its last successful backup, and its interval.
+ */
 import { Gauge, type Registry } from "prom-client";
 import type { BackupGauges, ClusterBackups, ScheduleBackups } from "./runtime/context.ts";
 import type { ObjectRef } from "./kube/api.ts";
@@ -6,14 +9,14 @@ import type { ObjectRef } from "./kube/api.ts";
 type Labels = Readonly<Record<string, string>>;
 
 /** A gauge with one series for each object. The series of a deleted object is removed. */
-class Series {
+class GaugeByObject {
   readonly #gauge: Gauge;
-  readonly #labels = new Map<string, Labels>();
+  readonly #labelsByObject = new Map<string, Labels>();
 
   constructor(registry: Registry, name: string, help: string, labelNames: readonly string[]) {
-    const full = `quorate_operator_${name}`;
+    const fullName = `quorate_operator_${name}`;
     this.#gauge = new Gauge({
-      name: full,
+      name: fullName,
       help,
       labelNames: [...labelNames],
       registers: [registry],
@@ -22,50 +25,51 @@ class Series {
 
   /** Sets the series of the object `key`, or removes the series if `value` is null. */
   set(key: string, labels: Labels, value: number | null): void {
-    const before = this.#labels.get(key);
-    if (before !== undefined) this.#gauge.remove(before);
-    this.#labels.delete(key);
+    // An object's labels can change, such as the cluster of a schedule. The series with the old labels must not stay.
+    const oldLabels = this.#labelsByObject.get(key);
+    if (oldLabels !== undefined) this.#gauge.remove(oldLabels);
+    this.#labelsByObject.delete(key);
     if (value === null) return;
-    this.#labels.set(key, labels);
+    this.#labelsByObject.set(key, labels);
     this.#gauge.set(labels, value);
   }
 }
 
 export class BackupMetrics implements BackupGauges {
-  readonly #clusterSuccess: Series;
-  readonly #clusterHealthy: Series;
-  readonly #clusterArchived: Series;
-  readonly #scheduleSuccess: Series;
-  readonly #scheduleInterval: Series;
+  readonly #clusterSuccess: GaugeByObject;
+  readonly #clusterHealthy: GaugeByObject;
+  readonly #clusterArchived: GaugeByObject;
+  readonly #scheduleSuccess: GaugeByObject;
+  readonly #scheduleInterval: GaugeByObject;
 
   constructor(registry: Registry) {
     const cluster = ["namespace", "cluster"];
     const schedule = ["namespace", "schedule", "cluster"];
-    this.#clusterSuccess = new Series(
+    this.#clusterSuccess = new GaugeByObject(
       registry,
       "cluster_backup_last_success_timestamp_seconds",
       "Time of the last successful backup of a cluster.",
       cluster,
     );
-    this.#clusterHealthy = new Series(
+    this.#clusterHealthy = new GaugeByObject(
       registry,
       "cluster_backup_healthy",
       "1 if the backups of a cluster are as recent as its schedules require, else 0. Absent if nothing is required yet.",
       cluster,
     );
-    this.#clusterArchived = new Series(
+    this.#clusterArchived = new GaugeByObject(
       registry,
       "cluster_archive_ready",
       "1 if a cluster can go back to any moment up to the last minute, else 0. Absent without an archive.",
       cluster,
     );
-    this.#scheduleSuccess = new Series(
+    this.#scheduleSuccess = new GaugeByObject(
       registry,
       "schedule_last_success_timestamp_seconds",
       "Time of the last successful backup of a schedule.",
       schedule,
     );
-    this.#scheduleInterval = new Series(
+    this.#scheduleInterval = new GaugeByObject(
       registry,
       "schedule_interval_seconds",
       "Time between the next two backups of a schedule. Absent while it is suspended.",
@@ -77,8 +81,8 @@ export class BackupMetrics implements BackupGauges {
     const key = `${namespace ?? ""}/${name}`;
     const labels = { namespace: namespace ?? "", cluster: name };
     this.#clusterSuccess.set(key, labels, backups?.lastSuccessSeconds ?? null);
-    this.#clusterHealthy.set(key, labels, numberOf(backups?.healthy));
-    this.#clusterArchived.set(key, labels, numberOf(backups?.archived));
+    this.#clusterHealthy.set(key, labels, toZeroOrOne(backups?.healthy));
+    this.#clusterArchived.set(key, labels, toZeroOrOne(backups?.archived));
   }
 
   schedule({ namespace, name }: ObjectRef, backups: ScheduleBackups | null): void {
@@ -89,6 +93,6 @@ export class BackupMetrics implements BackupGauges {
   }
 }
 
-function numberOf(holds: boolean | null | undefined): number | null {
-  return holds == null ? null : Number(holds);
+function toZeroOrOne(condition: boolean | null | undefined): number | null {
+  return condition == null ? null : Number(condition);
 }

@@ -1,4 +1,7 @@
-/** `name=peer-url,name=peer-url`: the members of a cluster, as in flags and boot tickets. */
+/**
+ * Parses the list of a cluster's members, which flags and boot tickets write as `name=peer-url,name=peer-url`. A member with
+ * several peer URLs is listed once for each.
+ */
 import { throwConfigError } from "./flag.ts";
 import { DEFAULT_PEER_URL, type MemberFlags } from "./flags.ts";
 import { parsePeerUrl, toPlainUrl } from "./urls.ts";
@@ -14,8 +17,8 @@ export function initialClusterText(flags: MemberFlags): string {
 }
 
 /**
- * Peer URLs by member name, in the order of the text. Throws "configuration". `where` starts the error message: a flag,
- * or a file and a field.
+ * Returns the peer URLs by member name, in the order of the text. Throws a "configuration" error whose message begins with
+ * `where`, the origin of the text: a flag, or a file and a field.
  */
 export function parseInitialCluster(where: string, text: string): Map<string, string[]> {
   const members = new Map<string, string[]>();

@@ -26,9 +26,11 @@ export interface TlsSettings {
   readonly pair: NamedPair | null;
   /** Certificate for outgoing connections; null for the same as `pair`. */
   readonly clientPair: NamedPair | null;
+  /** The certificates of the trusted CAs. */
   readonly trusted: NamedFile | null;
+  /** The certificate revocation list (CRL). */
   readonly revocations: NamedFile | null;
-  /** Whether clients must present a certificate of a trusted authority. */
+  /** Whether clients must present a certificate from a trusted CA. */
   readonly clientsMustProve: boolean;
   /**
    * A certificate must have one of `allowedNames` as its common name, or be valid for one of `allowedHosts`. At most one of the
@@ -45,10 +47,10 @@ export interface TlsSettings {
   readonly protocol: Protocol;
 }
 
-/** URLs by the flag that has them. */
+/** The URLs of one side's listeners, by the name of their flag. The side's main flag comes first, and messages name it. */
 type UrlsByFlag = Readonly<Record<string, readonly HostUrl[]>>;
 
-const LISTENERS = {
+const LISTEN_FLAGS = {
   client: ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"],
   peer: ["listen-peer-urls"],
 } as const;
@@ -62,25 +64,27 @@ export function readTlsSettings(
   side: "client" | "peer",
   warnings: string[],
 ): TlsSettings {
-  const urls = Object.fromEntries(LISTENERS[side].map((name) => [name, flags[name]]));
+  const urls = Object.fromEntries(LISTEN_FLAGS[side].map((name) => [name, flags[name]]));
   const prefix = side === "peer" ? "peer-" : "";
-  const isPairUsed = side === "peer" || Object.values(urls).flat().some(isSecure);
+  // The peer certificate may be needed even without a TLS listener, because the member also presents it when it dials peers.
+  const isPairUsed = side === "peer" || allUrls(urls).some(isSecure);
   const pair = readPair(flags, prefix, isPairUsed, warnings);
   const isClientPairUsed = isPairUsed && pair !== null;
   const clientPair = readPair(flags, `${prefix}client-`, isClientPairUsed, warnings);
-  const auto = flags[`${prefix}auto-tls`];
-  if (auto && pair !== null)
+  const isClientPairIgnored = side === "client" && pair === null;
+  const wantsAutoTls = flags[`${prefix}auto-tls`];
+  if (wantsAutoTls && pair !== null)
     warnings.push(`--${prefix}auto-tls is ignored: --${prefix}cert-file is given`);
-  const isSelfSigned = auto && pair === null;
+  const isSelfSigned = wantsAutoTls && pair === null;
   const settings: TlsSettings = {
     side,
     pair,
-    clientPair: side === "client" && pair === null ? null : clientPair,
+    clientPair: isClientPairIgnored ? null : clientPair,
     ...readClientChecks(flags, side, isSelfSigned, warnings),
     checkAddress: side === "peer" && !flags["peer-skip-client-san-verification"],
     selfSigned: isSelfSigned
       ? {
-          hosts: Object.values(urls).flatMap((of) => of.map((url) => withoutZone(url.hostname))),
+          hosts: allUrls(urls).map((url) => withoutZone(url.hostname)),
           years: flags["self-signed-cert-validity"],
         }
       : null,
@@ -89,11 +93,16 @@ export function readTlsSettings(
     protocol: readProtocol(flags, side === "client" ? warnings : []),
   };
   rejectContradictions(settings, urls);
-  warn(flags, settings, urls, warnings);
+  warnOfWeakProtection(flags, settings, urls, warnings);
   return settings;
 }
 
-function readFile(flags: MemberFlags, flag: FlagOf<string>): NamedFile | null {
+function allUrls(urls: UrlsByFlag): HostUrl[] {
+  return Object.values(urls).flat();
+}
+
+/** Returns the file that a flag names, or null if the flag is not set. */
+function fileOfFlag(flags: MemberFlags, flag: FlagOf<string>): NamedFile | null {
   const path = flags[flag];
   return path === "" ? null : { flag, path };
 }
@@ -109,8 +118,8 @@ function readPair(
   warnings: string[],
 ): NamedPair | null {
   const [certificateFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`] as const;
-  const certificate = readFile(flags, certificateFlag);
-  const key = readFile(flags, keyFlag);
+  const certificate = fileOfFlag(flags, certificateFlag);
+  const key = fileOfFlag(flags, keyFlag);
   if (certificate !== null && key !== null) return { certificate, key };
   if (certificate === null && key === null) return null;
   const [given, missing] = key === null ? [certificateFlag, keyFlag] : [keyFlag, certificateFlag];
@@ -132,7 +141,7 @@ function readClientChecks(
   warnings: string[],
 ): ClientChecks {
   const prefix = side === "peer" ? "peer-" : "";
-  const trusted = readFile(flags, `${prefix}trusted-ca-file`);
+  const trusted = fileOfFlag(flags, `${prefix}trusted-ca-file`);
   const asksForCertificates = flags[`${prefix}client-cert-auth`] || trusted !== null;
   const [crlFlag, namesFlag, hostsFlag] = [
     `${side}-crl-file`,
@@ -142,12 +151,13 @@ function readClientChecks(
   if (asksForCertificates && !isSelfSigned) {
     return {
       trusted,
-      revocations: readFile(flags, crlFlag),
+      revocations: fileOfFlag(flags, crlFlag),
       clientsMustProve: true,
       allowedNames: flags[namesFlag],
       allowedHosts: flags[hostsFlag],
     };
   }
+  // From here on, no certificate is checked. Each flag that asks for a check gets a warning.
   if (asksForCertificates) {
     warnings.push(
       `--${prefix}auto-tls turns off --${prefix}client-cert-auth and --${prefix}trusted-ca-file, so no certificate is checked: replace it with --${prefix}cert-file`,
@@ -165,16 +175,15 @@ function readClientChecks(
 function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
   const { side, pair, selfSigned } = settings;
   const prefix = side === "peer" ? "peer-" : "";
-  const all = Object.values(urls).flat();
-  for (const [flag, of] of Object.entries(urls)) {
-    const secure = of.find(isSecure);
+  for (const [flag, urlsOfFlag] of Object.entries(urls)) {
+    const secure = urlsOfFlag.find(isSecure);
     if (secure !== undefined && pair === null && selfSigned === null) {
       throwConfigError(
         `--${flag}: ${toPlainUrl(secure)} needs --${prefix}cert-file and --${prefix}key-file: add them, or --${prefix}auto-tls`,
       );
     }
   }
-  if (settings.allowPlaintext && !all.some(isSecure)) {
+  if (settings.allowPlaintext && !allUrls(urls).some(isSecure)) {
     throwConfigError(
       `--${side}-allow-plaintext needs URLs with TLS, but no URL of --${Object.keys(urls)[0]} uses it: write https://, or remove the flag`,
     );
@@ -185,23 +194,22 @@ function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
     );
 }
 
-function warn(
+/** Warns of settings that are valid, but protect less than they seem to. */
+function warnOfWeakProtection(
   flags: MemberFlags,
   settings: TlsSettings,
   urls: UrlsByFlag,
   warnings: string[],
 ): void {
   const prefix = settings.side === "peer" ? "peer-" : "";
-  const plain = Object.values(urls)
-    .flat()
-    .filter((url) => !isSecure(url));
+  const plain = allUrls(urls).filter((url) => !isSecure(url));
   if (settings.pair !== null && plain.length > 0) {
     warnings.push(
       `${plain.map(toPlainUrl).join(", ")}: served without TLS, although --${prefix}cert-file is given`,
     );
   }
   if (settings.allowPlaintext) {
-    const secure = Object.values(urls).flat().filter(isSecure).map(toPlainUrl);
+    const secure = allUrls(urls).filter(isSecure).map(toPlainUrl);
     const withoutCertificate = settings.clientsMustProve
       ? ", and then without a client certificate"
       : "";
@@ -210,7 +218,7 @@ function warn(
     );
   }
   if (!flags[`${prefix}client-cert-auth`] || !settings.clientsMustProve) return;
-  if (!Object.values(urls).flat().some(isSecure)) {
+  if (!allUrls(urls).some(isSecure)) {
     warnings.push(
       `--${prefix}client-cert-auth has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://`,
     );

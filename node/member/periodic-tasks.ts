@@ -1,4 +1,7 @@
-/** Tasks that run at each heartbeat or once a second. */
+/**
+ * Drives the periodic work of a member. `#onHeartbeat` calls the parts that run at each heartbeat interval, and `#everySecond`
+ * those that run once a second.
+ */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -33,14 +36,19 @@ import type { StateKeeper } from "./state-keeper.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
+  /** Protects the cluster from members that have forgotten data. */
   readonly admission: Admission;
   readonly authenticator: Authenticator;
+  /** Records who made each version of a key. */
   readonly authors: Authors;
+  /** Decides what happens to calls that this member cannot serve well itself. */
   readonly detours: Detours;
   readonly forwarder: Forwarder;
+  /** Tracks how old the data of a standby or read replica is. */
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
   readonly heartbeats: HeartbeatClock;
+  /** Tracks which client uses each lease. */
   readonly holders: LeaseHolders;
   readonly integrity: Integrity;
   readonly leases: LeaseManager;
@@ -48,10 +56,13 @@ interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly prefixLimits: PrefixLimits;
   readonly recorder: Recorder;
   readonly space: StoreSpace;
+  /** Finds the state of this member and of its peers, such as impaired or behind. */
   readonly states: StateKeeper;
   readonly storeFormat: FormatKeeper;
+  /** Counts what fills the store. */
   readonly usage: Usage;
   readonly watch: WatchStore;
+  /** Counts the writes of each client. */
   readonly writers: Writers;
 }
 
@@ -62,12 +73,13 @@ const ON_TIME_MS = 2;
 export class PeriodicTasks {
   readonly #context: TaskContext;
   readonly #selfRemoval: SelfRemoval;
-  readonly #retention: LogRetention;
+  readonly #logRetention: LogRetention;
   readonly #autoCompaction: AutoCompaction;
-  readonly #version: ClusterVersion;
+  readonly #clusterVersion: ClusterVersion;
   readonly #timeKeeper: TimeKeeper;
-  readonly #disk: DiskWatch;
+  readonly #diskWatch: DiskWatch;
   #lastTickMs = 0;
+  /** The thread's total CPU time at the last heartbeat. */
   #lastCpuMs = 0;
   #isSampling = false;
 
@@ -79,35 +91,35 @@ export class PeriodicTasks {
   ) {
     this.#context = context;
     this.#selfRemoval = selfRemoval;
-    this.#retention = retention;
+    this.#logRetention = retention;
     this.#autoCompaction = new AutoCompaction(context.config.autoCompaction);
-    this.#version = version;
+    this.#clusterVersion = version;
     this.#timeKeeper = new TimeKeeper(context);
-    this.#disk = new DiskWatch(context);
+    this.#diskWatch = new DiskWatch(context);
   }
 
   start(): void {
     const { heartbeats, space, storeFormat } = this.#context;
     this.#lastTickMs = performance.now();
     this.#lastCpuMs = threadCpuMs();
-    this.#disk.start();
+    this.#diskWatch.start();
     storeFormat.tick(this.#lastTickMs);
     this.#context.prefixLimits.tick();
-    heartbeats.start(() => this.#tick());
+    heartbeats.start(() => this.#onHeartbeat());
     heartbeats.every(SECOND_MS, () => this.#everySecond());
     void space.sample();
   }
 
   stop(): void {
     this.#context.heartbeats.stop();
-    this.#disk.stop();
+    this.#diskWatch.stop();
   }
 
   onLeadershipLost(): void {
     this.#autoCompaction.reset();
   }
 
-  #tick(): void {
+  #onHeartbeat(): void {
     const { config, leases, links, loop, stats, watch } = this.#context;
     const now = performance.now();
     const lateMs = Math.max(0, now - this.#lastTickMs - config.heartbeatMs);
@@ -121,7 +133,8 @@ export class PeriodicTasks {
     this.#lastCpuMs += cpuMs;
     this.#context.recorder.onHeartbeat(lateMs, cpuMs);
     this.#context.admission.tick(now);
-    loop.tick(lateMs <= ON_TIME_MS);
+    const isOnTime = lateMs <= ON_TIME_MS;
+    loop.tick(isOnTime);
     this.#context.health.tick(now, lateMs, cpuMs);
     this.#context.states.tick(now, lateMs);
     this.#context.detours.tick(now);
@@ -131,14 +144,14 @@ export class PeriodicTasks {
     // often, to learn whether they have applied the removal.
     if (this.#selfRemoval.isRemoved && !this.#context.isLeader()) links.probe();
     watch.tick(now);
-    this.#disk.tick(now);
-    this.#retention.tick(now);
+    this.#diskWatch.tick(now);
+    this.#logRetention.tick(now);
   }
 
   #everySecond(): void {
     const { links, authenticator, storeFormat } = this.#context;
     storeFormat.tick(performance.now());
-    void this.#tendStore();
+    void this.#measureAndReclaimStore();
     this.#context.prefixLimits.tick();
     this.#context.usage.tick(performance.now());
     this.#context.writers.tick(performance.now());
@@ -150,7 +163,7 @@ export class PeriodicTasks {
     this.#context.authors.tick(this.#context.machine);
     this.#context.freshness.tick();
     if (!this.#context.isLeader()) return;
-    this.#version.tick();
+    this.#clusterVersion.tick();
     const { following, store } = this.#context.machine;
     if (following.isActive) return; // a cluster that follows another one gets its compactions from there
     const revision = this.#autoCompaction.tick(performance.now(), store.revision);
@@ -158,7 +171,7 @@ export class PeriodicTasks {
   }
 
   /** Measures the size of the store, and reclaims its unused space if that is due. */
-  async #tendStore(): Promise<void> {
+  async #measureAndReclaimStore(): Promise<void> {
     const { dataDir, logger, space } = this.#context;
     // Run one measurement at a time. On a stalled disk, each further one would block another thread of libuv's pool, which also
     // writes the log output.

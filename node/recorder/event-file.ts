@@ -1,5 +1,6 @@
 /**
- * The file `events`. It is advisory: appends are not synced, and it is read up to the first damage.
+ * The file `events`, in which a member keeps its recorded events across restarts (see event-record.ts). The member works without
+ * it, so appends are not synced, and the file is read up to the first damage.
  *
  * ```
  * 8 bytes   "QEVENTS1": a file that begins otherwise, such as with another version, counts as empty
@@ -38,8 +39,8 @@ export class EventFile {
   }
 
   /**
-   * Returns the events up to the first damage, and never rejects. The next save always rewrites the file, so that nothing is
-   * appended to a damaged one.
+   * Returns the events up to the first damage, and never rejects. `needsRewrite` is true until the first `rewrite`, so that
+   * nothing is appended to a damaged file.
    */
   async read(): Promise<MemberEvent[]> {
     const bytes = await readFile(this.#path).catch(() => Buffer.alloc(0));
@@ -59,6 +60,7 @@ export class EventFile {
   async append(events: readonly MemberEvent[]): Promise<void> {
     const bytes = encodeRecords(events);
     const roomBytes = this.#roomBytes - bytes.length;
+    // If the write fails, the file may end with a partial record. The room then stays 0, which asks for a rewrite.
     this.#roomBytes = 0;
     await using file = await open(this.#path, "a", 0o600);
     await file.writeFile(bytes);

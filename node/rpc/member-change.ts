@@ -14,7 +14,9 @@ import {
 import { linearize, proposeInternal } from "../consensus/propose.ts";
 import type { ClusterContext } from "./context.ts";
 
-/** Retries while another membership change is in progress. */
+/** The error of a proposal while another membership change is pending, which means proposed but not applied yet. */
+const PENDING_TEXT = API_ERRORS.tooManyRequests.text;
+/** The wait for a pending change polls this many times, with this pause. */
 const PENDING_ATTEMPTS = 50;
 const PENDING_RETRY_MS = 100;
 
@@ -30,9 +32,9 @@ export function strictReconfigError(
 }
 
 /**
- * Catches up, calls `validate`, and rejects with its error, if any. Catching up applies every change that was acknowledged
- * earlier. Otherwise two changes that each look safe could together lose the quorum. Without a quorum, `validate` is called at
- * once.
+ * Calls `validate` on an up-to-date membership, and rejects with its error, if any. A linearizable read first waits until this
+ * member has applied every change that was acknowledged earlier. Otherwise two changes that each look safe could together lose
+ * the quorum. Without a leader or a quorum, that read cannot succeed, so `validate` is called at once.
  */
 export async function validateUpToDate(
   context: ClusterContext,
@@ -65,28 +67,26 @@ export async function changeMembers(
       return;
     } catch (error) {
       // This error means that the change is not in the log, so it is safe to retry.
-      const pending = error instanceof QuorateError && error.message === PENDING_TEXT;
-      if (!pending || attempt === PENDING_ATTEMPTS) throw error;
+      const isAnotherPending = error instanceof QuorateError && error.message === PENDING_TEXT;
+      if (!isAnotherPending || attempt === PENDING_ATTEMPTS) throw error;
       await new Promise((resolve) => setTimeout(resolve, PENDING_RETRY_MS));
     }
   }
 }
 
 /**
- * Waits until the leader has applied everything that this member has applied. The leader drops a forwarded change until it has
- * applied the previous one, and a member with a faster disk may acknowledge that one first. Errors are ignored, because the
- * proposal will run into them, too.
+ * Waits until the leader has applied everything that this member has applied. If this member's disk is faster, it can acknowledge
+ * one change, and forward the next, before the leader has applied the first. The leader would then drop the second change.
+ * Errors are ignored, because the proposal will run into them, too.
  */
 async function awaitLeaderApplied(context: ClusterContext): Promise<void> {
   const index = context.machine.appliedIndex;
   for (let attempt = 0; attempt < PENDING_ATTEMPTS; attempt++) {
-    const described = await context.peers.describe(context.leader()).catch(() => null);
-    if (described === null || described.raftAppliedIndex >= index) return;
+    const leaderStatus = await context.peers.describe(context.leader()).catch(() => null);
+    if (leaderStatus === null || leaderStatus.raftAppliedIndex >= index) return;
     await new Promise((resolve) => setTimeout(resolve, PENDING_RETRY_MS));
   }
 }
-
-const PENDING_TEXT = API_ERRORS.tooManyRequests.text;
 
 function observeMembership(context: ClusterContext): ObservedMembership {
   const nowMs = performance.now();

@@ -30,7 +30,7 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Up to this length a loop over ASCII is faster than a call into C++. */
 const SHORT_STRING = 24;
 
-/** A cursor over one message. Invariant: start <= at <= end <= buffer.length. */
+/** A cursor over one message. Invariant: 0 <= at <= end <= buffer.length. */
 export class Reader {
   buffer: Uint8Array = EMPTY;
   at = 0;
@@ -116,7 +116,7 @@ export class Reader {
     return value > Number.MAX_SAFE_INTEGER ? Number.MAX_SAFE_INTEGER : value;
   }
 
-  /** Reads all 64 bits of an int64. */
+  /** Reads an int64 as a bigint, for values such as IDs that need all 64 bits. */
   int64Id(): bigint {
     this.#varint();
     if (this.#high === 0 && this.#low === 0) return 0n;
@@ -125,7 +125,7 @@ export class Reader {
     return signed[0] as bigint;
   }
 
-  /** Reads all 64 bits of a uint64. */
+  /** Reads a uint64 as a bigint, for values such as IDs that need all 64 bits. */
   uint64Id(): bigint {
     this.#varint();
     if (this.#high === 0 && this.#low === 0) return 0n;
@@ -185,20 +185,20 @@ export class Reader {
   /** Skips one value of this wire type. Returns 1 for the start of a group, -1 for the end of a group, and 0 for other types. */
   #skipValue(type: number): number {
     switch (type) {
-      case 0:
+      case 0: // a varint
         this.#varint();
         return 0;
-      case 1:
+      case 1: // 64 bits
         this.#advance(8);
         return 0;
-      case 2:
+      case 2: // a length, and that many bytes
         this.#advance(this.#size());
         return 0;
-      case 3:
+      case 3: // the start of a group
         return 1;
-      case 4:
+      case 4: // the end of a group
         return -1;
-      case 5:
+      case 5: // 32 bits
         this.#advance(4);
         return 0;
       default:
@@ -255,6 +255,7 @@ export class Reader {
       const bits = byte & 0x7f;
       if (shift < 28) low |= bits << shift;
       else if (shift === 28) {
+        // Of the fifth byte's 7 bits, 4 complete the low half, and 3 begin the high half.
         low |= bits << 28;
         high = bits >>> 4;
       } else high |= bits << (shift - 32);
@@ -280,12 +281,13 @@ export function openReader(buffer: Uint8Array, start: number, end: number, depth
 }
 
 /**
- * Adds an item to a repeated field, and returns the list. `own` is the list that the previous call returned, or null in the first
- * call. The first call copies `before`, the field's earlier content, which must not change. It avoids `push`, which would reserve
- * room for 17 items although most lists have only one.
+ * Adds an item to a repeated field, and returns the field's new list. `ownList` is the list that the previous call returned, or
+ * null in the first call. `existing` is the field's content before the first call, which must not change and is therefore copied.
+ *
+ * The first call avoids `push`, which would reserve room for 17 items although most lists have only one.
  */
-export function appended<T>(own: T[] | null, before: readonly T[], item: T): T[] {
-  if (own === null) return before.length === 0 ? [item] : [...before, item];
-  own.push(item);
-  return own;
+export function appended<T>(ownList: T[] | null, existing: readonly T[], item: T): T[] {
+  if (ownList === null) return existing.length === 0 ? [item] : [...existing, item];
+  ownList.push(item);
+  return ownList;
 }

@@ -27,6 +27,7 @@ export interface Continuation {
 
 export class SegmentChain {
   #clusterId: bigint | null = null;
+  /** The chain's last entry. */
   #position: LogPosition;
 
   /** Starts the chain after the entry with this index and term, such as the last entry in a snapshot. Its data are not needed. */
@@ -55,12 +56,13 @@ export class SegmentChain {
         "outOfRange",
         `the entries ${index + 1} to ${head.previous.index} are missing`,
       );
-    // The chain already has the first `known` entries of the segment. If `known` exceeds their number, the segment ends before
-    // the chain's last entry, and there is nothing to compare.
-    const known = index - head.previous.index;
-    const added = entries.slice(known);
-    if (known <= entries.length) {
-      this.#check(known === 0 ? head.previous : knownPosition(segment, known));
+    // For example, if the chain ends at entry 10 and the segment has the entries 8 to 12, the first 3 are known, and 11 and 12
+    // are added. A segment with the entries 5 to 9 adds nothing, and has no entry 10 to compare with the chain's.
+    const knownCount = index - head.previous.index;
+    const added = entries.slice(knownCount);
+    const reachesChainEnd = knownCount <= entries.length;
+    if (reachesChainEnd) {
+      this.#checkSameLog(knownCount === 0 ? head.previous : knownPosition(segment, knownCount));
       this.#position = positionAfter(this.#position, added.length, added.at(-1));
     }
     return {
@@ -70,14 +72,14 @@ export class SegmentChain {
   }
 
   /**
-   * Throws unless the chain's last entry matches `same`, the entry with the same index in a new segment. A term of 0 and
+   * Throws unless the chain's last entry matches `other`, the entry with the same index in a new segment. A term of 0 and
    * `UNKNOWN_HASH` stand for unknown values, and match anything.
    */
-  #check(same: LogPosition): void {
+  #checkSameLog(other: LogPosition): void {
     const { index, term, hash } = this.#position;
     const isSame =
-      (same.term === 0 || term === 0 || same.term === term) &&
-      (same.hash.equals(UNKNOWN_HASH) || hash.equals(UNKNOWN_HASH) || same.hash.equals(hash));
+      (other.term === 0 || term === 0 || other.term === term) &&
+      (other.hash.equals(UNKNOWN_HASH) || hash.equals(UNKNOWN_HASH) || other.hash.equals(hash));
     if (isSame) return;
     throw damaged(
       `it belongs to a different log: its entry ${index} does not match the previous part`,

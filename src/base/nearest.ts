@@ -3,22 +3,23 @@
 /** The candidate with the smallest edit distance to `word`; empty if there are no candidates. */
 export function nearest(word: string, candidates: Iterable<string>): string {
   let best = "";
-  let least = Number.POSITIVE_INFINITY;
+  let bestDistance = Number.POSITIVE_INFINITY;
   for (const candidate of candidates) {
     const distance = editDistance(word, candidate);
-    if (distance < least) [best, least] = [candidate, distance];
+    if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }
   return best;
 }
 
 /** Returns the name that `word` is probably a typo of, or null if no name is close. */
 export function misspelled(word: string, names: readonly string[]): string | null {
-  const letters = (text: string): string => text.split("").toSorted().join("");
+  const sortLetters = (text: string): string => text.split("").toSorted().join("");
   // A name with the same letters in another order is a match, whatever its edit distance.
-  const swapped = names.find((name) => letters(name) === letters(word));
-  const name = swapped ?? nearest(word, names);
+  const anagram = names.find((name) => sortLetters(name) === sortLetters(word));
+  const name = anagram ?? nearest(word, names);
+  // Any other name may differ by one edit for every three of its letters, and a shorter name by one edit.
   const isClose = editDistance(word, name) <= Math.max(1, Math.floor(name.length / 3));
-  return name !== "" && (swapped !== undefined || isClose) ? name : null;
+  return name !== "" && (anagram !== undefined || isClose) ? name : null;
 }
 
 /** Levenshtein distance, computed row by row. */

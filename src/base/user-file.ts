@@ -12,10 +12,13 @@ const FILE_BYTES_MAX = 64 * 1024 * 1024;
 const READ_BYTES = 64 * 1024;
 const RETRY_MS = 10;
 
-/** Caches what was read from pipes. A pipe gives its content only once, but certificates, keys and passwords are reread. */
-const piped = new Map<number | string, Buffer>();
+/**
+ * What was read from each pipe, by its descriptor or path. A pipe gives its content only once, but certificates, keys and
+ * passwords are reread.
+ */
+const pipeContents = new Map<number | string, Buffer>();
 /** Reads of named pipes that are in progress. Callers share one read, since two readers would each get only a part. */
-const awaited = new Map<string, Promise<Buffer>>();
+const pendingPipeReads = new Map<string, Promise<Buffer>>();
 
 export function readUserText(path: string, where: string = path): string {
   return decodeText(where, readUserBytes(path, where));
@@ -29,55 +32,56 @@ export function readUserPem(path: string, where: string = path): Buffer {
 /** Returns the file's bytes without decoding them. Blocks until a pipe ends. */
 export function readUserBytes(path: string, where: string = path): Buffer {
   const descriptor = descriptorOf(path);
-  const known = piped.get(descriptor ?? path);
-  if (known !== undefined) return known;
+  const cached = pipeContents.get(descriptor ?? path);
+  if (cached !== undefined) return cached;
   try {
     if (!isPipe(path)) return readPath(path === "-" ? "/dev/stdin" : path, where);
-    // A socket, or the pipe of another user, cannot be opened by its name.
+    // An open descriptor is read directly, because opening /dev/fd/N fails for a socket, and for the pipe of another user.
     const bytes = descriptor === null ? readPath(path, where) : readToEnd(descriptor, where);
-    return keep(descriptor ?? path, where, bytes);
+    return cachePipeContent(descriptor ?? path, where, bytes);
   } catch (error) {
-    throw unreadable(where, error);
+    throw toUnreadableError(where, error);
   }
 }
 
 /** Like `readUserBytes`, but asynchronous, so that a slow disk or a named pipe does not block the serving of requests. */
 export async function rereadUserBytes(path: string, where: string = path): Promise<Buffer> {
-  if (descriptorOf(path) !== null || piped.has(path)) return readUserBytes(path, where);
+  if (descriptorOf(path) !== null || pipeContents.has(path)) return readUserBytes(path, where);
   try {
     const stats = await stat(path);
-    if (stats.isFIFO()) return await awaitPipe(path, where);
-    const isPlain = stats.isFile() && stats.size <= FILE_BYTES_MAX;
-    return isPlain ? await readFile(path) : readUserBytes(path, where);
+    if (stats.isFIFO()) return await readNamedPipe(path, where);
+    const isRegularWithinLimit = stats.isFile() && stats.size <= FILE_BYTES_MAX;
+    return isRegularWithinLimit ? await readFile(path) : readUserBytes(path, where);
   } catch (error) {
-    throw unreadable(where, error);
+    throw toUnreadableError(where, error);
   }
 }
 
-async function awaitPipe(path: string, where: string): Promise<Buffer> {
+async function readNamedPipe(path: string, where: string): Promise<Buffer> {
   const read = async (): Promise<Buffer> => {
     const parts: Buffer[] = [];
     for await (const part of createReadStream(path, { end: FILE_BYTES_MAX }))
       parts.push(part as Buffer);
     const bytes = Buffer.concat(parts);
     if (bytes.length > FILE_BYTES_MAX) throw tooLarge(where);
-    return keep(path, where, bytes);
+    return cachePipeContent(path, where, bytes);
   };
-  if (!piped.has(path) && !awaited.has(path))
-    awaited.set(
+  if (!pipeContents.has(path) && !pendingPipeReads.has(path))
+    pendingPipeReads.set(
       path,
-      read().finally(() => awaited.delete(path)),
+      read().finally(() => pendingPipeReads.delete(path)),
     );
-  return await (awaited.get(path) ?? readUserBytes(path, where));
+  // If no read is pending, an earlier one has finished, and `readUserBytes` returns its content from the cache.
+  return await (pendingPipeReads.get(path) ?? readUserBytes(path, where));
 }
 
-function keep(pipe: number | string, where: string, bytes: Buffer): Buffer {
+function cachePipeContent(pipe: number | string, where: string, bytes: Buffer): Buffer {
   if (bytes.length === 0)
     throw new QuorateError(
       "configuration",
       `${where} is a pipe with nothing in it: the command that writes it failed, or it was read before`,
     );
-  piped.set(pipe, bytes);
+  pipeContents.set(pipe, bytes);
   return bytes;
 }
 
@@ -86,7 +90,7 @@ export async function* streamUserBytes(path: string): AsyncGenerator<Buffer, voi
   try {
     yield* createReadStream(path) as AsyncIterable<Buffer>;
   } catch (error) {
-    throw unreadable(path, error);
+    throw toUnreadableError(path, error);
   }
 }
 
@@ -110,7 +114,7 @@ export function descriptorOf(path: string): number | null {
 }
 
 /** Converts an error of the file system, which becomes the cause. Returns other errors as they are. */
-function unreadable(where: string, error: unknown): unknown {
+function toUnreadableError(where: string, error: unknown): unknown {
   const code = codeOf(error);
   if (error instanceof QuorateError || code === null) return error;
   return new QuorateError("configuration", `${where} cannot be read (${code})`, error);
@@ -151,6 +155,7 @@ function readSome(descriptor: number, buffer: Buffer): number {
       return readSync(descriptor, buffer);
     } catch (error) {
       if (codeOf(error) !== "EAGAIN") throw error;
+      // Sleeps synchronously: nothing notifies this array, so the wait always times out.
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
     }
   }

@@ -49,6 +49,7 @@ export interface Op<Result> {
   readonly request: RequestOp;
   /** True if the operation changes nothing. */
   readonly isRead: boolean;
+  /** Converts the operation's part of the transaction's response to its result. */
   readonly read: (response: ResponseOp) => Result;
 }
 
@@ -162,6 +163,7 @@ export function toRangeRequest(range: KeyRange, options: RangeOptions = {}): Ran
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
     sortTarget: sort === undefined ? SortTarget.key : SortTarget[sort.by],
+    // The aliases "asc" and "ascending", which `RANGE_OPTIONS` accepts, are not in `SortOrder`.
     sortOrder:
       sort === undefined ? SortOrder.none : (SortOrder[sort.order ?? "ascend"] ?? SortOrder.ascend),
     minModRevision: options.minModRevision ?? 0,
@@ -218,14 +220,15 @@ export function mismatched(): ClientError {
 }
 
 /** Returns the options, or undefined for a call like `keys.map(op.delete)`, which passes an index and the array instead. */
-function unlessMapped<Options>(options: Options, all: IArguments): Options | undefined {
-  return typeof options === "number" && Array.isArray(all[2]) ? undefined : options;
+function unlessMapped<Options>(options: Options, callArguments: IArguments): Options | undefined {
+  return typeof options === "number" && Array.isArray(callArguments[2]) ? undefined : options;
 }
 
 /** The operations of a transaction. */
 export const op = {
   /** Results in the key with its value and revisions, or null if it does not exist. */
   get(key: Bytes, options: GetOptions = {}): Op<KeyValue | null> {
+    // `op.range` makes the same check, but its error would call the argument "range".
     check("key", key, RANGE);
     const { request, isRead, read } = op.range(key, unlessMapped(options, arguments));
     return { request, isRead, read: (response) => read(response).rows[0] ?? null };

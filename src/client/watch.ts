@@ -79,6 +79,7 @@ const WATCH_OPTIONS = object<WatchOptions>({
   fromRevision: nullable(INTEGER),
   previous: nullable(BOOLEAN),
   progress: nullable(BOOLEAN),
+  // "delete" is an alias of "deletes".
   only: optional(oneOf({ puts: true, deletes: true }, "delete")),
   signal: optional(SIGNAL),
   fragments: nullable(BOOLEAN),
@@ -106,6 +107,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   readonly #calls: Calls;
   readonly #range: KeyRange;
   readonly #options: WatchOptions;
+  /** Aborted by `close`, and by the option `signal`. */
   readonly #closer = new AbortController();
   readonly #ended: Promise<void>;
   readonly #started: Deferred<number> = deferred();
@@ -118,8 +120,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #error: ClientError | null = null;
   /** The next revision to deliver; 0 if the first response decides it. */
   #nextRevision: number;
-  /** Events of a response that is not complete yet. */
-  #parts: Event[] = [];
+  /** The events of a fragmented response, collected until its last fragment arrives. */
+  #fragmentEvents: Event[] = [];
   #stream: OpenStream<WatchRequest> | null = null;
   /** Whether the member has created the watch on this stream. */
   #isListening = false;
@@ -139,7 +141,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Whether a member has created the watch on any stream so far. */
   #wasCreated = false;
   /** Number of tokens that members have rejected since the watch was last created. */
-  #rejections = 0;
+  #rejectedTokens = 0;
 
   constructor(calls: Calls, range: KeyRange, options: WatchOptions) {
     check("range", range, RANGE);
@@ -148,6 +150,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#range = range;
     this.#options = options;
     this.#nextRevision = options.fromRevision ?? 0;
+    // The application need not await `started`, so its rejection must not count as unhandled.
     this.#started.promise.catch(() => {});
     this.#ended = this.#run();
   }
@@ -203,6 +206,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     }
   }
 
+  /** Opens one stream after another, until the watch is closed or fails. */
   async #run(): Promise<void> {
     const { signal } = this.#options;
     const closer = this.#closer;
@@ -214,6 +218,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
         if (round > 0) await this.#pause(retryPauseMs(round - 1));
         this.#hasReceived = false;
         await this.#listen();
+        // After a stream that worked, the backoff starts over: the next round is 1, which has the shortest pause.
         if (this.#hasReceived) round = 0;
       }
       this.#finish(null);
@@ -260,7 +265,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       if (!isStreamRetryable(toClientError(thrown).code)) throw thrown;
     } finally {
       this.#stream = null;
-      this.#parts = [];
+      this.#fragmentEvents = [];
       this.#isListening = this.#isHasty = this.#isQuietRequestOpen = false;
       clearInterval(this.#quietTimer ?? undefined);
       removeAbortListener();
@@ -286,7 +291,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     if (error === null || isStreamRetryable(error.code)) return;
     // A watch that was running and has moved to a learner does not fail, but keeps looking for a voter.
     if (this.#wasCreated && error.is("notSupportedForLearner")) return;
-    if (!stream.maybeDiscardToken(error) || ++this.#rejections > REJECTIONS_MAX) throw error;
+    const mayWorkWithNewToken = stream.maybeDiscardToken(error);
+    if (!mayWorkWithNewToken || ++this.#rejectedTokens > REJECTIONS_MAX) throw error;
   }
 
   #onMessage(message: WatchResponse, streamEnd: Deferred<ClientError | null>): void {
@@ -316,21 +322,23 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   #onCreated(revision: number): void {
     this.#wasCreated = this.#isListening = true;
-    this.#rejections = 0;
-    // From here on the revision is fixed, so that a later stream continues and does not skip changes.
+    this.#rejectedTokens = 0;
+    // Without `fromRevision`, the watch starts after the member's current revision. A later stream must resume from there, since
+    // starting at the then current revision would skip changes.
     if (this.#nextRevision <= 0) this.#nextRevision = revision + 1;
     this.#started.resolve(this.#nextRevision);
     if (this.#isProgressWanted) this.requestProgress();
   }
 
   #onEvents(message: WatchResponse, header: ResponseHeader): void {
-    const first = this.#nextRevision;
+    const firstWanted = this.#nextRevision;
     for (const event of message.events) {
-      if (event.kv !== null && event.kv.modRevision >= first) this.#parts.push(event);
+      if (event.kv !== null && event.kv.modRevision >= firstWanted)
+        this.#fragmentEvents.push(event);
     }
-    if (message.fragment || this.#parts.length === 0) return;
-    const events = this.#parts.map(toWatchEvent);
-    this.#parts = [];
+    if (message.fragment || this.#fragmentEvents.length === 0) return;
+    const events = this.#fragmentEvents.map(toWatchEvent);
+    this.#fragmentEvents = [];
     this.#nextRevision = (events.at(-1)?.row.modRevision ?? 0) + 1;
     this.#push({ events, nextRevision: this.#nextRevision, header });
   }

@@ -6,6 +6,7 @@ import type { Leaf } from "./tree-node.ts";
 import type { CachedRecord } from "./value-cache.ts";
 import { Version } from "./version.ts";
 
+/** A row of the result. The fields are those of `Version`: `main` is the mod revision, and `create` the create revision. */
 export interface SelectedRow {
   readonly key: Key;
   readonly main: number;
@@ -16,6 +17,7 @@ export interface SelectedRow {
   readonly record: Uint8Array | null;
 }
 
+/** A walk over the index calls `select` for each row of the range. The reader then calls `sorted`. */
 export class Selection implements RowTarget {
   /** In key order. */
   readonly versions: Version[] = [];
@@ -34,11 +36,11 @@ export class Selection implements RowTarget {
 
   /** The rows within the limit, in the query's order. To sort by value, `records` must have the record of each version. */
   sorted(query: RangeQuery, records: readonly Uint8Array[] | null): SelectedRow[] {
-    const places = this.versions.map((_, at) => at);
+    const indexes = this.versions.map((_, at) => at);
     const compare = this.#comparator(query, records ?? []);
-    places.sort(query.sortOrder === "descend" ? (a, b) => compare(b, a) : compare);
-    if (query.limit > 0 && places.length > query.limit) places.length = query.limit;
-    return places.map((at) => {
+    indexes.sort(query.sortOrder === "descend" ? (a, b) => compare(b, a) : compare);
+    if (query.limit > 0 && indexes.length > query.limit) indexes.length = query.limit;
+    return indexes.map((at) => {
       const row = this.versions[at] as Version;
       if (records === null) return row;
       const { key, main, sub, create, version } = row;
@@ -46,13 +48,14 @@ export class Selection implements RowTarget {
     });
   }
 
+  /** Returns a function that compares two rows in ascending order. Its arguments are indexes into `versions`. */
   #comparator(query: RangeQuery, records: readonly Uint8Array[]): (a: number, b: number) => number {
     const by = (numberOf: (row: Version) => number): ((a: number, b: number) => number) => {
       const column = this.versions.map(numberOf);
       return (a, b) => (column[a] as number) - (column[b] as number);
     };
     switch (query.sortTarget) {
-      case "key":
+      case "key": // `versions` is already in key order
         return (a, b) => a - b;
       case "version":
         return by(({ version }) => version);

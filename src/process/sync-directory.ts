@@ -47,21 +47,17 @@ export function makeDirectoryNow(path: string): void {
 /** Makes the whole path of a directory durable, which an interrupted `makeDirectoryNow` may have left undone. */
 export function syncPathNow(path: string): void {
   const { dev } = statSync(path);
+  const hasParentOnSameDevice = (directory: string): boolean =>
+    directory !== dirname(directory) && statSync(dirname(directory)).dev === dev;
   // Syncs each parent up to the mount point. The path above that existed before the file system was mounted.
-  for (
-    let at = realpathSync(path);
-    at !== dirname(at) && statSync(dirname(at)).dev === dev;
-    at = dirname(at)
-  ) {
-    syncParentNow(at);
-  }
+  for (let at = realpathSync(path); hasParentOnSameDevice(at); at = dirname(at)) syncParentNow(at);
 }
 
 function syncParentNow(path: string): void {
   try {
     syncDirectoryNow(dirname(resolve(path)));
   } catch (error) {
-    // Some parents allow access to their directories without being readable themselves.
+    // A parent may be searchable but not readable, such as with mode 0711. It then cannot be opened for a sync.
     if (codeOf(error) !== "EACCES") throw error;
   }
 }

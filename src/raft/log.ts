@@ -5,10 +5,12 @@
  *     first - 1 <= applied <= handedOut <= committed <= last
  *                             handedOut <= persisted <= written <= last
  *
- * The log writes and applies nothing itself. It hands out that work in a Ready, and the caller reports when it is done:
+ * The log writes and applies nothing itself. It hands out that work in a Ready, and the caller reports when it is done. So each
+ * kind of work has two indexes:
  *
- * - Entries up to `written` were handed out to be written, and those up to `persisted` were reported as durable.
- * - Entries up to `handedOut` were handed out to be applied, and those up to `applied` were reported as applied.
+ *                 handed out up to    reported as done up to
+ *     writing     `written`           `persisted`
+ *     applying    `handedOut`         `applied`
  *
  * `committed` may run ahead of `persisted`: the others can be a quorum without this member's disk.
  */
@@ -64,13 +66,16 @@ export class Log {
   #snapshotIndex: Index = NO_INDEX;
   /** Ascending indexes of unapplied entries that change the membership. Seldom more than one. */
   readonly #membershipChanges: Index[] = [];
-  /** `#membershipChanges` does not cover the entries up to here, so any of them may be a membership change. */
+  /**
+   * The last index when this object was created. Entries up to here never went through `push`, so `#membershipChanges` does not
+   * list them, and any of them may be a membership change.
+   */
   readonly #lastAtStart: Index;
   /** The committed entry that the storage is loading, if any. */
   #loadingIndex: Index = NO_INDEX;
   /** Called when the storage has loaded entries that `entries` could not return. */
   onLoaded: (() => void) | null = null;
-  readonly #loaded = (): void => {
+  readonly #onStorageLoaded = (): void => {
     this.#loadingIndex = NO_INDEX;
     this.onLoaded?.();
   };
@@ -196,9 +201,10 @@ export class Log {
   }
 
   /**
-   * Returns the greatest index <= `index` with a term <= `term`. Above it the two logs cannot agree, because terms never decrease
-   * along a log. So whole terms are skipped in one round trip (Raft paper, section 5.3). The returned term is NO_TERM if the
-   * search left the log.
+   * Returns the last entry at which this log may agree with a peer's log, given that the peer's entry at `index` has `term`. That
+   * is the greatest index <= `index` with a term <= `term`: terms never decrease along a log, so the peer has no higher term up
+   * to `index`. This skips whole terms in one round trip (Raft paper, section 5.3). The returned term is NO_TERM if the search
+   * left this log.
    */
   findConflict(index: Index, term: Term): EntryId {
     for (let at = index; at > 0; at = plus(at, -1)) {
@@ -222,7 +228,7 @@ export class Log {
       from,
       Math.min(end, this.#tail.offset) as Index,
       bytesMax,
-      this.#loaded,
+      this.#onStorageLoaded,
     );
   }
 
@@ -259,16 +265,22 @@ export class Log {
       if (this.#snapshotToHandOut !== null) return;
       // The part of that batch that is still in the log is durable: `#written` was cut back to it.
       this.#persisted = this.#written;
-      if (this.#snapshotBase !== null && index >= this.#snapshotBase.index)
-        this.#snapshotBase = null;
+      this.#maybeClearSnapshotBase(index);
       return;
     }
     // The snapshot is not handed out yet, so the report is about the log before it.
     if (this.#snapshotToHandOut !== null) return;
-    if (index > this.#written || !this.matches(index, term)) return;
-    if (this.#snapshotBase !== null && index >= this.#snapshotBase.index) this.#snapshotBase = null;
+    const wasReplaced = index > this.#written || !this.matches(index, term);
+    if (wasReplaced) return;
+    this.#maybeClearSnapshotBase(index);
     if (index > this.#persisted) this.#persisted = index;
     this.#tail.evict(this.#persisted, this.#cachedBytesMax);
+  }
+
+  /** A durable write that ends at or after the snapshot's last entry shows that the storage was reset to the snapshot. */
+  #maybeClearSnapshotBase(durableIndex: Index): void {
+    if (this.#snapshotBase !== null && durableIndex >= this.#snapshotBase.index)
+      this.#snapshotBase = null;
   }
 
   /** Drops durable and applied entries up to `through` from memory, until at most `bytesMax` are left. The storage keeps them. */
@@ -285,7 +297,7 @@ export class Log {
       this.#membershipChanges.shift();
   }
 
-  /** Whether a committed membership change is not applied yet, or may not be. */
+  /** Whether a committed membership change is not applied yet. Also true if that is unknown: see `#lastAtStart`. */
   hasUnappliedChange(): boolean {
     if (this.#applied < Math.min(this.#committed, this.#lastAtStart)) return true;
     const change = this.#membershipChanges[0];
@@ -299,7 +311,7 @@ export class Log {
     );
   }
 
-  /** Entries that were replaced are still being written. Later writes, and acknowledgements, wait for that. */
+  /** Whether replaced entries are still being written (see `#barrier`). Later writes and acknowledgements wait for that write. */
   get isBlocked(): boolean {
     return this.#barrier !== null;
   }

@@ -1,4 +1,7 @@
-/** What `readEvents` returns. src/api/event-kinds.ts says which fields each kind of event uses. */
+/**
+ * The report of the members' recorded events, which `readEvents` in events.ts returns. Each `Shown…` type is a protobuf message
+ * prepared for display, with names and with IDs as strings. src/api/event-kinds.ts says which fields each kind of event uses.
+ */
 import type { MemberEvent, MemberVitals, PeerVitals } from "../api/gen/events.ts";
 import type { Report } from "./report.ts";
 
@@ -30,6 +33,7 @@ export interface ShownPeer extends Omit<PeerVitals, "id"> {
   readonly name: string;
 }
 
+/** The nested messages of `MemberVitals`. They may be null on the wire, but never in a report. */
 type Parts = "disk" | "process" | "traffic";
 
 /** A member's vitals: the figures that it reports about its present state. */
@@ -39,7 +43,7 @@ export type ShownVitals = Omit<MemberVitals, Parts | "peers"> & {
   readonly member: string;
   readonly memberId: string;
   readonly peers: readonly ShownPeer[];
-  /** The caller's clock before and after the call. If the clocks agree, `unixMs` lies between them. */
+  /** The caller's clock before and after the call. `unixMs` is the member's clock, and lies between them if both agree. */
   readonly askedUnixMs: number;
   readonly answeredUnixMs: number;
   /** The time at which the member's record of events begins. */

@@ -20,19 +20,20 @@ import { holdsPut } from "./command.ts";
 
 export class Alarms {
   readonly #writer: BucketWriter;
-  /** The key is `<type>/<member id>`. */
+  /** The raised alarms by `<type>/<member id>`. */
   readonly #raised = new Map<string, AlarmMember>();
 
   constructor(writer: BucketWriter) {
     this.#writer = writer;
   }
 
-  /** Loads a stored record. */
+  /** Loads a raised alarm from its record in the bucket `alarms`. */
   load(payload: Uint8Array): void {
     const alarm = decodeAlarmMember(payload);
-    this.#raised.set(nameOf(alarm), alarm);
+    this.#raised.set(mapKeyOf(alarm), alarm);
   }
 
+  /** Returns the raised alarms of one type, or all of them for `AlarmType.none`. */
   list(type: number = AlarmType.none): readonly AlarmMember[] {
     const all = [...this.#raised.values()];
     return type === AlarmType.none ? all : all.filter((alarm) => alarm.alarm === type);
@@ -79,19 +80,19 @@ export class Alarms {
   /** Applies an alarm request. Returns the alarms that the response lists, as etcd does. */
   apply(request: AlarmRequest): readonly AlarmMember[] {
     const alarm: AlarmMember = { memberId: request.memberId, alarm: request.alarm };
-    const name = nameOf(alarm);
+    const mapKey = mapKeyOf(alarm);
     switch (request.action) {
       case AlarmAction.get:
         return this.list(request.alarm);
       case AlarmAction.activate:
         if (request.alarm === AlarmType.none) return [];
-        if (!this.#raised.has(name)) {
-          this.#raised.set(name, alarm);
+        if (!this.#raised.has(mapKey)) {
+          this.#raised.set(mapKey, alarm);
           this.#writer.put(Bucket.alarms, alarmKey(alarm), encodeAlarmMember(alarm));
         }
         return [alarm];
       case AlarmAction.deactivate:
-        if (!this.#raised.delete(name)) return [];
+        if (!this.#raised.delete(mapKey)) return [];
         this.#writer.delete(Bucket.alarms, alarmKey(alarm));
         return [alarm];
       default:
@@ -123,8 +124,11 @@ export const DATA_COMMANDS: ReadonlySet<CommandKind["kind"]> = new Set([
 ] as const);
 
 /**
- * Returns the error for a command; null if none of the raised alarms forbids it. NOSPACE forbids what adds data. CORRUPT also
- * forbids deletes, compactions and the revocation of leases; if it is a freeze, it forbids everything that changes data.
+ * Returns the error for a command; null if none of the raised alarms forbids it. The first alarm that applies decides:
+ *
+ * 1. A freeze forbids all `DATA_COMMANDS`.
+ * 2. NOSPACE forbids puts, lease grants, and transactions that contain a put.
+ * 3. CORRUPT forbids puts, lease grants, all transactions, deletes, compactions, and the revocation of leases.
  */
 export function errorOfAlarms(kind: CommandKind, raised: readonly AlarmMember[]): ApiError | null {
   const isRaised = (type: number): boolean => raised.some(({ alarm }) => alarm === type);
@@ -144,6 +148,7 @@ export function errorOfAlarms(kind: CommandKind, raised: readonly AlarmMember[])
     default:
       return null;
   }
+  // CORRUPT forbids every command that the switch names.
   return isRaised(AlarmType.corrupt) ? API_ERRORS.corrupt : null;
 }
 
@@ -152,7 +157,7 @@ export function isFreeze({ alarm, memberId }: AlarmMember): boolean {
   return alarm === AlarmType.corrupt && isFreezeId(memberId);
 }
 
-function nameOf(alarm: AlarmMember): string {
+function mapKeyOf(alarm: AlarmMember): string {
   return `${alarm.alarm}/${alarm.memberId}`;
 }
 

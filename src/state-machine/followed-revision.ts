@@ -1,6 +1,6 @@
 /**
- * Applies one revision of an etcd that this cluster follows. The revision arrives as the events of a watch on all of etcd's keys.
- * `differenceOf` checks that the events fit the local store, and `applyRevision` then writes them.
+ * Applies one revision of an etcd that this cluster follows during a live migration. The revision arrives as the events of a
+ * watch on all of etcd's keys. `differenceOf` checks that the events fit the local store, and `applyRevision` then writes them.
  */
 import type { FollowedRevision } from "../api/gen/command.ts";
 import { EventType, type KeyValue } from "../api/gen/mvcc.ts";
@@ -21,8 +21,8 @@ export function missingLeaseOf({ events }: FollowedRevision, lessor: Lessor): bi
   return null;
 }
 
-/** When the key was created, and the number of writes since then. */
-type Written = Pick<Version, "create" | "version">;
+/** The revision that created a key, and the key's version, which is the number of puts from that revision on. */
+type KeyState = Pick<Version, "create" | "version">;
 
 /**
  * Returns why the events do not fit the local store; null if they do. Yields after each slice of events, so that the event loop
@@ -36,16 +36,16 @@ export function* differenceOf(
   store: Pick<Store, "current">,
 ): Generator<undefined, string | null> {
   /** The keys that earlier events of this revision have changed; null if deleted. */
-  const changed = new Map<Key, Written | null>();
+  const changed = new Map<Key, KeyState | null>();
   for (const [at, event] of events.entries()) {
     if ((at + 1) % EVENTS_PER_SLICE === 0) yield undefined;
     const { kv } = event;
     if (kv === null || kv.modRevision !== revision)
       return `an event of revision ${revision} belongs to another one`;
     const key = toKey(kv.key);
-    const earlier = changed.get(key);
-    const before = earlier === undefined ? store.current(key) : earlier;
-    const difference = differenceOfEvent(event.type, kv, before);
+    const inThisRevision = changed.get(key);
+    const previous = inThisRevision === undefined ? store.current(key) : inThisRevision;
+    const difference = whyEventDoesNotFit(event.type, kv, previous);
     if (difference !== null) return `revision ${revision} does not fit the data: ${difference}`;
     const isDeleted = event.type === EventType.delete;
     changed.set(key, isDeleted ? null : { create: kv.createRevision, version: kv.version });
@@ -53,10 +53,11 @@ export function* differenceOf(
   return null;
 }
 
-function differenceOfEvent(type: number, kv: KeyValue, before: Written | null): string | null {
-  if (type === EventType.delete) return before === null ? "a deleted key does not exist" : null;
-  const create = before?.create ?? kv.modRevision;
-  const version = (before?.version ?? 0) + 1;
+/** `previous` is the state of the key before the event, or null if the key does not exist. */
+function whyEventDoesNotFit(type: number, kv: KeyValue, previous: KeyState | null): string | null {
+  if (type === EventType.delete) return previous === null ? "a deleted key does not exist" : null;
+  const create = previous?.create ?? kv.modRevision;
+  const version = (previous?.version ?? 0) + 1;
   if (kv.createRevision === create && kv.version === version) return null;
   return `a key would have version ${version} since revision ${create}, and has ${kv.version} since ${kv.createRevision}`;
 }
@@ -70,6 +71,7 @@ export function* applyRevision(
   for (const [at, { type, kv }] of events.entries()) {
     if (kv === null) continue; // differenceOf has rejected it
     const key = toKey(kv.key);
+    // Without an end, `deleteRange` deletes only `key`.
     if (type === EventType.delete) txn.deleteRange(key, null, 1);
     else txn.put(key, kv.value, kv.lease);
     lessor.detach(key);

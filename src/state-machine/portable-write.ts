@@ -2,9 +2,9 @@
  * Gives a client's write a portable form: one that has the same effect by the rules of etcd 3.6 and 3.7. The rules differ in some
  * permissions and in the meaning of negative revisions, and the cluster version normally selects them.
  *
- * However, a member can be rolled back to Quorate's first release at any time, and that release knows only the rules of 3.6. It
- * uses them for the rest of its own log, and for all entries that it has missed. So the member that proposes a write decides in
- * advance whatever depends on the version.
+ * However, a member can be rolled back to Quorate's first release at any time, and that release applies every entry by the rules
+ * of 3.6. If its peers apply the same entry by the rules of 3.7, their data could diverge. So the member that proposes a write
+ * decides in advance whatever depends on the version.
  */
 import type { ApiError } from "../api/api-errors.ts";
 import type { CommandKind } from "../api/gen/command.ts";
@@ -49,10 +49,11 @@ export function toPortable(
   if (origin === null || !machine.auth.enabled) return { write: portable, origin };
   const error = machine.authorizer.checkKeys(origin, write);
   if (error !== null) return { error };
-  // A write that only 3.7 permits is proposed as the user root, whom both sets of rules permit everything. The entry keeps the
-  // user's `authRevision`, so it still fails if users or roles change before it is applied. A put with a lease needs permission
-  // on all keys of that lease, and those are not checked again. A key that is attached meanwhile counts as attached after this
-  // write.
+  // A write that only 3.7 permits is proposed as the user root, who may do everything by both sets of rules. The user's
+  // permissions are then not checked again when the entry is applied. Two things can change until then:
+  // - Users or roles. The entry keeps the user's `authRevision`, so it fails in that case.
+  // - The keys of a lease, all of which a put with that lease must be permitted to write. A key that is attached in the meantime
+  //   goes unchecked, as if it had been attached after this write.
   const user = isPermittedBy36(machine, write, origin) ? origin.user : ROOT;
   return { write: portable, origin: { ...origin, user } };
 }
@@ -61,7 +62,11 @@ function isPermittedBy36({ auth, lessor }: Machine, write: Write, origin: Origin
   return new Authorizer(auth, lessor, { uses37Rules: false }).checkKeys(origin, write) === null;
 }
 
-/** Whether the request has a part for which 3.7 needs fewer permissions. See Authorizer. */
+/**
+ * Whether the request may have a part for which 3.7 needs fewer permissions than 3.6 (see Authorizer):
+ * - A put that keeps the key's value or lease. Only 3.6 requires read permission for it.
+ * - An empty range. 3.6 denies it, and 3.7 checks only its start key.
+ */
 function hasVersionedPermission(request: Write | RequestOp["request"]): boolean {
   switch (request?.kind) {
     case "put":
@@ -82,6 +87,7 @@ function hasVersionedPermission(request: Write | RequestOp["request"]): boolean 
   }
 }
 
+/** True for every empty range, but also for the end "\0", which means no end. That only causes a needless check. */
 function mayBeEmpty({ key, rangeEnd }: { key: Uint8Array; rangeEnd: Uint8Array }): boolean {
   return rangeEnd.length > 0 && compareBytes(rangeEnd, key) <= 0;
 }
@@ -96,9 +102,11 @@ function readsAtNegativeRevision({ request }: RequestOp): boolean {
 }
 
 /**
- * Replaces the negative revision of each range in the transaction by one that means the same in both sets of rules. By the rules
- * of 3.7, a negative revision below the compact revision fails as compacted. Any other one means the latest revision, as 0 does.
- * See Executor.checkRange.
+ * Replaces the negative revision of each range in the transaction by one that means the same in both sets of rules.
+ *
+ * By the rules of 3.6, a negative revision means the latest revision, as 0 does. By those of 3.7, it fails as compacted if it is
+ * below the compact revision, which is -1 until the first compaction. So -1 means the latest revision until then, and -2 always
+ * fails. See Executor.checkRange.
  */
 function withoutNegativeRevisions(machine: Machine, txn: TxnRequest): TxnRequest {
   const convert = ({ request }: RequestOp): RequestOp => {

@@ -1,4 +1,7 @@
-/** A certificate authority. Node.js cannot issue certificates itself. */
+/**
+ * Issues X.509 certificates, which Node.js cannot do itself. The operator issues those of members and users with it, and a member
+ * its own for `--auto-tls`.
+ */
 import {
   createPrivateKey,
   generateKeyPairSync,
@@ -46,7 +49,7 @@ function toPkcs8(privateKey: KeyObject): string {
   return privateKey.export({ type: "pkcs8", format: "pem" }).toString();
 }
 
-function toPem(der: Uint8Array, privateKey: KeyObject, serial: bigint): KeyPair {
+function toKeyPair(der: Uint8Array, privateKey: KeyObject, serial: bigint): KeyPair {
   return {
     certificate: encodePem("CERTIFICATE", der),
     key: toPkcs8(privateKey),
@@ -58,9 +61,10 @@ function toPem(der: Uint8Array, privateKey: KeyObject, serial: bigint): KeyPair 
 export function issueSelfSigned(request: CertificateRequest): KeyPair {
   const { publicKey, privateKey } = newKey();
   const fields = fieldsOf(request, null);
-  return toPem(issueCertificate(fields, publicKey, privateKey), privateKey, fields.serial);
+  return toKeyPair(issueCertificate(fields, publicKey, privateKey), privateKey, fields.serial);
 }
 
+/** `issuer` is the encoded name of the CA, or null for a self-signed certificate. */
 function fieldsOf(request: CertificateRequest, issuer: Uint8Array | null): CertificateFields {
   const subject = encodeName({ ...request, organizations: request.organizations ?? [] });
   return { ...request, serial: randomSerial(), subject, issuer: issuer ?? subject };
@@ -72,14 +76,15 @@ export class CertificateAuthority {
   /** PEM, PKCS #8. */
   readonly key: string;
   readonly #privateKey: KeyObject;
-  readonly #name: Uint8Array;
+  /** The CA's encoded name, which becomes the issuer of its certificates. */
+  readonly #subject: Uint8Array;
 
   /** Takes certificate and key as PEM, also from other tools. Throws the errors of `node:crypto` if they are invalid. */
   constructor(certificate: string, key: string) {
     this.certificate = certificate;
     this.key = key;
     this.#privateKey = createPrivateKey(key);
-    this.#name = subjectOf(new X509Certificate(certificate).raw);
+    this.#subject = subjectOf(new X509Certificate(certificate).raw);
   }
 
   /** Creates a root certificate with a new key. */
@@ -101,7 +106,7 @@ export class CertificateAuthority {
     request: CertificateRequest,
     publicKey: KeyObject,
   ): { readonly certificate: string; readonly serial: bigint } {
-    const fields = fieldsOf(request, this.#name);
+    const fields = fieldsOf(request, this.#subject);
     const der = issueCertificate(fields, publicKey, this.#privateKey);
     return { certificate: encodePem("CERTIFICATE", der), serial: fields.serial };
   }
@@ -111,7 +116,7 @@ export class CertificateAuthority {
 export function subjectOf(der: Uint8Array): Uint8Array {
   const [body] = readAll(readOne(der).content);
   const fields = readAll(assertDefined(body, "a certificate has a body").content);
-  // version (optional), serial, algorithm, issuer, validity, subject
-  const at = fields[0]?.tag === contextTag(0, true) ? 5 : 4;
-  return assertDefined(fields[at], "a certificate has a subject").whole;
+  // The body begins with: version (optional, with the tag [0]), serial, algorithm, issuer, validity, subject.
+  const hasVersion = fields[0]?.tag === contextTag(0, true);
+  return assertDefined(fields[hasVersion ? 5 : 4], "a certificate has a subject").whole;
 }

@@ -1,5 +1,7 @@
 /**
- * Declares the ways in which an operation can be interrupted. `plan/operations.ts` says which of them applies to each operation.
+ * Only one operation runs at a time, so the operator sometimes has to abandon it for something else. An operation "yields to" a
+ * cause if that cause may interrupt it, and its `Exit` says which causes those are. `plan/operations.ts` has the exit of each
+ * operation.
  */
 import type { Action } from "./action.ts";
 import type { Journal } from "./journal.ts";
@@ -20,11 +22,14 @@ export type Cause = (typeof CAUSES)[number];
 
 /** How the current operation can be interrupted. */
 export interface Exit {
-  /** The least urgent cause that interrupts the operation now. Null if no cause interrupts the operation. */
+  /**
+   * The least urgent cause that may interrupt the operation now, or null if none may. For example, with "deadEnd", an outage or a
+   * dead end interrupts the operation, but other work has to wait.
+   */
   readonly yieldsTo: Cause | null;
   /**
-   * What the journal must record beside the interruption, so that the work begins again later. Most operations need no record,
-   * because the state of the cluster shows what is left to do.
+   * Changes to the journal that are written together with the interruption, so that the work begins again later. Most operations
+   * need none, because the state of the cluster shows what is left to do.
    */
   readonly beside?: Partial<Journal>;
   /** Begins to remove what the operation has added, if that would be in the way of the next operation. */

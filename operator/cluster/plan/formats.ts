@@ -1,7 +1,7 @@
 /**
  * Decides whether a release can read the members' data, by comparing the formats that the release knows with those that the
  * members report. There are two kinds of formats: the store format on disk, and the peer protocol, which also determines the
- * kinds of log entries.
+ * kinds of log entries. A member reports the formats that its data needs in `boot.needs`, as part of its answer to `GET /boot`.
  *
  * A version usually identifies one release. The exception is 0.1.0, the version of three releases with different formats, which
  * only their commits tell apart.
@@ -38,6 +38,7 @@ export function buildOf({ spec, pinned }: TemplateSource): Build {
 
 /**
  * Returns the releases that the image may hold, oldest first. Returns none if this operator does not know the image's version.
+ * If the cluster was upgraded from this image and the journal has recorded its commit, that narrows the result to one release.
  */
 export function releasesIn(
   { upgradedFrom }: Journal,
@@ -62,11 +63,11 @@ export function buildBeforeUpgrade({ journal, slots }: ClusterView): Pick<Journa
 }
 
 /**
- * Returns the commit of a member that runs 0.1.0, or null if it is unknown. Those releases do not report their commit. But only
- * the newest reports its memory, and only the oldest reports the version of etcd 3.6.
+ * Returns the commit of a member that runs 0.1.0, or null if it is unknown. The three releases do not report their commit, but
+ * they can be told apart: only the newest reports its memory usage, and only the oldest gives its etcd version as 3.6.
  */
 function commitOfFirstVersion({ boot, state }: MemberSlot): string | null {
-  // A member that starts or stops reports neither a leader nor its memory.
+  // While a member starts or stops, even the newest release reports no memory usage. Such a member reports no leader either.
   if (boot?.version !== FIRST_VERSION || boot.leader === null || state === null) return null;
   if (boot.memory !== undefined) return "743dfa22";
   return state.version.startsWith("3.6.") ? "ca9daa4" : "9eda67a4";
@@ -83,7 +84,7 @@ export function whyUnreadable(
   const reads = releasesIn(journal, build).at(-1)?.reads;
   if (reads === undefined) return null;
   for (const { name, boot } of slots) {
-    // A member that reports no formats passes both tests.
+    // The data of a member that reports no formats may be readable, so it counts as needing just what the release reads.
     const { store, protocol } = boot?.needs ?? reads;
     if (protocol > reads.protocol)
       return `${build.image} speaks peer protocol ${reads.protocol}, but the log of ${name} has entries that need protocol ${protocol}`;
@@ -114,8 +115,9 @@ export function isReadable({ journal, slots }: ClusterView, target: TemplateSour
   const currentBuild = buildOf({ spec: accepted.spec, pinned });
   const currentWrites = releasesIn(journal, currentBuild).at(-1)?.writes;
   if (targetReads === undefined || currentWrites === undefined) return false;
-  // Members keep their formats until well after an upgrade has succeeded. So in a return to the last template that worked, the
-  // data is assumed to be readable, unless the journal lists a disk as upgraded.
+  // A member that reports no formats is assumed to have the newest ones that the current release writes. The exception is a
+  // rollback to the last template that worked, while the journal lists no disk as upgraded. Members keep their formats until well
+  // after an upgrade has succeeded, so the target can still read their data.
   const isRollback =
     lastGood?.upgradedDisks.length === 0 && buildOf(lastGood).image === build.image;
   const formatsIfUnreported = isRollback ? targetReads : currentWrites;

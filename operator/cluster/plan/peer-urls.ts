@@ -25,25 +25,26 @@ const HEALTHY_MS = 3_000;
 
 export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePeers">): Action {
   if (view.memberList === null) return awaitMemberList();
-  // A write of the journal means that a repair could begin. Abandoning this operation loses nothing, because the member list
-  // shows later which URLs have changed.
-  if (planMemberRepair(view)?.kind === "journal")
-    return finish(view, "Abandoned", "a member must be repaired first");
+  // A repair begins by writing its operation to the journal. Abandoning this operation for it loses nothing, because the member
+  // list shows later which URLs have changed.
+  const canRepairBegin = planMemberRepair(view)?.kind === "journal";
+  if (canRepairBegin) return finish(view, "Abandoned", "a member must be repaired first");
   const { current, scheme } = operation;
-  const slot = current === null ? null : slotOf(view, current);
   if (current !== null) {
+    const slot = slotOf(view, current);
+    // The chosen member is no longer in the cluster.
     if (slot?.member == null)
       return proceed(view, operation, { step: "ChooseMember", current: null, seenAt: null });
     return schemeOf(slot.peerUrl) === scheme
-      ? verify(view, operation, slot)
-      : move(view, operation, slot, slot.member.id);
+      ? awaitHealthyTwice(view, operation, slot)
+      : changePeerUrl(view, operation, slot, slot.member.id);
   }
   const next = chooseMember(view, operation);
-  // A newer spec may want the old scheme again.
-  const { observed, journal } = view;
-  if (next !== null && (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation)
-    return finish(view, "Abandoned", "the spec has changed");
   if (next === null) return finish(view, "Done", `the peer URL of every member uses ${scheme}`);
+  const { observed, journal } = view;
+  const hasNewerSpec = (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation;
+  // The newer spec may want the old scheme again.
+  if (hasNewerSpec) return finish(view, "Abandoned", "the spec has changed");
   return (
     awaitHealthy(view, next) ??
     awaitBackup(view) ??
@@ -51,7 +52,8 @@ export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePee
   );
 }
 
-function move(
+/** Updates the URL in the member list, provided that the member listens with the new scheme, and all members can dial it. */
+function changePeerUrl(
   view: ClusterView,
   operation: Operation<"MovePeers">,
   slot: MemberSlot,
@@ -76,9 +78,13 @@ function move(
  * Waits until all members are seen healthy twice with the new URL. The second look is needed because a member that others cannot
  * reach becomes unhealthy only after an election timeout, when it loses its leader.
  */
-function verify(view: ClusterView, operation: Operation<"MovePeers">, slot: MemberSlot): Action {
+function awaitHealthyTwice(
+  view: ClusterView,
+  operation: Operation<"MovePeers">,
+  slot: MemberSlot,
+): Action {
   const waiting = awaitHealthy(view, null);
-  // An unhealthy member discards the first observation, so that both observations start again.
+  // If a member is unhealthy, an earlier observation no longer counts, so `seenAt` is cleared.
   if (waiting !== null)
     return operation.seenAt === null
       ? waiting

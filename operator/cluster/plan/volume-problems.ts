@@ -2,6 +2,8 @@
  * Finds the changes to volumes that are in progress, and those that cannot be made. A change is either a larger size or another
  * VolumeAttributesClass. A change is refused if Kubernetes rejects the update of the claim, and infeasible if the storage
  * provider gives up on it.
+ *
+ * The newest spec is that of the QuorateCluster. The accepted spec, `view.spec`, is the one in the journal, which may be older.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import { quantityOf } from "../../api/quantity.ts";
@@ -21,8 +23,8 @@ import { awaitsProof, meets } from "../model/proven-volumes.ts";
 import { isSurge } from "../model/surge.ts";
 
 /**
- * Returns the changes of claims that the newest spec asks for. During a move to other volumes, a surge member tests a volume with
- * the new settings. That volume is left unchanged.
+ * Returns the changes that the members' claims need to match the newest spec. The exception is the claim of a surge member while
+ * it tries out a new kind of volume, before all members move to that kind. That claim is left unchanged.
  */
 export function changesOf(view: ClusterView): ClaimChange[] {
   const { observed, journal, slots } = view;
@@ -48,22 +50,22 @@ export function pendingChange(
 ): { readonly claim: Claim; readonly text: string } | null {
   const { size, volumeAttributesClassName: attributes } = view.spec.storage;
   const growing = smallVolumes(view).filter(
-    (claim) => !isInfeasible(claim) && requestOf(claim) >= quantityOf(size),
+    (claim) => !isInfeasible(claim) && requestedBytes(claim) >= quantityOf(size),
   );
   if (growing[0] !== undefined) {
-    const text = `volumes that are still being expanded to ${size}: ${namesOf(growing)}${keptQuota(view)}`;
+    const text = `volumes that are still being expanded to ${size}: ${namesOf(growing)}${quotaClause(view)}`;
     return { claim: growing[0], text };
   }
-  const modified = memberClaims(view).filter(
+  const changingClass = memberClaims(view).filter(
     ({ spec, status }) =>
       attributes !== undefined &&
       spec?.volumeAttributesClassName === attributes &&
       status?.modifyVolumeStatus !== undefined &&
       status.modifyVolumeStatus.status !== "Infeasible",
   );
-  if (modified[0] === undefined) return null;
-  const text = `volumes that are still being changed to the attributes of ${attributes}: ${namesOf(modified)}`;
-  return { claim: modified[0], text };
+  if (changingClass[0] === undefined) return null;
+  const text = `volumes that are still being changed to the attributes of ${attributes}: ${namesOf(changingClass)}`;
+  return { claim: changingClass[0], text };
 }
 
 /** Why volumes cannot be as the spec asks, and what to do; null if they can. */
@@ -71,8 +73,8 @@ export function volumeProblem(view: ClusterView): string | null {
   const problems = [
     refusedGrowth(view),
     infeasibleGrowth(view),
-    refusedClass(view),
-    infeasibleClass(view),
+    refusedAttributesClass(view),
+    infeasibleAttributesClass(view),
   ].filter((each) => each !== null);
   return problems.length === 0 ? null : problems.join("; ");
 }
@@ -80,23 +82,29 @@ export function volumeProblem(view: ClusterView): string | null {
 function refusedGrowth(view: ClusterView): string | null {
   // The task `moveVolumes` is running, and replaces the volumes that cannot grow.
   if (view.journal.volumeMove !== undefined) return null;
-  const wanted = quantityOf(specForClaims(view.observed.cluster, view.journal).storage.size);
+  const wantedBytes = quantityOf(specForClaims(view.observed.cluster, view.journal).storage.size);
   const { storageClassName } = view.observed.cluster.spec.storage;
   const refused = refusedChanges(view, "expandClaim").filter(({ name }) => {
-    // Two kinds of refusals are not reported. A request that cannot be lowered already covers the spec's size, and a claim of
-    // another StorageClass has to be replaced anyway.
+    // A refusal is reported only if both of these hold:
+    // - The claim requests too little. If Kubernetes refuses to lower a request, the request still covers the spec's size.
+    // - The claim has the spec's StorageClass. Otherwise it has to be replaced anyway.
     const claim = view.observed.claims.get(name);
-    return claim !== undefined && requestOf(claim) < wanted && meets(claim, { storageClassName });
+    return (
+      claim !== undefined &&
+      requestedBytes(claim) < wantedBytes &&
+      meets(claim, { storageClassName })
+    );
   });
   const [first] = refused;
   if (first === undefined) return null;
   const names = refused.map(({ name }) => name).join(", ");
-  const kept = keptQuota(view);
-  if (!/storageclass/i.test(first.why))
-    return `Kubernetes refuses to resize ${names}${kept}: ${first.why}. ${REMEDIES.removeRefusal()}, or ${REMEDIES.setSizeBack()}`;
+  const aboutQuota = quotaClause(view);
+  const isRefusedForStorageClass = /storageclass/i.test(first.why);
+  if (!isRefusedForStorageClass)
+    return `Kubernetes refuses to resize ${names}${aboutQuota}: ${first.why}. ${REMEDIES.removeRefusal()}, or ${REMEDIES.setSizeBack()}`;
   const storageClass = view.observed.claims.get(first.name)?.spec?.storageClassName ?? "";
   return (
-    `the storage class ${storageClass} does not allow volume expansion: ${names} cannot be resized${kept}. ` +
+    `the storage class ${storageClass} does not allow volume expansion: ${names} cannot be resized${aboutQuota}. ` +
     REMEDIES.replaceForSize(view.observed.cluster.metadata.name)
   );
 }
@@ -122,12 +130,12 @@ function infeasibleGrowth(view: ClusterView): string | null {
   const [first] = failed;
   if (first === undefined) return null;
   return (
-    `the storage provider cannot resize ${namesOf(failed)} to ${view.spec.storage.size}${keptQuota(view)}${errorOf(first)}. ` +
+    `the storage provider cannot resize ${namesOf(failed)} to ${view.spec.storage.size}${quotaClause(view)}${errorClause(first)}. ` +
     `${REMEDIES.setPossibleSize()}, or back to ${first.status?.capacity?.storage ?? "the previous size"}`
   );
 }
 
-function refusedClass(view: ClusterView): string | null {
+function refusedAttributesClass(view: ClusterView): string | null {
   const refused = refusedChanges(view, "modifyClaim");
   const [first] = refused;
   if (first === undefined) return null;
@@ -135,7 +143,7 @@ function refusedClass(view: ClusterView): string | null {
   return `Kubernetes refuses storage.volumeAttributesClassName for ${names}: ${first.why}`;
 }
 
-function infeasibleClass(view: ClusterView): string | null {
+function infeasibleAttributesClass(view: ClusterView): string | null {
   const failed = memberClaims(view).filter(
     ({ status }) => status?.modifyVolumeStatus?.status === "Infeasible",
   );
@@ -143,13 +151,13 @@ function infeasibleClass(view: ClusterView): string | null {
   if (first === undefined) return null;
   const name = first.status?.modifyVolumeStatus?.targetVolumeAttributesClassName ?? "";
   return (
-    `the storage provider cannot give ${namesOf(failed)} the attributes of ${name}${errorOf(first)}. ` +
+    `the storage provider cannot give ${namesOf(failed)} the attributes of ${name}${errorClause(first)}. ` +
     REMEDIES.setAttributesClass()
   );
 }
 
 /** The last error that the claim reports, as the end of a sentence. */
-function errorOf({ status }: Claim): string {
+function errorClause({ status }: Claim): string {
   const error = status?.conditions?.find(
     (condition) => condition.type.endsWith("Error") && condition.status === "True",
   );
@@ -158,21 +166,23 @@ function errorOf({ status }: Claim): string {
 
 /** Volumes that are smaller than the accepted spec asks for. */
 function smallVolumes(view: ClusterView): Claim[] {
-  const wanted = quantityOf(view.spec.storage.size);
-  return memberClaims(view).filter((claim) => !isTerminating(claim) && capacityOf(claim) < wanted);
+  const wantedBytes = quantityOf(view.spec.storage.size);
+  return memberClaims(view).filter(
+    (claim) => !isTerminating(claim) && capacityOf(claim) < wantedBytes,
+  );
 }
 
-function requestOf({ spec }: Claim): number {
+function requestedBytes({ spec }: Claim): number {
   return quantityOf(spec?.resources?.requests?.storage ?? 0);
 }
 
 /** Whether the provider has given up on the claim's current request. A failure of an earlier request does not count. */
 function isInfeasible(claim: Claim): boolean {
   const { allocatedResources, allocatedResourceStatuses } = claim.status ?? {};
-  const tried = allocatedResources?.storage;
+  const attemptedSize = allocatedResources?.storage;
   return (
     allocatedResourceStatuses?.storage?.endsWith("Infeasible") === true &&
-    (tried === undefined || quantityOf(tried) === requestOf(claim))
+    (attemptedSize === undefined || quantityOf(attemptedSize) === requestedBytes(claim))
   );
 }
 
@@ -184,7 +194,7 @@ function namesOf(claims: readonly Claim[]): string {
  * Returns a clause for a message if the members keep a smaller quota than the spec asks for, or if their quota is too large for
  * their volumes. Otherwise returns an empty string.
  */
-function keptQuota(view: ClusterView): string {
+function quotaClause(view: ClusterView): string {
   const { accepted, pinned } = view.journal;
   const quota = quotaOf({ spec: accepted.spec, pinned });
   const inMiB = `${Math.floor(quota / 2 ** 20)}Mi`;

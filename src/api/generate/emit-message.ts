@@ -1,6 +1,8 @@
 /**
- * Emits the code of one protobuf message: its type, factory, encoder, and decoder. In the emitted code, `m` is the message, `w`
- * is a `Writer` (../writer.ts), and `r` is a `Reader` (../reader.ts).
+ * Emits the code of one protobuf message for `npm run generate`: its type, factory, encoder, and decoder. The `emit…` functions
+ * return lines of TypeScript. A `PlannedField` is a field of the schema with the name and type that it gets in TypeScript.
+ *
+ * In the emitted code, `m` is the message, `w` is a `Writer` (../writer.ts), and `r` is a `Reader` (../reader.ts).
  */
 import {
   defaultValue,
@@ -53,7 +55,7 @@ function emitType(type: MessageType, fields: readonly PlannedField[]): string[] 
     );
   }
   lines.push(...emitDoc(type.doc, ""), `export interface ${type.name} {`);
-  for (const planned of plainOf(fields)) {
+  for (const planned of fieldsOutsideOneofs(fields)) {
     lines.push(...emitDoc(planned.field.doc, "  "));
     lines.push(`  ${planned.property}: ${propertyType(planned)};`);
   }
@@ -64,14 +66,15 @@ function emitType(type: MessageType, fields: readonly PlannedField[]): string[] 
   return lines;
 }
 
-/** Returns the fields that belong to no oneof. */
-function plainOf(fields: readonly PlannedField[]): PlannedField[] {
+function fieldsOutsideOneofs(fields: readonly PlannedField[]): PlannedField[] {
   return fields.filter(({ field }) => field.oneof === null);
 }
 
 function emitFactory(type: MessageType, fields: readonly PlannedField[]): string[] {
   const { name } = type;
-  const entries = plainOf(fields).map((planned) => `${planned.property}: ${defaultValue(planned)}`);
+  const entries = fieldsOutsideOneofs(fields).map(
+    (planned) => `${planned.property}: ${defaultValue(planned)}`,
+  );
   for (const oneof of type.oneofDocs.keys()) entries.push(`${camel(oneof)}: null`);
   const literal = entries.length === 0 ? "{}" : `{ ${entries.join(", ")} }`;
   return [
@@ -97,9 +100,10 @@ function emitEncoder(type: MessageType, fields: readonly PlannedField[]): string
       body.push(...emitWriteOne(planned, `${property}.value`, "    "), "  }");
     }
   }
-  const unused = fields.length === 0;
+  // The encoder of a message without fields does not use its parameters, so their names get an underscore.
+  const isEmpty = fields.length === 0;
   return [
-    `export function append${name}(${unused ? "_w" : "w"}: Writer, ${unused ? "_m" : "m"}: ${name}): void {`,
+    `export function append${name}(${isEmpty ? "_w" : "w"}: Writer, ${isEmpty ? "_m" : "m"}: ${name}): void {`,
     ...body,
     "}",
     "",
@@ -132,6 +136,7 @@ function emitWrite(planned: PlannedField): string[] {
   return [`  ${loop} {`, ...emitWriteOne(planned, element, "    "), "  }"];
 }
 
+/** Emits the code that writes one value. For a nested message, `w.wrap` then puts the tag and the length in front of it. */
 function emitWriteOne(planned: PlannedField, value: string, indent: string): string[] {
   if (planned.message === null) return [indent + writeScalar(planned, value)];
   return [

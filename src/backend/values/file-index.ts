@@ -1,14 +1,19 @@
 /**
- * The format of a value file, and the index of its records.
+ * The format of a value file, and the index of its records. The store keeps the records of large values in such files, outside
+ * LevelDB. Each record is one put, and the records of a file are in ascending order of their revisions.
  *
  * ```
- * file    = salt (4) | (header | record value)* | index, once the file is sealed
+ * file    = salt (4) | (header | payload | record CRC (4))* | index, once the file is sealed
  * header  = main (8) | sub (4) | size of the payload (4) | CRC of these (4)
- * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | count (4) | CRC of all this (4) | salt (4)
+ * index   = entry* | trailer
+ * entry   = main (8) | sub (4) | size of the payload (4) | record CRC (4)
+ * trailer = count of entries (4) | CRC of the entries and the count (4) | salt (4)
  * ```
- * `main` and `sub` are the revision of a record, as in etcd. A file is sealed when it takes no more records. Only a file without
- * a valid index needs the headers. Revisions ascend. Numbers are little-endian. A change needs a new version of the store's
- * format.
+ * Sizes are in bytes, and numbers are little-endian. `main` and `sub` are the revision of a record, as in etcd. The payload and
+ * its CRC are the "record value" of ../record.ts.
+ *
+ * A file is sealed when it takes no more records. The headers serve to rebuild an index that is missing or damaged. A change of
+ * this format needs a new version of the store's format.
  */
 import { readU64, writeU64 } from "../../base/big-endian.ts";
 import { crc32 } from "../../base/checksum.ts";
@@ -34,6 +39,7 @@ export interface Position {
   readonly sub: number;
 }
 
+/** The record key of a put is `bucket (1) | main (8) | sub (8)`. Unlike in the file, its numbers are big-endian. */
 export function positionOf(recordKey: Uint8Array): Position {
   return { main: readU64(recordKey, 1), sub: readU64(recordKey, 9) };
 }
@@ -50,16 +56,16 @@ export function recordKeyAt(
 }
 
 /** Writes the revision and the size, with which both a header and an index entry begin. */
-function writeEntry(bytes: Buffer, at: number, main: number, sub: number, size: number): void {
-  bytes.writeUInt32LE(main >>> 0, at);
-  bytes.writeUInt32LE(Math.floor(main / U32), at + 4);
-  bytes.writeUInt32LE(sub, at + 8);
-  bytes.writeUInt32LE(size, at + 12);
+function writeEntry(bytes: Buffer, offset: number, main: number, sub: number, size: number): void {
+  bytes.writeUInt32LE(main >>> 0, offset);
+  bytes.writeUInt32LE(Math.floor(main / U32), offset + 4);
+  bytes.writeUInt32LE(sub, offset + 8);
+  bytes.writeUInt32LE(size, offset + 12);
 }
 
-function readEntry(bytes: Uint8Array, at: number): Position & { readonly size: number } {
-  const main = readU32(bytes, at) + readU32(bytes, at + 4) * U32;
-  return { main, sub: readU32(bytes, at + 8), size: readU32(bytes, at + 12) };
+function readEntry(bytes: Uint8Array, offset: number): Position & { readonly size: number } {
+  const main = readU32(bytes, offset) + readU32(bytes, offset + 4) * U32;
+  return { main, sub: readU32(bytes, offset + 8), size: readU32(bytes, offset + 12) };
 }
 
 export function encodeHeader({ main, sub }: Position, size: number): Buffer {
@@ -77,7 +83,7 @@ export function indexBytesOf(trailer: Uint8Array, salt: Uint8Array): number {
   return count * ENTRY_BYTES + TRAILER_BYTES;
 }
 
-/** The records of one file, in parallel arrays: 20 bytes of memory for each. */
+/** The records of one file, in parallel arrays: 20 bytes of memory for each. `at` is the number of a record, counted from 0. */
 export class FileIndex {
   count = 0;
   mains: Float64Array = new Float64Array(CAPACITY_START);
@@ -88,13 +94,14 @@ export class FileIndex {
 
   /** Decodes the index at the end of a file. Returns null if it is damaged. */
   static decode(bytes: Uint8Array): FileIndex | null {
-    const end = bytes.length - TRAILER_BYTES;
-    if (crc32(bytes.subarray(0, end + 4)) !== readU32(bytes, end + 4)) return null;
+    const entriesEnd = bytes.length - TRAILER_BYTES;
+    const crcOffset = entriesEnd + 4;
+    if (crc32(bytes.subarray(0, crcOffset)) !== readU32(bytes, crcOffset)) return null;
     const index = new FileIndex();
-    index.resize(end / ENTRY_BYTES);
-    for (let at = 0; at < end; at += ENTRY_BYTES) {
-      const entry = readEntry(bytes, at);
-      index.push(entry, entry.size, readU32(bytes, at + 16));
+    index.resize(entriesEnd / ENTRY_BYTES);
+    for (let offset = 0; offset < entriesEnd; offset += ENTRY_BYTES) {
+      const entry = readEntry(bytes, offset);
+      index.push(entry, entry.size, readU32(bytes, offset + 16));
     }
     return index;
   }
@@ -102,11 +109,11 @@ export class FileIndex {
   /** Builds the index from the headers in a file's content, up to the first record that is incomplete or has a damaged header. */
   static ofHeaders(bytes: Uint8Array): FileIndex {
     const index = new FileIndex();
-    for (let at = SALT_BYTES; at + HEADER_BYTES <= bytes.length; at = index.bytes) {
-      const headerEnd = at + HEADER_BYTES - CRC_BYTES;
-      if (shortCrc(bytes, at, headerEnd) !== readU32(bytes, headerEnd)) break;
-      const entry = readEntry(bytes, at);
-      const payloadEnd = at + HEADER_BYTES + entry.size;
+    for (let offset = SALT_BYTES; offset + HEADER_BYTES <= bytes.length; offset = index.bytes) {
+      const headerCrcOffset = offset + HEADER_BYTES - CRC_BYTES;
+      if (shortCrc(bytes, offset, headerCrcOffset) !== readU32(bytes, headerCrcOffset)) break;
+      const entry = readEntry(bytes, offset);
+      const payloadEnd = offset + HEADER_BYTES + entry.size;
       if (payloadEnd + CRC_BYTES > bytes.length) break;
       index.push(entry, entry.size, readU32(bytes, payloadEnd));
     }
