@@ -13,13 +13,13 @@ export interface Diagnostics {
 }
 
 export async function openDiagnostics(member: Member): Promise<Diagnostics> {
-  const off = (what: string) => (error: unknown) => {
-    member.logger.warn({ reason: String(error) }, `${what} could not be enabled`);
+  const warnAndDisable = (feature: string) => (error: unknown) => {
+    member.logger.warn({ reason: String(error) }, `${feature} could not be enabled`);
     return null;
   };
   return {
-    spans: await openSpans(member).catch(off("tracing")),
-    profiles: await openProfiles(member).catch(off("profiles")),
+    spans: await openSpans(member).catch(warnAndDisable("tracing")),
+    profiles: await openProfiles(member).catch(warnAndDisable("profiles")),
   };
 }
 
@@ -31,6 +31,7 @@ async function openSpans(member: Member): Promise<CallSpans | null> {
     config: config.tracing,
     logger,
     timeline: member.loop.timeline,
+    // The collector is not an authenticated user, so it gets fewer details while authentication is on.
     isRestricted: () => member.machine.auth.enabled,
   });
   logger.info({ collector: config.tracing.target }, "tracing is on");

@@ -20,12 +20,13 @@ import { isRoute, notFound } from "./route-table.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 const JSON_TYPE = { "content-type": "application/json" };
-const READ_ONLY: HttpResponse = {
+const METHOD_NOT_ALLOWED: HttpResponse = {
   status: 405,
   headers: { ...TEXT, allow: "GET" },
   body: "Method Not Allowed\n",
 };
 
+/** Serves the routes that only report on the member: its health, boot status, version, and metrics. */
 export function buildHttp(
   context: HealthContext,
   status: BootStatus,
@@ -39,9 +40,9 @@ export function buildHttp(
       respond(rejection);
       return;
     }
-    const allowed = access.headers(request);
+    const corsHeaders = access.headers(request);
     answer(context, status, stuck, registry, request).then(
-      (response) => respond({ ...response, headers: { ...response.headers, ...allowed } }),
+      (response) => respond({ ...response, headers: { ...response.headers, ...corsHeaders } }),
       (error: unknown) => {
         context.logger.error(
           { target: request.target, reason: String(error) },
@@ -61,9 +62,11 @@ export function buildHttpStreams(
 ): HttpStreams {
   return {
     open: (head, stream) => {
+      // Null leaves the request to the handler of `buildHttp`, which also sends the rejections.
       if (!isGatewayPath(head.target) || access.findError(head) !== null) return null;
       return gateway.open(head, stream, access.headers(head));
     },
+    // Returns true also after a rejection, because it has taken over the socket to send it.
     upgrade: (head, upgrade) => {
       const rejection = access.findError(head) ?? (isGatewayPath(head.target) ? null : NOT_FOUND);
       if (rejection !== null) {
@@ -87,17 +90,17 @@ async function answer(
   request: HttpRequest,
 ): Promise<HttpResponse> {
   const [path, query] = splitTarget(request.target);
-  const [, first = "", second = null] = path.split("/");
-  if (!isRoute(first)) return notFound(path);
+  const [, route = "", check = null] = path.split("/");
+  if (!isRoute(route)) return notFound(path);
   const parameters = new URLSearchParams(query);
-  if (request.method !== "GET" && request.method !== "HEAD") return READ_ONLY;
-  switch (first) {
+  if (request.method !== "GET" && request.method !== "HEAD") return METHOD_NOT_ALLOWED;
+  switch (route) {
     case "health":
       return await health(context, parameters);
     case "livez":
     case "readyz":
       // A second segment names a single check, as in /readyz/non_learner.
-      return await probes(context, stuck, first, second === "" ? null : second, parameters);
+      return await probes(context, stuck, route, check === "" ? null : check, parameters);
     case "ready":
       return await ready(context);
     case "boot":

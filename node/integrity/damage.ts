@@ -24,7 +24,10 @@ const HINT_WITHOUT_PEERS =
 /** The most restarts for a rebuild. After that the process ends, and its supervisor decides when to try again. */
 const RESTARTS_MAX = 8;
 
-/** Returns the damage to this member's data that `error` reports, or null if it is any other error. */
+/**
+ * Returns the damage to this member's data that `error` reports, or null if it is any other error. In a `Finding`, `log` says
+ * whether the log is lost too, and `avoid` lists the members that must not be the source of the rebuild.
+ */
 export function findingOf(error: unknown): Finding | null {
   if (!(error instanceof QuorateError)) return null;
   if (error.code !== "corruption" && error.code !== "logCorruption") return null;
@@ -33,6 +36,7 @@ export function findingOf(error: unknown): Finding | null {
 
 /** Whether a member with this configuration rebuilds itself when its data is damaged. */
 export function canRebuild(config: Config): boolean {
+  // The restart for a rebuild needs `process.execve`, which is not available everywhere.
   if (!config.corruptionRepair || process.execve === undefined) return false;
   return hasPeers(config) && hasIdentity(new DataDir(config.dataDir, config.walDir));
 }

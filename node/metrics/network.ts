@@ -19,7 +19,7 @@ interface LinkLabels {
 const hex = (id: MemberId): string => id.toString(16);
 
 export function exposeNetwork(registry: Registry, member: Member): void {
-  const ofLinks = (
+  const exposePerLink = (
     type: "gauge" | "counter",
     name: string,
     help: string,
@@ -29,40 +29,60 @@ export function exposeNetwork(registry: Registry, member: Member): void {
     exposeLabeled(registry, type, `etcd_network_${name}`, help, labels.names, () =>
       member.links.all().map((link): Sample => [labels.valuesFor(link.peer), read(link)]),
     );
-  const to: LinkLabels = { names: ["To"], valuesFor: (peer) => ({ To: hex(peer) }) };
-  const between: LinkLabels = {
+  const toLabels: LinkLabels = { names: ["To"], valuesFor: (peer) => ({ To: hex(peer) }) };
+  const bothEndLabels: LinkLabels = {
     names: ["Local", "Remote"],
     valuesFor: (peer) => ({ Local: hex(member.identity.memberId), Remote: hex(peer) }),
   };
-  ofLinks(
+  exposePerLink(
     "gauge",
     "active_peers",
     "The current number of active peer connections.",
-    between,
+    bothEndLabels,
     (link) => (link.isActive ? 1 : 0),
   );
-  ofLinks(
+  exposePerLink(
     "counter",
     "disconnected_peers_total",
     "The total number of disconnected peers.",
-    between,
+    bothEndLabels,
     (link) => link.disconnects,
   );
-  ofLinks("gauge", "known_peers", "The current number of known peers.", between, () => 1);
-  ofLinks(
+  exposePerLink(
+    "gauge",
+    "known_peers",
+    "The current number of known peers.",
+    bothEndLabels,
+    () => 1,
+  );
+  exposePerLink(
     "counter",
     "peer_sent_bytes_total",
     "The total number of bytes sent to peers.",
-    to,
+    toLabels,
     (link) => link.bytesSent,
   );
-  ofLinks(
+  exposePerLink(
     "counter",
     "peer_sent_failures_total",
     "The total number of send failures from peers.",
-    to,
+    toLabels,
     (link) => link.failures,
   );
+  exposeReceivedBytes(registry, member);
+  exposeHistograms(
+    registry,
+    "etcd_network_peer_round_trip_time_seconds",
+    "Round-Trip-Time histogram between peers",
+    toLabels.names,
+    () =>
+      member.links.all().map((link) => [toLabels.valuesFor(link.peer), link.roundTrips] as const),
+  );
+  exposeTransfers(registry, "send", "To", member.stats.sent);
+  exposeTransfers(registry, "receive", "From", member.stats.received);
+}
+
+function exposeReceivedBytes(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,
     "counter",
@@ -75,24 +95,16 @@ export function exposeNetwork(registry: Registry, member: Member): void {
         bytes,
       ]),
   );
-  exposeHistograms(
-    registry,
-    "etcd_network_peer_round_trip_time_seconds",
-    "Round-Trip-Time histogram between peers",
-    to.names,
-    () => member.links.all().map((link) => [to.valuesFor(link.peer), link.roundTrips] as const),
-  );
-  exposeTransfers(registry, "send", "To", member.stats.sent);
-  exposeTransfers(registry, "receive", "From", member.stats.received);
 }
 
+/** Exposes the metrics of the snapshots that this member has sent to its peers, or has received from them. */
 function exposeTransfers(
   registry: Registry,
   verb: "send" | "receive",
   label: "To" | "From",
   stats: TransferStats,
 ): void {
-  const each = (
+  const exposePerPeer = (
     type: "gauge" | "counter",
     name: string,
     help: string,
@@ -105,14 +117,19 @@ function exposeTransfers(
       ]),
     );
   const noun = verb === "send" ? "sends" : "receives";
-  each(
+  exposePerPeer(
     "counter",
     "success",
     `Total number of successful snapshot ${noun}`,
     ({ succeeded }) => succeeded,
   );
-  each("counter", "failures", `Total number of snapshot ${verb} failures`, ({ failed }) => failed);
-  each(
+  exposePerPeer(
+    "counter",
+    "failures",
+    `Total number of snapshot ${verb} failures`,
+    ({ failed }) => failed,
+  );
+  exposePerPeer(
     "gauge",
     "inflights_total",
     `Total number of inflight snapshot ${noun}`,

@@ -1,6 +1,6 @@
 /**
- * Converts Raft messages for the peer protocol. Sender and receiver come from the handshake, so that no message can claim
- * others.
+ * Converts between Raft's messages and the protobuf messages of the peer protocol. The wire format has no sender or receiver.
+ * They come from the connection's handshake, so that a message cannot claim to be from another member.
  */
 import type { RaftMessage, RaftMessageKind } from "../../src/api/gen/peer.ts";
 import type { Message } from "../../src/raft/message.ts";
@@ -41,6 +41,7 @@ function toWireKind(message: Message): RaftMessageKind {
  * bytes, which must not change afterwards.
  */
 export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Message | null {
+  // `kind` is a protobuf oneof: `kind.kind` names the case that is set, and `kind.value` has its fields.
   const { kind } = wire;
   if (kind === null) return null;
   const term = wire.term as Term;
@@ -54,7 +55,7 @@ export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Messa
         previousIndex: kind.value.previousIndex as Index,
         previousTerm: kind.value.previousTerm as Term,
         entries: kind.value.entries.map((entry) =>
-          makeEntry(entry.term as Term, entry.index as Index, toKind(entry.kind), entry.data),
+          makeEntry(entry.term as Term, entry.index as Index, toEntryKind(entry.kind), entry.data),
         ),
         commit: kind.value.commit as Index,
         quiet: kind.value.quiet,
@@ -65,7 +66,10 @@ export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Messa
         from,
         to,
         term,
-        entries: kind.value.entries.map((each) => ({ kind: toKind(each.kind), data: each.data })),
+        entries: kind.value.entries.map((each) => ({
+          kind: toEntryKind(each.kind),
+          data: each.data,
+        })),
       };
     case "appendReply":
       return {
@@ -95,11 +99,12 @@ export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Messa
     case "preVoteReply":
       return { kind: kind.kind, from, to, term, rejected: kind.value.rejected };
     default:
-      return fromWireSmall(kind, from, to, term);
+      return fromWireRemaining(kind, from, to, term);
   }
 }
 
-type Small = Exclude<
+/** The kinds of messages that `fromWire` does not convert itself. */
+type RemainingKind = Exclude<
   RaftMessageKind["kind"],
   | "append"
   | "propose"
@@ -111,8 +116,8 @@ type Small = Exclude<
   | "preVoteReply"
 >;
 
-function fromWireSmall(
-  kind: Extract<RaftMessageKind, { kind: Small }>,
+function fromWireRemaining(
+  kind: Extract<RaftMessageKind, { kind: RemainingKind }>,
   from: MemberId,
   to: MemberId,
   term: Term,
@@ -147,6 +152,6 @@ function fromWireSmall(
   }
 }
 
-function toKind(kind: number): EntryKind {
+function toEntryKind(kind: number): EntryKind {
   return kind === EntryKind.membership ? EntryKind.membership : EntryKind.normal;
 }

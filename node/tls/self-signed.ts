@@ -15,8 +15,8 @@ const YEAR_MS = 365 * 24 * 3_600_000;
 const BACKDATE_MS = 5 * 60_000;
 
 /**
- * With --auto-tls, adds the certificate in `<data-dir>/fixtures/<side>` to the settings, and creates it if it is missing,
- * damaged, or not valid now. Throws a "storage" error if it cannot be written.
+ * With --auto-tls or --peer-auto-tls, adds the certificate in `<data-dir>/fixtures/client` or `<data-dir>/fixtures/peer` to the
+ * settings. Creates it if it is missing, damaged, or not valid now. Throws a "storage" error if it cannot be written.
  */
 export function withOwnCertificate(
   settings: TlsSettings,
@@ -35,7 +35,7 @@ export function withOwnCertificate(
   if (!isValid(pair, now)) {
     const { hosts, years } = settings.selfSigned;
     const notAfter = new Date(now.getTime() + years * YEAR_MS);
-    const made = issueSelfSigned({
+    const issued = issueSelfSigned({
       commonName: null,
       organizations: ["quorate"],
       names: [...new Set(hosts.filter((host) => host !== ""))],
@@ -45,8 +45,8 @@ export function withOwnCertificate(
     });
     try {
       makeDirectoryNow(folder);
-      replaceFileNow(pair.key.path, made.key);
-      replaceFileNow(path, made.certificate);
+      replaceFileNow(pair.key.path, issued.key);
+      replaceFileNow(path, issued.certificate);
     } catch (error) {
       throw new QuorateError(
         "storage",

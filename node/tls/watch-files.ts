@@ -1,8 +1,11 @@
-/** Watches files: reports changes at once if the system notices them, and checks every few seconds in any case. */
+/**
+ * Watches a member's TLS files, so that it can reload them. Reports a change at once if the operating system notices it, and
+ * polls every few seconds in any case.
+ */
 import { type FSWatcher, watch } from "node:fs";
 import { basename, dirname } from "node:path";
 
-/** Needed because network file systems report no changes. */
+/** Polling is needed because network file systems report no changes. */
 const POLL_MS = 5_000;
 /** The link that Kubernetes exchanges to replace all files of a mounted Secret at once. */
 const MOUNTED_LINK = "..data";

@@ -1,4 +1,4 @@
-/** Alerts about requests, leases, and watches. */
+/** Prometheus alerts about requests, leases, and watches. `MEMBERS` is a label matcher for the members of every cluster. */
 import { type Alert, MEMBERS } from "./alert.ts";
 
 export const REQUEST_ALERTS: readonly Alert[] = [

@@ -1,6 +1,6 @@
 /**
- * The labels, annotations and finalizers of Quorate. The reference table is generated from this list, and a test compares
- * the list with the code.
+ * Documents the labels, annotations, and finalizers of Quorate. Their table in `docs/reference/kubernetes.md` is generated from
+ * this list, and a test compares the list with the keys that the code uses.
  */
 
 export interface KeyDoc {

@@ -28,8 +28,9 @@ import { type Probe, probeStore } from "./probe.ts";
 import { reconcileStore } from "./reconcile-store.ts";
 
 /** Selects the Jobs that copy, check, restore, or delete snapshots, and their pods. */
-const TRANSFERS = `app.kubernetes.io/name=${TRANSFER_NAME}`;
+const TRANSFER_SELECTOR = `app.kubernetes.io/name=${TRANSFER_NAME}`;
 
+/** `probe` sends a trial request to a backup store, and `ask` fetches the report of an archive's pod. */
 export function backupControllers(
   probe: Probe = probeStore,
   ask: AskArchive = askArchive,
@@ -40,12 +41,12 @@ export function backupControllers(
       onFailure: OBJECT_FAILS,
       sources: [
         { resource: QUORATE_BACKUP, keysOf: ownKey },
-        { resource: JOB, labelSelector: TRANSFERS, keysOf: keyInLabel(BACKUP_LABEL) },
-        { resource: POD, labelSelector: TRANSFERS, keysOf: keyInLabel(BACKUP_LABEL) },
+        { resource: JOB, labelSelector: TRANSFER_SELECTOR, keysOf: keyInLabel(BACKUP_LABEL) },
+        { resource: POD, labelSelector: TRANSFER_SELECTOR, keysOf: keyInLabel(BACKUP_LABEL) },
       ],
       build: (context) => {
         const admins = new MemberAdminPool();
-        const backupContext = { ...contextOf(context), admins };
+        const backupContext = { ...toBackupContext(context), admins };
         return {
           reconcile: (ref) => reconcileBackup(backupContext, ref),
           close: async () => {
@@ -63,7 +64,7 @@ export function backupControllers(
         { resource: QUORATE_BACKUP, keysOf: keyInLabel(SCHEDULE_LABEL) },
       ],
       build: (context) => {
-        const backupContext = contextOf(context);
+        const backupContext = toBackupContext(context);
         return { reconcile: (ref) => reconcileSchedule(backupContext, ref) };
       },
     },
@@ -72,7 +73,7 @@ export function backupControllers(
       onFailure: OBJECT_FAILS,
       sources: [{ resource: QUORATE_BACKUP_STORE, keysOf: ownKey }],
       build: (context) => {
-        const backupContext = contextOf(context);
+        const backupContext = toBackupContext(context);
         return { reconcile: (ref) => reconcileStore(backupContext, probe, ref) };
       },
     },
@@ -85,14 +86,14 @@ export function backupControllers(
         { resource: JOB, labelSelector: ARCHIVE_LABEL, keysOf: keyInLabel(ARCHIVE_LABEL) },
       ],
       build: (context) => {
-        const backupContext = contextOf(context);
+        const backupContext = toBackupContext(context);
         return { reconcile: (ref) => reconcileArchive(backupContext, ask, ref) };
       },
     },
   ];
 }
 
-function contextOf(context: OperatorContext): BackupContext {
+function toBackupContext(context: OperatorContext): BackupContext {
   const { api, recorder, gauges, time, config, version } = context;
   const image = ownImage(config, version);
   return {

@@ -40,15 +40,16 @@ const OWNED: readonly Resource[] = [
 const WORKERS = 8;
 
 /** Watched objects only say which cluster to reconcile, so only their metadata is kept. */
-function trimmed({ apiVersion, kind, metadata }: KubeObject): KubeObject {
+function metadataOnly({ apiVersion, kind, metadata }: KubeObject): KubeObject {
   return { apiVersion, kind, metadata };
 }
 
-function labeled(resource: Resource): Source {
+/** Watches the objects of a resource that have the cluster label, and reconciles the cluster that the label names. */
+function sourceByClusterLabel(resource: Resource): Source {
   return {
     resource,
     labelSelector: CLUSTER_LABEL,
-    trim: trimmed,
+    trim: metadataOnly,
     keysOf: keyInLabel(CLUSTER_LABEL),
   };
 }
@@ -67,7 +68,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
       { resource: QUORATE_CLUSTER, keysOf: ownKey },
       { resource: QUORATE_TASK, keysOf: keyOfClusterRef },
       { resource: QUORATE_BACKUP, keysOf: keyOfClusterRef },
-      ...OWNED.map(labeled),
+      ...OWNED.map(sourceByClusterLabel),
     ],
     build: ({ api, config, logger, recorder, gauges, time, version }) => {
       const admins = new MemberAdminPool();
@@ -141,6 +142,7 @@ export function describeAction(action: Action): Record<string, unknown> {
     case "compact":
     case "defragment":
     case "enableAuth": {
+      // Leaves out `afterwards`, which is the whole journal to write once the action has succeeded.
       const { afterwards: _afterwards, kind, ...rest } = action;
       return { action: kind, ...rest };
     }

@@ -21,8 +21,9 @@ export async function stateOfNamespace(
 }
 
 /**
- * Adds or removes a finalizer. Rejects with "forbidden" if one is to be added in a namespace that is being deleted, as the API
- * server does for new objects.
+ * Adds a finalizer if `isPresent` is true, and otherwise removes it. Rejects with "forbidden" if one is to be added in a
+ * namespace that is being deleted, as the API server does for new objects. The operator's rights may be deleted with the
+ * namespace, and it could then never remove the finalizer.
  */
 export async function setFinalizer(
   kube: KubeApi,

@@ -35,18 +35,19 @@ import { fetchText } from "../base/fetch-text.ts";
 const CALL_MS = 4_000;
 const ATTEMPT_MS = 2_000;
 /** Deadline of calls that read or rewrite a database of some gigabytes. */
-const LONG_MS = 600_000;
+const WHOLE_DATABASE_MS = 600_000;
 /** The deadline of a call for which the leader has to ask another cluster. */
 const OTHER_CLUSTER_MS = 20_000;
 
-interface Entry {
+interface PoolEntry {
+  /** A digest of the certificates and passwords with which `admin` was created. */
   readonly digest: string;
   readonly admin: MemberAdmin;
 }
 
 /** Keeps one client for each cluster until its certificates or password candidates change. */
 export class MemberAdminPool implements AdminPool {
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, PoolEntry>();
 
   connect(cluster: string, access: AdminAccess): Admin {
     const digest = digestOf([access.tls, access.rootPasswords]);
@@ -75,7 +76,7 @@ function hex(id: bigint): string {
   return id.toString(16);
 }
 
-function idOf(text: string): bigint {
+function parseHexId(text: string): bigint {
   return BigInt(`0x${text}`);
 }
 
@@ -83,7 +84,7 @@ export class MemberAdmin implements Admin {
   #access: AdminAccess;
   /** Null before the first call, and after the members rejected the password. */
   #client: Promise<Client> | null = null;
-  readonly #largest = new LargestPrefixCache();
+  readonly #largestPrefixCache = new LargestPrefixCache();
 
   constructor(access: AdminAccess) {
     this.#access = access;
@@ -120,12 +121,12 @@ export class MemberAdmin implements Admin {
   }
 
   async updatePeerUrl(id: string, peerUrl: string): Promise<void> {
-    await this.#call(({ cluster }) => cluster.update(idOf(id), [peerUrl]));
+    await this.#call(({ cluster }) => cluster.update(parseHexId(id), [peerUrl]));
   }
 
   async promote(id: string): Promise<boolean> {
     try {
-      await this.#call(({ cluster }) => cluster.promote(idOf(id)));
+      await this.#call(({ cluster }) => cluster.promote(parseHexId(id)));
       return true;
     } catch (thrown) {
       if (thrown instanceof ClientError && thrown.is("learnerNotReady")) return false;
@@ -136,7 +137,7 @@ export class MemberAdmin implements Admin {
 
   async remove(id: string): Promise<void> {
     try {
-      await this.#call(({ cluster }) => cluster.remove(idOf(id)));
+      await this.#call(({ cluster }) => cluster.remove(parseHexId(id)));
     } catch (thrown) {
       if (!(thrown instanceof ClientError && thrown.is("memberNotFound"))) throw thrown;
     }
@@ -144,7 +145,9 @@ export class MemberAdmin implements Admin {
 
   async moveLeader(from: string, targetId: string): Promise<void> {
     const endpoint = this.#endpoint(from);
-    await this.#call(({ maintenance }) => maintenance.moveLeader(idOf(targetId), { endpoint }));
+    await this.#call(({ maintenance }) =>
+      maintenance.moveLeader(parseHexId(targetId), { endpoint }),
+    );
   }
 
   async status(member: string): Promise<MemberState> {
@@ -203,7 +206,7 @@ export class MemberAdmin implements Admin {
   }
 
   async hashKv(member: string, revision: number): ReturnType<Admin["hashKv"]> {
-    const options = { endpoint: this.#endpoint(member), revision, timeoutMs: LONG_MS };
+    const options = { endpoint: this.#endpoint(member), revision, timeoutMs: WHOLE_DATABASE_MS };
     const found = await this.#call(({ maintenance }) => maintenance.hashKv(options));
     const { hash, compactRevision, hashRevision } = found;
     return { hash, compactRevision, revision: hashRevision };
@@ -220,13 +223,13 @@ export class MemberAdmin implements Admin {
   async disarm({ memberId, alarm }: RaisedAlarm): Promise<void> {
     // A switch freezes a cluster with a CORRUPT alarm that has a special member ID. If that alarm were cleared, both clusters
     // would accept writes.
-    if (isFreezeId(idOf(memberId)))
+    if (isFreezeId(parseHexId(memberId)))
       throw new ClientError(
         "configuration",
         "another cluster has taken over: this one stays frozen",
       );
     const type = alarm === "NOSPACE" ? AlarmType.nospace : AlarmType.corrupt;
-    const raised = { memberId: idOf(memberId), alarm: type };
+    const raised = { memberId: parseHexId(memberId), alarm: type };
     await this.#call(({ maintenance }) => maintenance.disarm(raised));
   }
 
@@ -239,7 +242,7 @@ export class MemberAdmin implements Admin {
   }
 
   async defragment(member: string): Promise<void> {
-    const options = { endpoint: this.#endpoint(member), timeoutMs: LONG_MS };
+    const options = { endpoint: this.#endpoint(member), timeoutMs: WHOLE_DATABASE_MS };
     await this.#call(({ maintenance }) => maintenance.defragment(options));
   }
 
@@ -249,7 +252,7 @@ export class MemberAdmin implements Admin {
 
   async rootPasswordAmong(passwords: readonly string[]): Promise<string | null> {
     for (const password of passwords) {
-      const client = await firstAccepted([password], (each) => this.#build(each));
+      const client = await firstAccepted([password], (each) => this.#createClient(each));
       client?.close();
       if (client !== null) return password;
     }
@@ -294,7 +297,7 @@ export class MemberAdmin implements Admin {
   }
 
   largestPrefix(member: string): LargestPrefix | null {
-    return this.#largest.read(performance.now(), async () => {
+    return this.#largestPrefixCache.read(performance.now(), async () => {
       const request = usageRequest({
         by: UsageGrouping.resource,
         wait: true,
@@ -325,22 +328,24 @@ export class MemberAdmin implements Admin {
     try {
       return await act(await client);
     } catch (thrown) {
-      const isStale = thrown instanceof ClientError && thrown.is("authFailed");
-      if (isStale && this.#client === client) this.close();
+      const isPasswordRejected = thrown instanceof ClientError && thrown.is("authFailed");
+      if (isPasswordRejected && this.#client === client) this.close();
       throw thrown;
     }
   }
 
   /** Opens a client as root. A failed attempt is not kept, so the next call tries again. */
   #open(): Promise<Client> {
-    const opening = openAsRoot(this.#access.rootPasswords, (password) => this.#build(password));
+    const opening = openAsRoot(this.#access.rootPasswords, (password) =>
+      this.#createClient(password),
+    );
     opening.catch(() => {
       if (this.#client === opening) this.#client = null;
     });
     return opening;
   }
 
-  #build(password: string | null): Client {
+  #createClient(password: string | null): Client {
     const { tls, members } = this.#access;
     return new Client({
       endpoints: members.map(({ client }) => client),

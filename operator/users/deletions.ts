@@ -34,8 +34,8 @@ export async function recordDeletion(
 }
 
 /**
- * Removes a user from the record. Call this before the user is recreated. Otherwise the operator would remove the new user once
- * its QuorateUser is deleted, even with the policy Retain.
+ * Removes a user from the record. Call this before a user with the same name is created again. If the name stayed, and the new
+ * QuorateUser were later deleted with the policy Retain, the operator would take its user for a deleted one, and remove it.
  */
 export async function forgetDeletion(
   kube: KubeApi,

@@ -1,7 +1,7 @@
 /**
- * Seals (encrypts) files before they leave the machine, and opens (decrypts) them. Each file has a random key of its own, which
- * is encrypted with one of the keys in the administrator's key file. The format may change only by adding a version. All integers
- * are big-endian.
+ * Seals (encrypts) the files of archives and backups before they leave the machine, and opens (decrypts) them. Each file has a
+ * random key of its own, which is encrypted with one of the keys in the administrator's key file. The format may change only by
+ * adding a version. All integers are big-endian.
  *
  *     0 u32 magic       "QSEA"
  *     4 u32 version     1
@@ -54,8 +54,8 @@ const EARLIER_BLOCK = false;
  */
 export function parseSealingKeys(text: string): readonly SealingKey[] {
   const keys = text.split("\n").flatMap((line, at) => {
-    const word = line.trim();
-    return word === "" || word.startsWith("#") ? [] : [keyOf(word, at + 1)];
+    const trimmed = line.trim();
+    return trimmed === "" || trimmed.startsWith("#") ? [] : [parseKey(trimmed, at + 1)];
   });
   if (keys.length > 0) return keys;
   throw new QuorateError(
@@ -66,9 +66,9 @@ export function parseSealingKeys(text: string): readonly SealingKey[] {
 
 /** Seals (encrypts) a file piece by piece. */
 export class Sealer {
-  readonly #key = randomBytes(KEY_BYTES);
+  readonly #fileKey = randomBytes(KEY_BYTES);
   #blockNumber = 0;
-  #rest: Buffer = Buffer.alloc(0);
+  #pendingBytes: Buffer = Buffer.alloc(0);
   /** The beginning of the file. */
   readonly head: Buffer;
 
@@ -80,43 +80,43 @@ export class Sealer {
     head.set(randomBytes(NONCE_BYTES), NONCE_AT);
     const cipher = createCipheriv(CIPHER, bytes, head.subarray(NONCE_AT, KEY_AT));
     cipher.setAAD(head.subarray(0, KEY_AT));
-    head.set(Buffer.concat([cipher.update(this.#key), cipher.final()]), KEY_AT);
+    head.set(Buffer.concat([cipher.update(this.#fileKey), cipher.final()]), KEY_AT);
     head.set(cipher.getAuthTag(), TAG_AT);
     this.head = head;
   }
 
   /** Adds bytes, and returns the encrypted blocks that are now complete. */
   add(bytes: Uint8Array): Buffer {
-    const all = Buffer.concat([this.#rest, bytes]);
+    const all = Buffer.concat([this.#pendingBytes, bytes]);
     const sealed: Buffer[] = [];
     let at = 0;
     // A full block is held back until another byte follows, because the last block gets a different nonce.
     for (; all.length - at > BLOCK_BYTES; at += BLOCK_BYTES)
-      sealed.push(...this.#block(all.subarray(at, at + BLOCK_BYTES), EARLIER_BLOCK));
-    this.#rest = all.subarray(at);
+      sealed.push(...this.#sealBlock(all.subarray(at, at + BLOCK_BYTES), EARLIER_BLOCK));
+    this.#pendingBytes = all.subarray(at);
     return Buffer.concat(sealed);
   }
 
   /** Returns the last block. */
   end(): Buffer {
-    return Buffer.concat(this.#block(this.#rest, LAST_BLOCK));
+    return Buffer.concat(this.#sealBlock(this.#pendingBytes, LAST_BLOCK));
   }
 
-  #block(bytes: Uint8Array, isLast: boolean): readonly Buffer[] {
-    const cipher = createCipheriv(CIPHER, this.#key, nonceOf(this.#blockNumber++, isLast));
+  #sealBlock(bytes: Uint8Array, isLast: boolean): readonly Buffer[] {
+    const cipher = createCipheriv(CIPHER, this.#fileKey, nonceOf(this.#blockNumber++, isLast));
     return [cipher.update(bytes), cipher.final(), cipher.getAuthTag()];
   }
 }
 
 /** Opens a sealed file piece by piece. Every method throws "corruption" if the file was changed or cut off. */
 export class Opener {
-  readonly #key: Buffer;
+  readonly #fileKey: Buffer;
   #blockNumber = 0;
-  #rest: Buffer = Buffer.alloc(0);
+  #pendingBytes: Buffer = Buffer.alloc(0);
 
   /** `head` is the first `SEALED_HEAD_BYTES` of the file. If `keys` lacks the needed key, throws "configuration" with its id. */
   constructor(head: Buffer, keys: readonly SealingKey[]) {
-    if (head.length < SEALED_HEAD_BYTES) throw changed();
+    if (head.length < SEALED_HEAD_BYTES) throw modifiedError();
     const version = head.readUInt32BE(4);
     if (version !== VERSION)
       throw new QuorateError(
@@ -132,44 +132,49 @@ export class Opener {
       );
     const nonce = head.subarray(NONCE_AT, KEY_AT);
     const sealed = head.subarray(KEY_AT, SEALED_HEAD_BYTES);
-    this.#key = open(key.bytes, nonce, sealed, head.subarray(0, KEY_AT));
+    this.#fileKey = open(key.bytes, nonce, sealed, head.subarray(0, KEY_AT));
   }
 
   /** Adds bytes, and returns the content of the blocks that could now be checked and decrypted. */
   add(bytes: Uint8Array): Buffer {
-    const all = Buffer.concat([this.#rest, bytes]);
+    const all = Buffer.concat([this.#pendingBytes, bytes]);
     const opened: Buffer[] = [];
     const size = BLOCK_BYTES + TAG_BYTES;
     let at = 0;
     for (; all.length - at > size; at += size) {
       const nonce = nonceOf(this.#blockNumber++, EARLIER_BLOCK);
-      opened.push(open(this.#key, nonce, all.subarray(at, at + size)));
+      opened.push(open(this.#fileKey, nonce, all.subarray(at, at + size)));
     }
-    this.#rest = all.subarray(at);
+    this.#pendingBytes = all.subarray(at);
     return Buffer.concat(opened);
   }
 
   /** Returns the last block. */
   end(): Buffer {
-    return open(this.#key, nonceOf(this.#blockNumber, LAST_BLOCK), this.#rest);
+    return open(this.#fileKey, nonceOf(this.#blockNumber, LAST_BLOCK), this.#pendingBytes);
   }
 }
 
-/** Decrypts `sealed`, which ends with its tag. `more` is further data that the tag authenticates. */
-function open(key: Buffer, nonce: Buffer, sealed: Buffer, more: Buffer | null = null): Buffer {
-  if (sealed.length < TAG_BYTES) throw changed();
+/** Decrypts `sealed`, which ends with its tag. The tag also authenticates `associatedData`, which is not encrypted. */
+function open(
+  key: Buffer,
+  nonce: Buffer,
+  sealed: Buffer,
+  associatedData: Buffer | null = null,
+): Buffer {
+  if (sealed.length < TAG_BYTES) throw modifiedError();
   const end = sealed.length - TAG_BYTES;
   const decipher = createDecipheriv(CIPHER, key, nonce);
-  if (more !== null) decipher.setAAD(more);
+  if (associatedData !== null) decipher.setAAD(associatedData);
   decipher.setAuthTag(sealed.subarray(end));
   try {
     return Buffer.concat([decipher.update(sealed.subarray(0, end)), decipher.final()]);
   } catch (error) {
-    throw changed(error);
+    throw modifiedError(error);
   }
 }
 
-function changed(cause?: unknown): QuorateError {
+function modifiedError(cause?: unknown): QuorateError {
   return new QuorateError(
     "corruption",
     "it was modified or truncated after it was encrypted",
@@ -177,22 +182,22 @@ function changed(cause?: unknown): QuorateError {
   );
 }
 
-function nonceOf(number: number, isLast: boolean): Buffer {
+function nonceOf(blockNumber: number, isLast: boolean): Buffer {
   const nonce = Buffer.alloc(NONCE_BYTES);
   nonce.writeUInt32BE(isLast ? 1 : 0, 0);
-  nonce.writeBigUInt64BE(BigInt(number), 4);
+  nonce.writeBigUInt64BE(BigInt(blockNumber), 4);
   return nonce;
 }
 
-function keyOf(word: string, line: number): SealingKey {
-  const isHex = /^[0-9a-fA-F]{64}$/.test(word);
-  const isBase64 = /^[A-Za-z0-9+/]{43}=?$/.test(word);
+function parseKey(encoded: string, lineNumber: number): SealingKey {
+  const isHex = /^[0-9a-fA-F]{64}$/.test(encoded);
+  const isBase64 = /^[A-Za-z0-9+/]{43}=?$/.test(encoded);
   if (!isHex && !isBase64)
     throw new QuorateError(
       "configuration",
-      `line ${line} is not a key of 32 bytes, in base64 or hexadecimal: create one with openssl rand -base64 32`,
+      `line ${lineNumber} is not a key of 32 bytes, in base64 or hexadecimal: create one with openssl rand -base64 32`,
     );
-  const bytes = Buffer.from(word, isHex ? "hex" : "base64");
+  const bytes = Buffer.from(encoded, isHex ? "hex" : "base64");
   const id = createHmac("sha256", bytes).update("QSEA key id").digest().subarray(0, ID_BYTES);
   return { id, bytes };
 }

@@ -36,10 +36,10 @@ export function keyAt({ bytes, keyBytes }: PackedKeys, at: number): Uint8Array {
   return bytes.subarray(at * keyBytes, (at + 1) * keyBytes);
 }
 
-/** The payloads of consecutive keys, each as a length-delimited protobuf field, concatenated. */
+/** The payloads of some consecutive keys of a `PackedKeys`, each as a length-delimited protobuf field, concatenated. */
 export interface PackedFields {
   readonly bytes: Buffer;
-  /** Number of the first key. */
+  /** The position of the first of these keys in the `PackedKeys`. */
   readonly from: number;
   /** For each key the offset in `bytes` at which its field ends. */
   readonly ends: Uint32Array;
@@ -56,10 +56,14 @@ export interface ValueRead {
 /** The large records, which store format 2 keeps in value files. Reads throw "corruption" if a record is damaged. */
 export interface Values {
   /**
-   * Whether new large records go to value files. It may be changed at any time, and `Backend.tidy` then converts the old ones.
+   * The setting for new large records: whether they go to value files. It may be changed at any time, and `Backend.tidy` then
+   * converts the old ones.
    */
   usesValueFiles: boolean;
-  /** Whether a value file may exist. If this and `usesValueFiles` are false, the store is durably in format 1. */
+  /**
+   * Whether a value file may exist, whatever the setting. If this and `usesValueFiles` are both false, the store is durably in
+   * format 1.
+   */
   readonly isUsed: boolean;
   /** Whether the conversion is complete, so that all stored records match the setting of `usesValueFiles`. */
   readonly isConverted: boolean;
@@ -70,7 +74,8 @@ export interface Values {
   /** Returns the payload size of a committed put that is in a value file, or -1 for any other put. Does not read the disk. */
   sizeOf(main: number, sub: number): number;
   /**
-   * Reads a payload into `into`, blocking the event loop. `sizeOf` must have found the payload, and it must not be deleted since.
+   * Copies a payload into `into` at the offset `at`, blocking the event loop. Call this only for a put that `sizeOf` has found in
+   * a value file, and that has not been deleted since.
    */
   readInto(main: number, sub: number, into: Uint8Array, at: number): void;
   /** Like `readInto`, unless that would wait for the disk. Returns whether it has read the payload. */
@@ -87,9 +92,10 @@ export interface Backend extends Store<BackendView> {
   readonly values: Values;
   /**
    * Frees the space of deleted records in value files where that is worth it, and converts records as `values.usesValueFiles`
-   * says. `pause` is awaited before each step. During a conversion back to format 1, `pause` must wait until the views that were
-   * opened before it are closed. A file that cannot be read is skipped for a while, and its error is thrown after the other files
-   * are done.
+   * says. A file that cannot be read is skipped for a while, and its error is thrown after the other files are done.
+   *
+   * `pause` is awaited before each step. During a conversion back to format 1, one step copies a file's records to LevelDB, and
+   * the next deletes the file. So each call of `pause` must then wait until the views that were opened before it are closed.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }
@@ -100,6 +106,7 @@ export interface Records extends Store<RecordsView> {
   mayFlushAfter(operations: readonly BackendOperation[]): boolean;
 }
 
+/** What a `Backend` and the storage engine below it have in common. */
 interface Store<View> {
   /**
    * Returns a record's value, or undefined if it is absent. Blocks the event loop, so it is only for opening the store and for
@@ -114,9 +121,11 @@ interface Store<View> {
    */
   getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]>;
   /**
-   * Like `getImmutable`, but much cheaper: returns payloads in the layout in which they are stored, as protobuf fields with the
-   * one-byte tag `tag`, in the order of `keys`. Records that cannot be returned like this, and damaged ones, are left out: read
-   * those with `getImmutable`.
+   * Like `getImmutable`, but much cheaper, because it returns many payloads in one buffer, in the layout in which they are
+   * stored. Each is a protobuf field with the one-byte tag `tag`, and they are in the order of `keys`.
+   *
+   * The result may have gaps: it leaves out records that cannot be returned like this, and damaged ones. Read those with
+   * `getImmutable`.
    */
   getFields(keys: PackedKeys, tag: number): Promise<readonly PackedFields[]>;
   /** Returns a view of everything committed so far, which later commits do not change. The caller must close it. */
@@ -157,17 +166,18 @@ interface Store<View> {
 export interface IterateOptions {
   /** Iterates in descending order. Allowed only in the turn of the event loop in which the view was taken. */
   readonly reverse?: boolean;
-  /** Size of one read, each of which waits for a turn of the event loop. */
+  /** How many bytes the iterator fetches from LevelDB at a time. Each fetch waits for a turn of the event loop. */
   readonly readBytes?: number;
   /** Returns the summaries of records in value files (`values/summary.ts`) instead of reading them. */
   readonly summaries?: boolean;
   /**
-   * Reads LevelDB's table files directly, which is faster for thousands of revisions. Use it with `summaries` and an `end`, and
-   * without `reverse`. Until the iterator is closed, no record that it has yet to return may be deleted. A record that is
-   * converted meanwhile appears either whole or as a summary.
+   * Reads LevelDB's table files directly, which is faster for thousands of revisions. The caller must follow these rules:
    *
-   * From then on, the view is no longer isolated from later commits. So all its further reads need this option, and no record may
-   * be added to their ranges.
+   * - Use it with `summaries` and an `end`, and without `reverse`.
+   * - Until the iterator is closed, delete no record that it has yet to return.
+   * - Expect a record that is converted meanwhile to appear either whole or as a summary.
+   * - Use this option for all further reads of the view, and add no record to their ranges. Once the option has been used, the
+   *   view is no longer isolated from later commits.
    */
   readonly fromTables?: boolean;
   /** With `fromTables`: the range has too few records to be worth opening the tables. */

@@ -6,6 +6,7 @@ import type { Readable } from "node:stream";
 import type { ObjectInfo, StoreError } from "./store.ts";
 
 export interface StoreDriver {
+  /** Names an object for messages, such as `s3://bucket/key`. */
   uri(key: string): string;
   /** Converts an error of the library to a `StoreError`. `key` is null if the error concerns the whole bucket. */
   explain(thrown: unknown, key: string | null, signal: AbortSignal): StoreError;
@@ -21,14 +22,16 @@ export interface StoreDriver {
   close?(): void;
 }
 
-/** Labels in the metadata of an object that tell which backup and which `put` wrote it. */
+/** Labels in the metadata of an object that tell which backup, and which call of `BucketStore.put`, wrote it. */
 export interface Marks {
+  /** The UID of the backup. */
   readonly owner: string;
   /** Random for each `put`. If the last response is lost, `put` recognizes its own object by this ID. */
   readonly writeId: string;
 }
 
 export interface StoredObject extends ObjectInfo {
+  /** The `writeId` with which the object was uploaded; null if it has none. */
   readonly writeId: string | null;
 }
 

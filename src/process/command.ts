@@ -1,10 +1,13 @@
-/** Declares the fields that all commands have, and derives help texts and completion from them. */
+/**
+ * Declares the fields that all commands of `quorate`, the kubectl plugin, and the backup program have, and derives help texts and
+ * shell completion from them. A group is the first words of some commands' names, such as `lease`.
+ */
 import type { CommandWords } from "../base/command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
 import * as flag from "./flag.ts";
 
 export interface Command<
-  Own extends flag.FlagTable = flag.FlagTable,
+  OwnFlags extends flag.FlagTable = flag.FlagTable,
   Usage extends string = string,
 > {
   /** The name, such as `lease grant`. */
@@ -13,12 +16,15 @@ export interface Command<
   readonly usage?: Usage;
   /** One line. */
   readonly help: string;
-  readonly flags?: Own;
+  readonly flags?: OwnFlags;
 }
 
 export type NoFlags = Readonly<Record<never, flag.Flag>>;
 
-/** The type of the operands that fit a usage string. Required operands are typed as present. */
+/**
+ * The type of the operands that fit a usage string. Required operands are typed as present: for "KEY VALUE [LEASE]", it is
+ * `readonly [string, string, ...string[]]`.
+ */
 export type Operands<Usage extends string> = Usage extends "" | `${"[" | "-"}${string}`
   ? readonly string[]
   : readonly [string, ...Operands<Usage extends `${string} ${infer Rest}` ? Rest : "">];
@@ -44,7 +50,7 @@ export function fitsUsage(command: Command, operands: readonly string[]): boolea
   return operands.length >= required.length && operands.length <= max;
 }
 
-/** The commands whose names continue the words of `group`. Returns all commands if `group` is empty. */
+/** Returns the commands of a group, such as `lease grant` for `lease`. Returns all commands if `group` is empty. */
 export function within<Each extends Command>(commands: readonly Each[], group: string): Each[] {
   return commands.filter(({ words }) => group === "" || words.startsWith(`${group} `));
 }
@@ -59,7 +65,7 @@ export function synopsis({ words, usage = "" }: Pick<Command, "words" | "usage">
   return `${words} ${usage}`.trimEnd();
 }
 
-/** The --help of one command, from its synopsis on. */
+/** Returns the --help of one command: its synopsis, the description `about`, and its flags. */
 export function commandHelp(
   program: string,
   command: Omit<Command, "help">,

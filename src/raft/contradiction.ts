@@ -1,6 +1,7 @@
 /**
  * Finds messages that no member with the same history as this one can have sent. They occur if the sender or this member runs on
- * another disk than before. Such a message is reported and has no effect, so a peer's input never breaks an invariant.
+ * another disk than before. `Raft.receive` checks each message here first. A contradicting message is reported and has no effect,
+ * so a peer's input never breaks an invariant.
  */
 import type { Core } from "./core.ts";
 import { isWellFormed } from "./membership.ts";
@@ -19,28 +20,31 @@ export type Contradiction =
 /** Returns how the message contradicts this member's state, or null if Raft can process the message. */
 export function findContradiction(core: Core, message: Message): Contradiction | null {
   if (message.from === core.id) return "impossible";
+  // A message from an earlier term is only late, and Raft's own rules handle it.
   if (message.term < core.term) return null;
   const { log, role } = core;
-  const leads = role.kind === "leader" && message.term === core.term;
+  const leadsMessageTerm = role.kind === "leader" && message.term === core.term;
   switch (message.kind) {
     case "append":
-      if (leads || !isContiguous(message)) return "impossible";
+      if (leadsMessageTerm || !isContiguous(message)) return "impossible";
       return contradictsCommitted(core, message) ? "otherHistory" : null;
     case "heartbeat":
-      if (leads) return "impossible";
+      if (leadsMessageTerm) return "impossible";
       // A heartbeat commits only entries that this member has acknowledged. A suspended member already knows that it has lost
       // entries, so that is not reported again.
       return message.commit > log.last && !isSuspended(core, core.id) ? "lostEntries" : null;
     case "snapshot": {
       const { index, term, membership } = message.mark;
-      if (leads || term > message.term || !isWellFormed(membership)) return "impossible";
-      return index <= log.committed && differs(core, index, term) ? "otherHistory" : null;
+      if (leadsMessageTerm || term > message.term || !isWellFormed(membership)) return "impossible";
+      return index <= log.committed && conflictsWithLog(core, index, term) ? "otherHistory" : null;
     }
     case "appendReply":
-      return leads && Math.max(message.index, message.hintIndex) > log.last ? "impossible" : null;
+      return leadsMessageTerm && Math.max(message.index, message.hintIndex) > log.last
+        ? "impossible"
+        : null;
     case "heartbeatReply":
       // The reply echoes the number of a batch of reads, which this leader must have sent.
-      return leads && message.context > role.lastReadContext ? "impossible" : null;
+      return leadsMessageTerm && message.context > role.lastReadContext ? "impossible" : null;
     default:
       return null;
   }
@@ -62,14 +66,15 @@ function contradictsCommitted(core: Core, message: AppendMessage): boolean {
   const { entries, previousIndex, previousTerm } = message;
   // The number of the message's entries that are committed here. If it is 0, the entry before them is compared instead. If it is
   // negative, not even that entry is committed.
-  const count = Math.min(entries.length, core.log.committed - previousIndex);
-  if (count < 0) return false;
-  const last = count === 0 ? undefined : entries[count - 1];
-  return differs(core, last?.index ?? previousIndex, last?.term ?? previousTerm);
+  const committedCount = Math.min(entries.length, core.log.committed - previousIndex);
+  if (committedCount < 0) return false;
+  const last = committedCount === 0 ? undefined : entries[committedCount - 1];
+  return conflictsWithLog(core, last?.index ?? previousIndex, last?.term ?? previousTerm);
 }
 
-function differs({ log }: Core, index: Index, term: Term): boolean {
-  const own = log.term(index);
+/** Whether this member's entry at the committed `index` certainly has another term than `term`. */
+function conflictsWithLog({ log }: Core, index: Index, term: Term): boolean {
+  const ownTerm = log.term(index);
   // The term of a compacted entry is unknown. But terms never fall along a log, so it cannot be above the last term.
-  return own === null ? term > log.lastTerm : term !== own;
+  return ownTerm === null ? term > log.lastTerm : term !== ownTerm;
 }

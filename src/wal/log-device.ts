@@ -3,7 +3,7 @@
  * `test/model/simulation/log-device.ts` in memory with simulated crashes.
  */
 
-/** Returns the fraction of a new file that should be filled with zeros by now, from 0 to 1. See `LogDevice.create`. */
+/** Paces `LogDevice.create`: returns the fraction of the new file that should be filled with zeros by now, from 0 to 1. */
 export type Needed = () => number | Promise<number>;
 
 /** A directory of files of fixed size, each open for writing. The caller chooses the names. */
@@ -11,7 +11,7 @@ export interface LogDevice {
   /** Sorted names of all files, without those that a crash left half created. */
   list(): readonly string[];
   /**
-   * Returns a copy of these bytes, in `memory` if that is large enough. Blocks, so a running member uses `readNow` and `load`
+   * Copies a range of the file, into `memory` if that is large enough. Blocks, so a running member uses `readNow` and `load`
    * instead. Throws `QuorateError("storage")` if the file is too short.
    */
   read(name: string, offset: number, length: number, memory?: Uint8Array): Uint8Array;
@@ -25,8 +25,9 @@ export interface LogDevice {
    * the same size instead, and keeps its bytes. After a crash, either all of it has happened or nothing. Rejects with
    * "resourceExhausted" if there is no room, after which the log still works, or with "storage", which is final.
    *
-   * Writing the zeros delays the log's own writes, so `needed` sets the pace. While the device has filled more of the file than
-   * `needed` returns, it works slowly, between the log's writes. If `needed` throws, the file is given up.
+   * Writing the zeros delays the log's own writes, so `needed` sets the pace. For example, while it returns 0.25, the device
+   * fills the first quarter of the file at full speed, and the rest slowly, between the log's writes. If `needed` throws, the
+   * file is given up.
    */
   create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void>;
   /** Removes the file durably, without blocking the event loop. */

@@ -1,14 +1,18 @@
 /**
  * Gives a certificate chain that OpenSSL has rejected a second chance, by the rules of Go's crypto/x509. etcd uses those rules,
- * so certificates that work with etcd should work here too. Go ignores a leaf's key usage and Netscape type, honors
- * anyExtendedKeyUsage, and tries every CA whose name fits. OpenSSL stops at the first CA, and mistakes a leaf with the subject of
- * its CA for a self-signed one.
+ * so certificates that work with etcd should work here too. TLS servers and clients call `findRejection` after the handshake.
+ * Go accepts more than OpenSSL in these ways:
+ *
+ * - It ignores a leaf's keyUsage and nsCertType, and honors anyExtendedKeyUsage.
+ * - It tries every CA whose name fits, while OpenSSL stops at the first.
+ * - It accepts a leaf that has the same subject as its CA, which OpenSSL mistakes for a self-signed certificate.
  *
  * Node.js reports only the last of OpenSSL's errors, which may hide others. It is therefore not safe to ignore particular errors.
  * Instead, the whole chain is verified again. A chain stays rejected if it uses anything that is not checked here, such as name
  * constraints.
  *
- * The shown certificates are those that the other end has sent in the handshake.
+ * The shown certificates are those that the other end has sent in the handshake. A path is a sequence of certificates from the
+ * leaf to a trusted one, in which each is signed by the next.
  */
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -30,14 +34,14 @@ export interface Rejection {
 const EXTENDED_USAGE = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
 const ANY_EXTENDED_USAGE = "2.5.29.37.0";
 const RSA_BITS_MIN = 2048;
-const CURVES: ReadonlySet<string> = new Set(["prime256v1", "secp384r1", "secp521r1"]);
+const ACCEPTED_CURVES: ReadonlySet<string> = new Set(["prime256v1", "secp384r1", "secp521r1"]);
 /** The most shown CAs that are considered. This bounds the work that the other end can cause before it is authenticated. */
-const CHAIN_MAX = 16;
+const SHOWN_CAS_MAX = 16;
 /** The most signatures that are verified for one chain, for the same reason. */
 const SIGNATURES_MAX = 32;
 /**
  * Because of a bug in Node.js, reading the shown certificates (`takeShown`) leaks the memory of all but the leaf. This is the
- * most memory that rejected chains may leak. A parsed certificate takes about three times its size plus 4 KiB.
+ * most memory that rejected chains may leak. Beyond it, `verifyShown` reads only the leaf.
  */
 const LEAK_BYTES_MAX = 32 * 2 ** 20;
 let leakedBytes = 0;
@@ -96,31 +100,36 @@ function verifyShown(
   trusted: readonly X509Certificate[],
   role: Role,
 ): Rejection | null {
-  const mayLeak = leakedBytes < LEAK_BYTES_MAX;
-  const [leaf = null, ...shownCas] = mayLeak
+  // Reading the shown CAs leaks their memory, so that stops when too much has leaked.
+  const readsShownCas = leakedBytes < LEAK_BYTES_MAX;
+  const [leaf = null, ...shownCas] = readsShownCas
     ? takeShown(socket)
     : [leafOf(socket)].filter((each) => each !== null);
   if (leaf === null) return { reason: "no certificate was shown", isUnknownIssuer: false };
+  // A parsed certificate takes about three times its size plus 4 KiB.
   const chainLeakBytes = shownCas.reduce((sum, { raw }) => sum + 3 * raw.length + 4096, 0);
   leakedBytes += chainLeakBytes;
-  const intermediates = mayLeak ? shownCas.slice(0, CHAIN_MAX) : [...knownIntermediates.values()];
+  const intermediates = readsShownCas
+    ? shownCas.slice(0, SHOWN_CAS_MAX)
+    : [...knownIntermediates.values()];
   let firstRejection: Rejection | null = null;
-  for (const path of pathsOf(leaf, intermediates, trusted)) {
+  for (const path of findPaths(leaf, intermediates, trusted)) {
     const rejection = findPathError(path, role, Date.now());
     firstRejection ??= rejection;
     if (rejection !== null) continue;
     // This path is valid. An accepted chain leaks too, but only rejected chains count toward the limit.
     leakedBytes -= chainLeakBytes;
     for (const each of path.slice(1, -1)) knownIntermediates.set(each.fingerprint256, each);
+    // From now on, the socket's `getPeerCertificate` returns this chain.
     keepChain(socket, leaf, [...path.slice(1), ...shownCas]);
     return null;
   }
   if (firstRejection !== null) return firstRejection;
   // No path leads to a trusted certificate. A wrong usage is reported first, because trusting another CA would not fix it.
-  const usage = findUsageError(leaf, role);
+  const usageError = findUsageError(leaf, role);
   const named = `the certificate ${quoted(leaf.subject)}`;
-  if (usage !== null) return { reason: `${named} ${usage}`, isUnknownIssuer: false };
-  const advice = mayLeak
+  if (usageError !== null) return { reason: `${named} ${usageError}`, isUnknownIssuer: false };
+  const advice = readsShownCas
     ? ", or append the intermediate CAs to the certificate"
     : "; after too many rejected chains, this process no longer reads their intermediate CAs";
   return {
@@ -130,9 +139,9 @@ function verifyShown(
 }
 
 /**
- * Keeps the chain of a client that OpenSSL has accepted, which Node.js would forget. `getPeerCertificate` then returns all
- * certificates that the client has sent and the trusted CAs above them, so that each can be checked for revocation. Returns a
- * reason to reject the client, or null.
+ * Keeps the chain of a client that OpenSSL has accepted, because Node.js lets it be read only once (see `shown.ts`). The socket's
+ * `getPeerCertificate` then returns all certificates that the client has sent and the trusted CAs above them, so that each can be
+ * checked for revocation. Returns a reason to reject the client after all, or null.
  */
 export function keepAccepted(
   socket: TLSSocket,
@@ -162,30 +171,33 @@ export function keepAccepted(
 function hasUnknownCurve(certificate: X509Certificate): boolean {
   try {
     const curve = certificate.publicKey.asymmetricKeyDetails?.namedCurve;
-    return curve !== undefined && curve !== "secp224r1" && !CURVES.has(curve);
+    // Go knows secp224r1 (P-224), although `findKeyError` does not accept it.
+    return curve !== undefined && curve !== "secp224r1" && !ACCEPTED_CURVES.has(curve);
   } catch {
     return false;
   }
 }
 
-/** All sequences from the leaf to a trusted certificate in which each is signed by the next. */
-function pathsOf(
+/** Returns the paths from the leaf to a trusted certificate that can be found by verifying up to `SIGNATURES_MAX` signatures. */
+function findPaths(
   leaf: X509Certificate,
   intermediates: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
 ): X509Certificate[][] {
   if (trusted.some((each) => each.raw.equals(leaf.raw))) return [[leaf]];
   const paths: X509Certificate[][] = [];
-  let signatures = 0;
+  let signaturesTried = 0;
   const extend = (path: readonly X509Certificate[], last: X509Certificate): void => {
     const { issuer } = last;
-    const hasSigned = (each: X509Certificate): boolean =>
-      each.subject === issuer &&
-      ++signatures <= SIGNATURES_MAX &&
-      !path.some((below) => isSameHolder(below, each)) &&
-      last.verify(each.publicKey);
-    for (const each of trusted.filter(hasSigned)) paths.push([...path, each]);
-    for (const each of intermediates.filter(hasSigned)) extend([...path, each], each);
+    const hasSignedLast = (ca: X509Certificate): boolean => {
+      if (ca.subject !== issuer) return false;
+      signaturesTried += 1;
+      if (signaturesTried > SIGNATURES_MAX) return false;
+      const wouldLoop = path.some((below) => isSameHolder(below, ca));
+      return !wouldLoop && last.verify(ca.publicKey);
+    };
+    for (const each of trusted.filter(hasSignedLast)) paths.push([...path, each]);
+    for (const each of intermediates.filter(hasSignedLast)) extend([...path, each], each);
   };
   extend([leaf], leaf);
   return paths;
@@ -200,6 +212,7 @@ function isSameHolder(a: X509Certificate, b: X509Certificate): boolean {
   );
 }
 
+/** Returns why a path is not valid, or null. `findPaths` has verified its signatures already. */
 function findPathError(
   path: readonly X509Certificate[],
   role: Role,
@@ -222,7 +235,7 @@ function findPathError(
     const error =
       findKeyError(certificate) ??
       findUsageError(certificate, role) ??
-      findPlaceError(certificate, depth, above);
+      findPositionError(certificate, depth, above);
     if (error !== null) return rejectAt(depth, error);
   }
   // `hasOthers` means constraints or critical extensions that this file does not check.
@@ -241,10 +254,11 @@ function findTimeError({ validFrom, validTo }: X509Certificate, nowMs: number): 
   return nowMs < Date.parse(validTo) ? null : `expired at ${validTo}: reissue it`;
 }
 
+/** Returns why the certificate's key is too weak or of a kind that is not accepted, or null. */
 export function findKeyError({ publicKey }: X509Certificate): string | null {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = publicKey;
   const { modulusLength = 0, namedCurve = "" } = details ?? {};
-  if (type === "ed25519" || (type === "ec" && CURVES.has(namedCurve))) return null;
+  if (type === "ed25519" || (type === "ec" && ACCEPTED_CURVES.has(namedCurve))) return null;
   if (type === "rsa" && modulusLength >= RSA_BITS_MIN) return null;
   const kind =
     type === "rsa" ? `an RSA key of ${modulusLength} bits` : `a key of type ${namedCurve || type}`;
@@ -269,10 +283,10 @@ function findUsageError(certificate: X509Certificate, role: Role): string | null
 }
 
 /**
- * Returns why the certificate cannot be at this place in the path, or null. `depth` is 0 for the leaf. `above` is its issuer, and
- * is undefined for the trusted certificate at the end of the path, whose own signature does not matter.
+ * Returns why the certificate cannot be at this position in a path, or null. `depth` is 0 for the leaf. `above` is its issuer,
+ * and is undefined for the trusted certificate at the end of the path, whose own signature does not matter.
  */
-function findPlaceError(
+function findPositionError(
   certificate: X509Certificate,
   depth: number,
   above: X509Certificate | undefined,

@@ -1,8 +1,13 @@
 /**
  * Declares what the cluster controller needs from backups and restores. `operator/backup` implements it.
  *
- * A restore runs as Jobs. A check Job verifies the snapshot, and a restore Job writes it to the first member's volume. A restore
- * "in place" replaces the data of an existing cluster. Any other restore starts a new cluster.
+ * A restore "in place" replaces the data of an existing cluster. Any other restore starts a new cluster. A restore runs as Jobs:
+ *
+ * - A check Job verifies the snapshot.
+ * - A restore Job writes it to the first member's volume.
+ * - A relay Job serves the files of a backup claim to Jobs on other nodes, which cannot mount that claim.
+ *
+ * A `RestoreSource` is what the user has asked to restore. Looking it up gives the `origin`, which is where the data really is.
  */
 import type { ClusterCondition, WaitReason } from "../../api/conditions.ts";
 import type {
@@ -26,6 +31,7 @@ export type Bucket =
   | { readonly kind: "gcs"; readonly gcs: GCSStoreSpec }
   | { readonly kind: "azure"; readonly azure: AzureStoreSpec };
 
+/** A PersistentVolumeClaim that holds backups. */
 export interface ClaimStorage {
   readonly kind: "claim";
   readonly claimName: string;
@@ -35,6 +41,7 @@ export interface ClaimStorage {
 
 export type BackupStorage = Bucket | ClaimStorage;
 
+/** Where a restore gets its data. */
 export type SnapshotLocation = StoredFile | ArchivedState | RunningSource;
 
 /** A running cluster to copy the data from. The restored cluster then follows it. */
@@ -78,6 +85,7 @@ export interface VolumeCopy {
   readonly bytes: number | null;
 }
 
+/** The result of looking up a `RestoreSource`. */
 export type FoundSnapshot =
   | { readonly kind: "found"; readonly origin: SnapshotLocation }
   | { readonly kind: "volume"; readonly copy: VolumeCopy }
@@ -86,7 +94,7 @@ export type FoundSnapshot =
   /** The snapshot will never appear, so the user has to choose another source. */
   | { readonly kind: "refused"; readonly reason: WaitReason; readonly message: string };
 
-/** What every Job has. */
+/** The settings that check, restore, and relay Jobs have in common. */
 export interface JobBase {
   readonly namespace: string;
   /** Name of the Job. */
@@ -94,7 +102,7 @@ export interface JobBase {
   readonly owner: OwnerReference;
   readonly labels: Readonly<Record<string, string>>;
   readonly template: JobTemplateSpec;
-  /** Kubernetes assigns the user and group ids of the pod. */
+  /** Whether Kubernetes assigns the pod's user and group IDs, as OpenShift does, so that the Job must not set them. */
   readonly assignsIds: boolean;
 }
 
@@ -133,7 +141,7 @@ export interface SnapshotSource {
   readonly image: string;
   /** The image whose `quorate-operator` runs the Job. */
   readonly programImage: string;
-  /** Whether that program is this operator's. Any other may be from an earlier release. */
+  /** Whether that `quorate-operator` is the running operator's own. Any other may be from an earlier release. */
   readonly isOwnProgram: boolean;
   /** The cluster's present ID; null if it has none. */
   readonly clusterId: string | null;
@@ -146,6 +154,7 @@ export interface SnapshotSource {
 
 /** The Job that serves a claim to Jobs on other nodes. */
 export interface RelayRequest extends JobBase {
+  /** Whether the relay gets a NetworkPolicy that admits only the pods of backup and restore Jobs. */
   readonly hasNetworkPolicy: boolean;
   readonly place: BackupStorage;
   readonly image: string;
@@ -176,7 +185,7 @@ export type RelayProgress =
   | { readonly kind: "unsupported" }
   | RunningJob;
 
-/** Computed from the journal, so that the same Job can be created again. */
+/** Describes a restore Job. It is computed from the journal, so that the same Job can be created again. */
 export interface RestoreRequest extends RestoreTarget, Omit<SnapshotSource, "origin"> {
   /** Null: the claim was made from a VolumeSnapshot, and already has the data. */
   readonly origin: SnapshotLocation | null;
@@ -185,14 +194,17 @@ export interface RestoreRequest extends RestoreTarget, Omit<SnapshotSource, "ori
 /** The Job that verifies the snapshot before the members stop. It writes nothing. */
 export interface CheckRequest extends JobBase, SnapshotSource {}
 
-/** An attempt has failed, but another container keeps the pod running. Once the pod is deleted, the Job tries again. */
+/**
+ * An attempt of a Job has failed, but another container, such as a sidecar, keeps its pod running. Once the pod is deleted, the
+ * Job tries again.
+ */
 export interface HeldAttempt {
   readonly kind: "held";
   readonly pod: { readonly name: string; readonly uid: string };
 }
 
 export type CheckProgress =
-  /** There is no Job, or it is being deleted. */
+  /** There is no Job, or it is being deleted. `source` says whether there is a snapshot for a new Job. */
   | { readonly kind: "absent"; readonly source: FoundSnapshot }
   | RunningJob
   | HeldAttempt
@@ -219,7 +231,7 @@ export type RestoreProgress =
     }
   | { readonly kind: "succeeded"; readonly result: RestoredCluster };
 
-/** Ids in hexadecimal. */
+/** What a restore has created. The IDs are in hexadecimal. */
 export interface RestoredCluster {
   readonly clusterId: string;
   readonly memberId: string;
@@ -234,8 +246,8 @@ export interface ArchiveState {
 
 export interface BackupPort {
   /**
-   * Returns the progress of the check. If `origin` gives the snapshot's location, it is not looked up again. `freeBytes` asks for
-   * the free space on the first member's volume.
+   * Returns the progress of the check Job. If there is no Job, looks up `source`, unless its `origin` is known already. An intact
+   * snapshot still fails the check if it does not fit into `freeBytes`, the free space on the first member's volume.
    */
   checked(
     job: ObjectRef,
@@ -245,8 +257,8 @@ export interface BackupPort {
     freeBytes: () => Promise<number | null>,
   ): Promise<CheckProgress>;
   /** Creates the Job that verifies a snapshot. */
-  check(order: CheckRequest): Promise<void>;
-  /** Progress of the restore itself. */
+  check(request: CheckRequest): Promise<void>;
+  /** Returns the progress of the restore Job. `source` and `origin` are used as for the check Job. */
   progress(
     job: ObjectRef,
     source: RestoreSource,
@@ -254,11 +266,11 @@ export interface BackupPort {
     now: number,
   ): Promise<RestoreProgress>;
   /** Creates the Job that restores a snapshot. */
-  start(order: RestoreRequest): Promise<void>;
+  start(request: RestoreRequest): Promise<void>;
   /** Returns the progress of the relay Job. */
   relayed(job: ObjectRef, now: number): Promise<RelayProgress>;
   /** Creates the relay, or its missing parts. */
-  relay(order: RelayRequest): Promise<void>;
+  relay(request: RelayRequest): Promise<void>;
   /** Deletes a Job. */
   drop(job: ObjectRef): Promise<void>;
   /**
@@ -276,4 +288,5 @@ export interface BackupPort {
   archive(cluster: QuorateCluster, now: number): Promise<ArchiveState | null>;
 }
 
+/** Creates a `BackupPort` that uses this Kubernetes client. */
 export type BackupPorts = (kube: KubeApi) => BackupPort;

@@ -1,8 +1,11 @@
 /**
  * Ensures that a QuorateTask that destroys data runs only once for each request. Velero and GitOps tools create such a task again
- * with another UID and without a status, so it is recognized by its name and action. Any one of three traces keeps such a replay
- * from running: the record in the journal, the copy of that record on the volume claims, and the mark, which is an annotation on
- * the task.
+ * with another UID and without a status, so it is recognized by its name and action. A task leaves three traces, and any one of
+ * them keeps such a replay from running:
+ *
+ * - Its record in the journal, which has the task's UID, its creation time (`at`), and, once it has ended, its `phase`.
+ * - A copy of that record on the volume claims, in case the journal is lost.
+ * - An annotation on the task, which says that the operator has accepted it. A restored copy of the task has it too.
  */
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -19,9 +22,9 @@ import { isOver } from "../model/task-status.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { REPEAT_ANNOTATION, allowsRepeat, isAskedAgain } from "./task-repeats.ts";
 
-/** On volume claims: the records, which thereby last as long as the data. */
+/** On volume claims: a copy of the records, which lasts as long as the data. */
 const RECORDS_ANNOTATION = "quorate.io/tasks";
-/** On a task: the mark, which has the task's name, its UID, and the UID of its cluster when the task was accepted. */
+/** On a task: its name, its UID, and the UID of its cluster, as they were when the task was accepted. */
 const ACCEPTED_ANNOTATION = "quorate.io/accepted";
 
 /** The most records that are kept of tasks that no longer exist. */
@@ -31,33 +34,36 @@ const ARRIVAL_MS = 60_000;
 /** A restore that is created this soon after its cluster cannot be a person's reaction to the cluster's status. */
 const REACTION_MS = 2_000;
 /** Conditions to which an administrator may react with a task. */
-const REPORTS: ReadonlySet<string> = new Set(["Ready", "Stalled", "QuorumLost"]);
+const REPORTED_CONDITIONS: ReadonlySet<string> = new Set(["Ready", "Stalled", "QuorumLost"]);
 
 /** Returns the key of a task's record, or null for a task that may be repeated without harm. */
-function keyOf({ metadata, spec }: QuorateTask): string | null {
+function recordKeyOf({ metadata, spec }: QuorateTask): string | null {
   const action = spec.restore ?? spec.recoverQuorum ?? spec.replaceMember;
   return action === undefined ? null : `${metadata.name}/${digestOf(action)}`;
 }
 
 export function recordOf({ journal }: ClusterView, task: QuorateTask): TaskRecord | undefined {
-  const key = keyOf(task);
+  const key = recordKeyOf(task);
   return key === null ? undefined : journal.tasks?.[key];
 }
 
-/** Whether a task may begin. Only for tasks that have no operation in the journal yet. */
+/**
+ * Whether a task may begin. One that destroys data must be recorded first, and must not be a replay. Call this only for a task
+ * that has no operation in the journal yet.
+ */
 export function mayBegin(view: ClusterView, task: QuorateTask): boolean {
-  if (keyOf(task) === null) return true;
+  if (recordKeyOf(task) === null) return true;
   return recordOf(view, task) !== undefined && notRepeated(view, task) === null;
 }
 
 /**
- * Returns the final status for a task that must not run, or null if it may run. Only for tasks that have no operation in the
- * journal.
+ * Returns the final status for a task that must not run because it may be a replay, or null for any other task. Call this only
+ * for a task that has no operation in the journal.
  */
 export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress | null {
-  if (keyOf(task) === null) return null;
+  if (recordKeyOf(task) === null) return null;
   const record = recordOf(view, task);
-  const why = record === undefined ? suspicionOf(view, task) : earlierRunOf(record, task);
+  const why = record === undefined ? whyMayHaveRun(view, task) : earlierRunOf(record, task);
   if (why === null) return null;
   return {
     // Fails even if the earlier task has completed, because a client that waits for this task expects its effect now.
@@ -81,27 +87,32 @@ function earlierRunOf({ uid, at, phase }: TaskRecord, task: QuorateTask): string
   return task.status?.phase === "Running" ? JOURNAL_LOST : null;
 }
 
-/** Why a task without a record may have run all the same; null if it is new. */
-function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
+/** Returns why a task may have run already although it has no record, or null if it is certainly new. */
+function whyMayHaveRun(view: ClusterView, task: QuorateTask): string | null {
   const { metadata, status } = task;
   if (status?.phase === "Running") return JOURNAL_LOST;
-  const mark = metadata.annotations?.[ACCEPTED_ANNOTATION];
-  // A mark counts only if it has this task's name, because a copy with another name is a new request. If the whole mark matches,
-  // this very task was accepted, and its record was lost.
-  if (mark?.startsWith(`${metadata.name}/`) === true)
-    return mark === markOf(view, task)
+  const acceptance = metadata.annotations?.[ACCEPTED_ANNOTATION];
+  // The annotation counts only if it has this task's name, because a copy with another name is a new request. If its UIDs match
+  // too, this very task was accepted, and its record was lost.
+  if (acceptance?.startsWith(`${metadata.name}/`) === true)
+    return acceptance === acceptanceOf(view, task)
       ? JOURNAL_LOST
       : "this task is a copy of a task that may have run already";
-  if (mark === undefined && metadata.labels?.[VELERO_LABEL] !== undefined)
+  if (acceptance === undefined && metadata.labels?.[VELERO_LABEL] !== undefined)
     return "Velero has restored this task, which may have run already";
   // The API server gives every object a default status, so only the phase shows that an operator has seen this one.
-  return status?.phase === undefined && !allowsRepeat(task) && cameWithCluster(view, task)
+  const isUnseen = status?.phase === undefined;
+  return isUnseen && !allowsRepeat(task) && cameWithCluster(view, task)
     ? "this task was created together with its cluster, as when a namespace is restored, and may have run already"
     : null;
 }
 
 /**
- * Whether the task was created together with its cluster: soon after it, and before the operator had reported anything about it.
+ * Whether the task seems to have been created together with its cluster by a tool, rather than by a person who reacted to the
+ * cluster's status. That is so in two cases:
+ *
+ * - The task is a restore, and came within `REACTION_MS` of the cluster.
+ * - The task came within `ARRIVAL_MS`, and the operator had not yet reported a condition or finished an operation.
  */
 function cameWithCluster(
   { observed, journal }: ClusterView,
@@ -111,16 +122,20 @@ function cameWithCluster(
   const clusterCreated = Date.parse(cluster.metadata.creationTimestamp ?? "");
   const taskCreated = Date.parse(metadata.creationTimestamp ?? "");
   if (spec.restore !== undefined && taskCreated < clusterCreated + REACTION_MS) return true;
-  const reported = (cluster.status?.conditions ?? []).flatMap((condition) =>
-    REPORTS.has(condition.type) && condition.status === "True" ? condition.lastTransitionTime : [],
+  const conditionTimes = (cluster.status?.conditions ?? []).flatMap((condition) =>
+    REPORTED_CONDITIONS.has(condition.type) && condition.status === "True"
+      ? condition.lastTransitionTime
+      : [],
   );
-  const reportTimes = [...reported, ...journal.history.map(({ finishedAt }) => finishedAt)];
-  // Kubernetes keeps creation times in whole seconds.
+  const reportTimes = [...conditionTimes, ...journal.history.map(({ finishedAt }) => finishedAt)];
+  // Kubernetes keeps creation times in whole seconds, so the task may have been created up to a second later than it says.
   const isBetween = (time: number): boolean => time >= clusterCreated && time < taskCreated + 1_000;
-  return taskCreated < clusterCreated + ARRIVAL_MS && !reportTimes.map(Date.parse).some(isBetween);
+  const wasReportedBefore = reportTimes.map(Date.parse).some(isBetween);
+  return taskCreated < clusterCreated + ARRIVAL_MS && !wasReportedBefore;
 }
 
-function markOf({ observed }: ClusterView, { metadata }: QuorateTask): string {
+/** Returns the value of `ACCEPTED_ANNOTATION` for this task. */
+function acceptanceOf({ observed }: ClusterView, { metadata }: QuorateTask): string {
   return [metadata.name, metadata.uid, observed.cluster.metadata.uid].join("/");
 }
 
@@ -137,6 +152,7 @@ export function planTaskRecords(view: ClusterView): Action | null {
 function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   const { observed, journal } = view;
   const records = new Map(Object.entries(journal.tasks ?? {}));
+  // A task whose operation is in the history has ended, so its record gets the outcome.
   for (const [key, record] of records) {
     const entry = journal.history.findLast(({ task }) => task !== null && task === record.uid);
     if (entry !== undefined)
@@ -147,17 +163,26 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   }
   for (const claim of observed.claims.values())
     for (const [key, record] of recordsOn(claim)) mergeRecord(records, key, record);
-  const begun = new Set([journal.operation?.task, ...journal.history.map(({ task }) => task)]);
+  recordExistingTasks(view, records);
+  dropOldRecords(view, records);
+  return Object.fromEntries(records);
+}
+
+/**
+ * Records the tasks that exist now. If a task's name and action have a record already, only a new request replaces it. Otherwise
+ * the task is recorded if it has ended, has begun, or is certainly new.
+ */
+function recordExistingTasks(view: ClusterView, records: Map<string, TaskRecord>): void {
+  const { observed, journal } = view;
+  const begunUids = new Set([journal.operation?.task, ...journal.history.map(({ task }) => task)]);
   for (const task of observed.tasks) {
-    const key = keyOf(task);
+    const key = recordKeyOf(task);
     if (key === null) continue;
     const { uid = "", creationTimestamp: at = "" } = task.metadata;
-    // A new request replaces an earlier record. Without an earlier record, a task is recorded if it has ended, has begun, or is
-    // certainly new.
     const earlier = records.get(key);
     if (earlier !== undefined) {
       const isNewRequest =
-        !isOver(task) && suspicionOf(view, task) === null && isAskedAgain(view, task, earlier);
+        !isOver(task) && whyMayHaveRun(view, task) === null && isAskedAgain(view, task, earlier);
       if (isNewRequest) records.set(key, { uid, at });
     } else if (isOver(task))
       mergeRecord(records, key, {
@@ -165,18 +190,24 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
         at,
         phase: task.status?.phase === "Complete" ? "Complete" : "Failed",
       });
-    else if (begun.has(uid) || suspicionOf(view, task) === null)
+    else if (begunUids.has(uid) || whyMayHaveRun(view, task) === null)
       mergeRecord(records, key, { uid, at });
   }
-  const existingKeys = new Set(observed.tasks.map(keyOf));
+}
+
+/** Of the records whose tasks no longer exist, keeps only the newest `RECORDS_MAX`. */
+function dropOldRecords({ observed }: ClusterView, records: Map<string, TaskRecord>): void {
+  const existingKeys = new Set(observed.tasks.map(recordKeyOf));
   const deletedNewestFirst = [...records]
     .filter(([key]) => !existingKeys.has(key))
     .toSorted(([a, one], [b, other]) => other.at.localeCompare(one.at) || a.localeCompare(b));
   for (const [key] of deletedNewestFirst.slice(RECORDS_MAX)) records.delete(key);
-  return Object.fromEntries(records);
 }
 
-/** Adds a record. A known record is not replaced, but gets the outcome (`phase`) if it has none yet. */
+/**
+ * Adds a record. A known record is not replaced. If it has no outcome (`phase`) yet, it gets that of `record`, unless `record` is
+ * about an older task.
+ */
 function mergeRecord(records: Map<string, TaskRecord>, key: string, record: TaskRecord): void {
   const known = records.get(key);
   if (known === undefined) records.set(key, record);
@@ -198,7 +229,7 @@ function recordsOn({ metadata }: KubeObject): (readonly [string, TaskRecord])[] 
   });
 }
 
-/** Copies the records to the claims, and marks the tasks that have one. */
+/** Copies the records to the claims, and annotates each recorded task as accepted. */
 export function planTaskTraces(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const records = Object.entries(journal.tasks ?? {});
@@ -208,16 +239,19 @@ export function planTaskTraces(view: ClusterView): Action | null {
   );
   const changes = [
     ...[...observed.claims.values()].flatMap((claim) =>
-      annotated(PERSISTENT_VOLUME_CLAIM, claim, RECORDS_ANNOTATION, text),
+      planAnnotation(PERSISTENT_VOLUME_CLAIM, claim, RECORDS_ANNOTATION, text),
     ),
     ...observed.tasks
       .filter((task) => recordOf(view, task)?.uid === task.metadata.uid)
-      .flatMap((task) => annotated(QUORATE_TASK, task, ACCEPTED_ANNOTATION, markOf(view, task))),
+      .flatMap((task) =>
+        planAnnotation(QUORATE_TASK, task, ACCEPTED_ANNOTATION, acceptanceOf(view, task)),
+      ),
   ];
   return changes.length === 0 ? null : { kind: "metadata", changes };
 }
 
-function annotated(
+/** Returns the change that sets an annotation, or none if the object has that value already or is being deleted. */
+function planAnnotation(
   resource: Resource,
   object: KubeObject,
   key: string,

@@ -1,4 +1,9 @@
-/** The checked headers of a request (RFC 9113 section 8). All requests of a connection that repeat them share one object. */
+/**
+ * Parses and checks the headers of an HTTP/2 request, which together are its head. Section numbers refer to RFC 9113.
+ *
+ * A client sends nearly the same headers with each call of a method. So a connection keeps the head that it has built, and reuses
+ * it for each request that repeats it (`repeatsHead`).
+ */
 import { CONNECTION_FIELDS } from "../frame.ts";
 import type { Method, Router } from "../service.ts";
 import { Status } from "../service.ts";
@@ -9,18 +14,25 @@ export type Encoding = (typeof Encoding)[keyof typeof Encoding];
 
 export interface RequestHead {
   readonly names: readonly string[];
-  /** The value of grpc-timeout is that of the first request. Later requests may have another one. */
+  /**
+   * The value for each of `names`. Do not read grpc-timeout from here: requests that share this head may differ in it, and this
+   * is the value of the first one.
+   */
   readonly values: readonly string[];
-  /** A bit mask with `bitOf` each name. Every call looks for optional headers, and the mask rules out most without a search. */
+  /**
+   * A bit mask in which each of `names` has set its bit (`bitOf`). Every call looks for optional headers, and a bit that is not
+   * set shows without a search that a header is absent.
+   */
   readonly nameBits: number;
-  /** Index of grpc-timeout; -1 if it is absent. */
+  /** The index of grpc-timeout in `names`; -1 if it is absent. */
   readonly timeoutAt: number;
-  /** The value of `:method`. */
+  /** The value of `:method`, such as POST. */
   readonly verb: string;
   readonly path: string;
   readonly isGrpc: boolean;
   readonly encoding: Encoding;
   readonly contentLength: number | null;
+  /** The gRPC method that `path` names; null if there is none, or if the request is not gRPC. */
   readonly method: Method | null;
   /** What violates HTTP/2, so that the stream is reset with PROTOCOL_ERROR; null if nothing does. */
   readonly malformed: string | null;
@@ -62,11 +74,12 @@ export function valueIn(head: RequestHead, name: string): string | undefined {
   return at < 0 ? undefined : head.values[at];
 }
 
+/** Hashes a name to one of 30 bits. Different names may get the same bit. */
 function bitOf(name: string): number {
   return 1 << ((name.length + name.charCodeAt(0)) % 30);
 }
 
-/** Checks and copies the first `count` fields. */
+/** Builds a head from a copy of the first `count` fields. What is wrong with them goes into `malformed` and `error`. */
 export function buildHead(
   router: Router,
   fields: {
@@ -105,7 +118,7 @@ export function buildHead(
   };
 }
 
-/** Whether the headers are those of a gRPC call. The list may be incomplete, because it is cut at the size limit. */
+/** Whether a header list is that of a gRPC call. For a list that was cut off at the size limit, and so gets no head. */
 export function isGrpcList(
   names: readonly string[],
   values: readonly string[],
@@ -134,24 +147,25 @@ function toLength(text: string | undefined): number | null {
 
 /** Returns how the headers violate sections 8.2 and 8.3, or null if they do not. */
 function findFault(names: readonly string[], values: readonly string[]): string | null {
-  let regular = false;
-  const seen = new Set<string>();
+  let hasSeenRegularField = false;
+  const seenPseudoFields = new Set<string>();
   for (const [at, name] of names.entries()) {
     const value = values[at] ?? "";
     if (FORBIDDEN_VALUE.test(value)) return `a control character in ${name}`;
     if (name.startsWith(":")) {
-      if (regular) return `${name} after a regular field`;
+      if (hasSeenRegularField) return `${name} after a regular field`;
       if (!PSEUDO_FIELDS.has(name)) return `${name} in a request`;
-      if (seen.has(name)) return `${name} twice`;
-      seen.add(name);
+      if (seenPseudoFields.has(name)) return `${name} twice`;
+      seenPseudoFields.add(name);
     } else {
-      regular = true;
+      hasSeenRegularField = true;
       const fault = findFieldFault(name, value);
       if (fault !== null) return fault;
     }
   }
   const path = values[names.indexOf(":path")];
-  if (!seen.has(":method") || !seen.has(":scheme")) return "a pseudo-header is missing";
+  if (!seenPseudoFields.has(":method") || !seenPseudoFields.has(":scheme"))
+    return "a pseudo-header is missing";
   if (path === undefined || path === "") return "no :path";
   return null;
 }
@@ -191,7 +205,7 @@ function findCallError(
     };
   }
   if (method === null)
-    return { status: Status.unimplemented, text: unknownMethod(router, request.path) };
+    return { status: Status.unimplemented, text: unknownMethodText(router, request.path) };
   if (toEncoding(request.encoding) === Encoding.unknown) {
     const name = JSON.stringify(request.encoding);
     return {
@@ -202,7 +216,7 @@ function findCallError(
   return null;
 }
 
-function unknownMethod(router: Router, path: string): string {
+function unknownMethodText(router: Router, path: string): string {
   const name = path.startsWith("/") ? path.slice(1) : path;
   const slash = name.lastIndexOf("/");
   if (slash < 0) return `malformed method name: ${JSON.stringify(path)}`;

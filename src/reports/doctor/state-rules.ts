@@ -1,22 +1,27 @@
 /**
- * Finds the faults that the members' present state shows. A member's `vitals` are the figures that it reports about that state.
- * They are null for etcd and older releases, whose `readings` come from their metrics instead.
+ * The rules of the command `doctor` that judge the members' present state, rather than their past events. Each rule returns the
+ * faults that it finds in the evidence, which has these parts for each member:
  *
- * `now` gives a fault a period that ends at the present. If several faults are merged into one finding, the fault with the
- * highest `weight` describes it. "The alert" is the Prometheus alert for the same condition.
+ * - `silence` is why the member does not answer, or null if it does.
+ * - `vitals` are the figures that a Quorate member reports about itself. They are null for etcd and older releases.
+ * - `readings` are the figures that can be taken from the vitals or, without them, from the metrics.
+ *
+ * `now(evidence, forMs)` returns the period of a fault that has lasted `forMs` and still goes on. If several equally severe
+ * faults are merged into one finding, the fault with the highest `weight` describes it. "The alert" is the Prometheus alert for
+ * the same condition. The caller is the machine that runs `doctor`.
  */
 import { MEMBER_STATES, type MemberState } from "../../api/member-states.ts";
 import { span } from "../../base/time-text.ts";
 import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
-import type { Evidence, MemberEvidence } from "./evidence.ts";
+import type { Evidence, Link, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf, sinceRaised } from "./fault.ts";
 import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
 /** Two clocks agree if they differ by at most this much, plus the errors of their measurements. */
-const CLOCK_MS = 1_000;
+const CLOCK_TOLERANCE_MS = 1_000;
 /** A certificate that expires within this time is a warning. The alert has the same threshold. */
 const CERTIFICATE_WARNING_MS = 7 * 86_400_000;
 /** Certificates that last only a day are common, so expiry is a problem only in the last hour. */
@@ -39,35 +44,37 @@ const HANGING_WRITE_MS = 5_000;
 /** etcd counts leader changes without recording their times. A rollout does not explain this many in a day. */
 const LEADER_CHANGES_PER_DAY = 4;
 
-const TWO_CLUSTERS =
+const TWO_CLUSTERS_EFFECT =
   "Clients read and write different data, depending on the address that they use.";
 
-type Rule = (member: MemberEvidence, evidence: Evidence) => Fault[];
+type MemberRule = (member: MemberEvidence, evidence: Evidence) => Fault[];
 
 export function stateFaults(evidence: Evidence): Fault[] {
-  const rules: readonly Rule[] = [
-    absence,
-    advertised,
-    disk,
-    certificates,
-    stuck,
-    behind,
-    sidelined,
-    crowded,
-    leakedWatchers,
+  const rules: readonly MemberRule[] = [
+    silentMemberFaults,
+    advertisedUrlFaults,
+    diskFaults,
+    certificateFaults,
+    stuckFaults,
+    lagFaults,
+    sidelinedFaults,
+    crowdingFaults,
+    leakedWatcherFaults,
   ];
   return [
-    ...quorum(evidence),
-    ...foreign(evidence),
+    ...quorumFaults(evidence),
+    ...foreignClusterFaults(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
-    ...differences(evidence),
-    ...clocks(evidence),
-    ...leaderChanges(evidence),
+    ...alarmFaults(evidence),
+    ...hashFaults(evidence),
+    ...clockFaults(evidence),
+    ...leaderChangeFaults(evidence),
   ];
 }
 
-/** Explains why a member does not answer. `silence` is the error of the attempt to reach it, and its peers tell the rest. */
-function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidence): Fault[] {
+/** Explains why a member does not answer. If a peer is still connected to it, it runs. Otherwise it counts as down. */
+function silentMemberFaults(member: MemberEvidence, evidence: Evidence): Fault[] {
+  const { name, silence } = member;
   if (silence === null) return [];
   const linksFromPeers = evidence.members.flatMap(
     ({ readings }) => readings?.links.filter(({ peer }) => peer === name) ?? [],
@@ -80,12 +87,22 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
     const cause = `${name} does not answer this command, although its peers are connected to it: ${silence}.`;
     return [{ ...now(evidence), kind: "unreachable", member: name, severity: "warning", cause }];
   }
+  return downMemberFaults(member, silence, linksFromPeers, evidence);
+}
+
+/** Explains why a member answers neither `doctor` nor its peers. The most specific causes are tried first. */
+function downMemberFaults(
+  { name, isLearner }: MemberEvidence,
+  silence: string,
+  linksFromPeers: readonly Link[],
+  evidence: Evidence,
+): Fault[] {
   const disconnectedMs = linksFromPeers.flatMap(({ stateMs }) => stateMs ?? []);
   const forMs = disconnectedMs.length === 0 ? null : Math.max(...disconnectedMs);
   const peerEvent = evidence.events.findLast(
     ({ kind, peer, isOngoing }) => kind === "peerUnreachable" && peer === name && isOngoing,
   );
-  const since = forMs === null ? "" : ` for ${span(forMs)}`;
+  const forHowLong = forMs === null ? "" : ` for ${span(forMs)}`;
   const fault = { ...now(evidence, forMs), kind: "down", member: name } as const;
   const impact = isLearner
     ? ({ severity: "warning", effect: "It is a learner, so the quorum does not need it." } as const)
@@ -104,7 +121,7 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
   if (silence.startsWith(OTHER_CLUSTER)) {
     const cause = `${name} is missing: ${silence}. It was probably started with --force-new-cluster, or with an empty or wrong data directory.`;
     const remedy = `Stop that process now, and save its data directory, which may have the only copy of some writes. Then start ${name} with its old data, or replace the member (docs/recovery.md).`;
-    return [{ ...fault, severity: "problem", cause, effect: TWO_CLUSTERS, remedy }];
+    return [{ ...fault, severity: "problem", cause, effect: TWO_CLUSTERS_EFFECT, remedy }];
   }
   if (silence.startsWith(OTHER_ANSWERS)) {
     const cause = `${name} is missing: ${silence}.`;
@@ -116,22 +133,26 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
       {
         ...fault,
         ...impact,
-        cause: `${name} has been down${since || " for some time"}: nothing listens at its address.`,
+        cause: `${name} has been down${forHowLong || " for some time"}: nothing listens at its address.`,
       },
     ];
   if (peerEvent?.cause === "dnsFailing") {
     const { what, remedy } = LINK_CAUSES.dnsFailing;
     return [
-      { ...fault, ...impact, cause: `${name} could not be reached${since}: ${what}.`, remedy },
+      { ...fault, ...impact, cause: `${name} could not be reached${forHowLong}: ${what}.`, remedy },
     ];
   }
-  const peers = linksFromPeers.length === 0 ? "" : ` It has not answered its peers${since} either.`;
-  const cause = `${name} does not answer this command: ${silence}.${peers} Its process is paused or hangs, or its machine is off or cut off.`;
+  const peersNote =
+    linksFromPeers.length === 0 ? "" : ` It has not answered its peers${forHowLong} either.`;
+  const cause = `${name} does not answer this command: ${silence}.${peersNote} Its process is paused or hangs, or its machine is off or cut off.`;
   const remedy = "Check its machine and its network, and restart it if it hangs.";
   return [{ ...fault, ...impact, cause, remedy }];
 }
 
-function advertised({ name, refusingUrls = [] }: MemberEvidence, evidence: Evidence): Fault[] {
+function advertisedUrlFaults(
+  { name, refusingUrls = [] }: MemberEvidence,
+  evidence: Evidence,
+): Fault[] {
   if (refusingUrls.length === 0) return [];
   const cause = `${name} advertises ${list(refusingUrls)} to clients, but nothing listens there, as seen from this machine.`;
   const effect = "Clients that take their endpoints from the member list cannot reach it.";
@@ -149,17 +170,17 @@ function advertised({ name, refusingUrls = [] }: MemberEvidence, evidence: Evide
   ];
 }
 
-function foreign(evidence: Evidence): Fault[] {
+function foreignClusterFaults(evidence: Evidence): Fault[] {
   const { foreignEndpoints = [], members } = evidence;
   if (foreignEndpoints.length === 0) return [];
   const cause = `The endpoints belong to different clusters. This report is about the one with ${list(members.map(({ name }) => name))}, and another one answers at ${list(foreignEndpoints)}.`;
   const remedy =
     "Give clients the endpoints of only one cluster. If a member was split off or left behind, stop it, save its data directory, and add it again (docs/recovery.md).";
-  const advice = { cause, effect: TWO_CLUSTERS, remedy };
+  const advice = { cause, effect: TWO_CLUSTERS_EFFECT, remedy };
   return [{ ...now(evidence), kind: "differs", member: null, severity: "problem", ...advice }];
 }
 
-function quorum(evidence: Evidence): Fault[] {
+function quorumFaults(evidence: Evidence): Fault[] {
   const { members } = evidence;
   const answering = members.filter(({ status }) => status !== null);
   if (answering.length === 0 || answering.some(({ status }) => status?.hasLeader)) return [];
@@ -167,20 +188,20 @@ function quorum(evidence: Evidence): Fault[] {
   const missing = voters.filter((name) => answering.every((member) => member.name !== name));
   const leaderlessMs = answering.flatMap(({ vitals }) => vitals?.leaderlessMs ?? []);
   const forMs = leaderlessMs.length === 0 ? null : Math.max(...leaderlessMs);
-  const since = forMs === null ? "" : ` for ${span(forMs)}`;
+  const forHowLong = forMs === null ? "" : ` for ${span(forMs)}`;
   const fault = { ...now(evidence, forMs), kind: "noQuorum", member: null } as const;
   if (voters.length - missing.length >= needed) {
-    const cause = `The cluster has had no leader${since}, although enough voters are running.`;
+    const cause = `The cluster has had no leader${forHowLong}, although enough voters are running.`;
     const remedy = "Repair what keeps them from voting, such as their network, and delete no data.";
     return [{ ...fault, severity: "problem", cause, remedy, isSymptom: true }];
   }
   const why = `it needs ${needed} of ${counted(voters.length, "voter")}, and ${list(missing)} cannot be reached`;
   return [
-    { ...fault, severity: "problem", cause: `The cluster has had no leader${since}: ${why}.` },
+    { ...fault, severity: "problem", cause: `The cluster has had no leader${forHowLong}: ${why}.` },
   ];
 }
 
-function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): Fault[] {
+function diskFaults({ name, vitals, readings }: MemberEvidence, evidence: Evidence): Fault[] {
   const faults: Fault[] = [];
   const present = { ...now(evidence), member: name };
   if (readings?.isDiskFull === true) {
@@ -190,7 +211,7 @@ function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): F
   const hangingMs = vitals?.disk.hangingMs ?? 0;
   if (hangingMs >= HANGING_WRITE_MS) {
     const cause = `A write to the disk of ${name} has hung for ${span(hangingMs)}.`;
-    // A write that hangs now is described rather than any other slow write.
+    // The highest weight makes the finding describe this write, rather than any other slow write.
     const fault = { ...now(evidence, hangingMs), member: name, weight: Number.MAX_VALUE, cause };
     faults.push({ ...fault, kind: "slowDisk", severity: "problem" });
   }
@@ -209,39 +230,44 @@ function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): F
   return faults;
 }
 
-function certificates({ name, readings }: MemberEvidence, evidence: Evidence): Fault[] {
-  const nowMs = evidence.unixMs + rightClock(evidence).aheadMs;
-  const ending = (readings?.certificates ?? []).filter(
+function certificateFaults({ name, readings }: MemberEvidence, evidence: Evidence): Fault[] {
+  const nowMs = evidence.unixMs + referenceClock(evidence).aheadMs;
+  const expiring = (readings?.certificates ?? []).filter(
     ({ notAfterUnixMs }) => notAfterUnixMs - nowMs < CERTIFICATE_WARNING_MS,
   );
-  if (ending.length === 0) return [];
-  const leftMs = Math.min(...ending.map(({ notAfterUnixMs }) => notAfterUnixMs)) - nowMs;
-  const each = ending.map(({ use, notAfterUnixMs }) => {
+  if (expiring.length === 0) return [];
+  const leftMs = Math.min(...expiring.map(({ notAfterUnixMs }) => notAfterUnixMs)) - nowMs;
+  const sentences = expiring.map(({ use, notAfterUnixMs }) => {
     const ms = notAfterUnixMs - nowMs;
     const when = ms > 0 ? `expires in ${span(ms)}` : `expired ${span(-ms)} ago`;
     return `The certificate in --${use} of ${name} ${when}.`;
   });
   const severity = leftMs < CERTIFICATE_PROBLEM_MS ? "problem" : "warning";
-  return [{ ...now(evidence), kind: "certificate", member: name, severity, cause: each.join(" ") }];
+  return [
+    { ...now(evidence), kind: "certificate", member: name, severity, cause: sentences.join(" ") },
+  ];
 }
 
-function stuck({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
+function stuckFaults({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
   if (vitals === null || vitals.stuck === "") return [];
   const cause = `${name} is stuck: ${vitals.stuck}.`;
   return [{ ...now(evidence), kind: "stuck", member: name, severity: "problem", cause }];
 }
 
-function behind({ name, status, vitals: ownVitals }: MemberEvidence, evidence: Evidence): Fault[] {
-  // A sidelined member (see `sidelined`) may have another history, so the others are not compared with it.
+function lagFaults(
+  { name, status, vitals: ownVitals }: MemberEvidence,
+  evidence: Evidence,
+): Fault[] {
+  // A sidelined member (see `sidelinedFaults`) may have another history, so the others are not compared with it.
   const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
-  const newest = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
-  // A member without a leader is behind for that reason.
+  const newestApplied = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
+  // A member without a leader is expected to be behind, so that is not a fault of its own.
   if (status?.hasLeader !== true) return [];
   const asSeenByPeers = serving.flatMap(
     ({ vitals }) => vitals?.peers.filter((peer) => peer.name === name) ?? [],
   );
   const unacknowledged = Math.max(0, ...asSeenByPeers.map(({ lagEntries }) => lagEntries));
-  const unapplied = newest - status.appliedIndex;
+  const unapplied = newestApplied - status.appliedIndex;
   const isFar = unapplied >= BEHIND_ENTRIES || unacknowledged >= UNACKNOWLEDGED_ENTRIES;
   if (!isFar && ownVitals?.state !== ("behind" satisfies MemberState)) return [];
   const entries = Math.max(unapplied, unacknowledged).toLocaleString("en-US");
@@ -252,7 +278,7 @@ function behind({ name, status, vitals: ownVitals }: MemberEvidence, evidence: E
 }
 
 /** Reports a member that runs but serves no data, because its disk has lost data or has another history than the majority. */
-function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
+function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   if (status?.sidelined === undefined) return [];
   const effect = "It serves no data, and the cluster tolerates one failure less.";
   const fault = { ...now(evidence), member: name, severity: "problem", effect, weight: 2 } as const;
@@ -268,7 +294,8 @@ function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[
   return [{ ...fault, kind: "differs", cause, remedy }];
 }
 
-function crowded({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
+/** Reports a member that is close to its limit on client connections or open files. */
+function crowdingFaults({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
   if (!vitals?.limits) return [];
   const { openFiles, openFilesMax, connectionsMax } = vitals.limits;
   const sentences = (
@@ -290,7 +317,7 @@ function crowded({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] 
   return [{ ...now(evidence), kind: "connections", member: name, severity: "warning", cause }];
 }
 
-function leakedWatchers({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
+function leakedWatcherFaults({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
   const repeated = vitals?.repeatedWatchers ?? null;
   if (repeated === null) return [];
   const cause = `${clientText(repeated)} has ${counted(repeated.count, "watcher")} on one connection to ${name}, and many of them watch the same keys.`;
@@ -301,9 +328,9 @@ function leakedWatchers({ name, vitals }: MemberEvidence, evidence: Evidence): F
   return [{ ...now(evidence), ...fault, cause, effect, remedy }];
 }
 
-/** Reports the alarm CORRUPT, which also marks a frozen cluster, and members whose hashes differ. */
-function differences(evidence: Evidence): Fault[] {
-  const alarms = evidence.alarms.flatMap(({ type, member }): Fault[] => {
+/** Reports the alarm CORRUPT, which means either that the members' data differs or that the cluster is frozen. */
+function alarmFaults(evidence: Evidence): Fault[] {
+  return evidence.alarms.flatMap(({ type, member }): Fault[] => {
     if (type === "nospace") return [];
     const fault = { ...sinceRaised(evidence, "corrupt"), member, severity: "problem" } as const;
     if (type === "freeze") {
@@ -315,28 +342,31 @@ function differences(evidence: Evidence): Fault[] {
     const remedy = `${member === null ? "Restore a snapshot" : "Replace or rebuild that member, and then disarm the alarm"} (docs/recovery.md).`;
     return [{ ...fault, kind: "differs", cause, effect, remedy, weight: 1 }];
   });
+}
+
+/** Reports the members whose hash of the data differs from the majority's, or that no majority agrees. */
+function hashFaults(evidence: Evidence): Fault[] {
   const { revision, members = [] } = evidence.hashes ?? {};
   const groups = [...Map.groupBy(members, ({ hash }) => hash).values()];
-  if (groups.length <= 1) return alarms;
+  if (groups.length <= 1) return [];
   const fault = { ...now(evidence), kind: "differs", severity: "problem" } as const;
   const majority = groups.find(({ length }) => length >= quorumOf(evidence).needed);
   if (majority === undefined) {
     const cause = `The data of ${list(members.map(({ name }) => name))} differs at revision ${revision}, and no majority agrees.`;
-    return [...alarms, { ...fault, member: null, cause }];
+    return [{ ...fault, member: null, cause }];
   }
-  const right = list(majority.map(({ name }) => name));
-  const wrong = members.filter((member) => !majority.includes(member));
-  return alarms.concat(
-    wrong.map(({ name }) => {
-      const cause = `The data of ${name} differs from that of ${right} at revision ${revision}.`;
-      return { ...fault, member: name, cause };
-    }),
-  );
+  const majorityNames = list(majority.map(({ name }) => name));
+  const minority = members.filter((member) => !majority.includes(member));
+  return minority.map(({ name }) => {
+    const cause = `The data of ${name} differs from that of ${majorityNames} at revision ${revision}.`;
+    return { ...fault, member: name, cause };
+  });
 }
 
 interface Clock {
   /** The member's name; null for the caller's clock. */
   readonly name: string | null;
+  /** How far this clock is ahead of the caller's, give or take `errorMs`. */
   readonly aheadMs: number;
   readonly errorMs: number;
 }
@@ -351,34 +381,35 @@ function clocksOf({ members }: Evidence): Clock[] {
 }
 
 function agree(a: Clock, b: Clock): boolean {
-  return Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_MS + a.errorMs + b.errorMs;
+  return Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_TOLERANCE_MS + a.errorMs + b.errorMs;
 }
 
 /** Returns the clock that most other clocks agree with. The caller's clock has a vote too, and decides a tie. */
-function rightClock(evidence: Evidence): Clock {
+function referenceClock(evidence: Evidence): Clock {
   const all = clocksOf(evidence);
   const votes = (clock: Clock): number => all.filter((other) => agree(clock, other)).length;
   // The clock of a member that answered slowly agrees with every other clock, so it must not be the reference.
-  const exact = all.filter(({ errorMs }) => errorMs <= CLOCK_MS);
+  const exact = all.filter(({ errorMs }) => errorMs <= CLOCK_TOLERANCE_MS);
   return exact.reduce((best, clock) => (votes(clock) > votes(best) ? clock : best));
 }
 
-function clocks(evidence: Evidence): Fault[] {
-  const right = rightClock(evidence);
+function clockFaults(evidence: Evidence): Fault[] {
+  const reference = referenceClock(evidence);
   return clocksOf(evidence)
-    .filter((clock) => !agree(right, clock))
+    .filter((clock) => !agree(reference, clock))
     .map(({ name, aheadMs }): Fault => {
-      const offMs = aheadMs - right.aheadMs;
+      const offMs = aheadMs - reference.aheadMs;
       const how = `${span(Math.abs(offMs))} ${offMs > 0 ? "ahead of" : "behind"}`;
       const cause = `The clock of ${name ?? "the machine that runs this command"} is ${how} the others.`;
       const fault = { ...now(evidence), kind: "clock", member: name, cause, weight: 1 } as const;
-      const own = name === null ? { effect: "The times shown here are off by as much." } : {};
-      return { ...fault, ...own, severity: "warning" };
+      const callerEffect =
+        name === null ? { effect: "The times shown here are off by as much." } : {};
+      return { ...fault, ...callerEffect, severity: "warning" };
     });
 }
 
 /** Finds frequent leader changes in the metrics, but only if no member records events. Events would say when and why. */
-function leaderChanges(evidence: Evidence): Fault[] {
+function leaderChangeFaults(evidence: Evidence): Fault[] {
   if (evidence.members.some(({ vitals }) => vitals !== null)) return [];
   const frequent = evidence.members.flatMap(({ name, readings }) => {
     const { leaderChanges: changes = 0, startedUnixMs = 0 } = readings?.totals ?? {};

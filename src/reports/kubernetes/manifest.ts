@@ -1,6 +1,10 @@
-/** Turns a stored object into one that `kubectl apply` can create again, and that Kubernetes then keeps. */
+/**
+ * Turns an object as kube-apiserver has stored it into a manifest, so that a user can bring back an old version of the object.
+ * `kubectl apply` must accept the manifest, and Kubernetes must not delete the new object right away.
+ */
 import { type Fields, fieldsAt } from "./tree.ts";
 
+/** Fields of `metadata` that kube-apiserver sets. */
 const SERVER_METADATA = [
   "uid",
   "resourceVersion",
@@ -24,9 +28,10 @@ const SERVER_ANNOTATIONS = [
 ];
 /** Finalizers that a request to delete the object adds. */
 const DELETION_FINALIZERS: readonly unknown[] = ["foregroundDeletion", "orphan"];
-const JOB_LABELS = ["controller-uid", "batch.kubernetes.io/controller-uid"];
+/** Labels that hold the UID of the original Job. */
+const JOB_UID_LABELS = ["controller-uid", "batch.kubernetes.io/controller-uid"];
 
-/** Changes the object in place so that it can be applied. Returns a sentence for each change that its owner would not expect. */
+/** Changes the object in place so that it can be applied. Returns a sentence for each change that the user would not expect. */
 export function makeApplicable(object: Fields): string[] {
   const notes: string[] = [];
   const leaveOut = (path: string, names: readonly string[], why: string): void => {
@@ -42,21 +47,22 @@ export function makeApplicable(object: Fields): string[] {
   if (Array.isArray(metadata["finalizers"]))
     metadata["finalizers"] = metadata["finalizers"].filter((f) => !DELETION_FINALIZERS.includes(f));
   leaveOut("metadata", ["ownerReferences"], "Kubernetes deletes an object whose owner is gone");
-  const is = (version: string, name: string): boolean => apiVersion === version && kind === name;
-  if (is("v1", "Service") && spec["clusterIP"] !== "None")
+  const isKind = (version: string, name: string): boolean =>
+    apiVersion === version && kind === name;
+  if (isKind("v1", "Service") && spec["clusterIP"] !== "None")
     leaveOut("spec", ["clusterIP", "clusterIPs"], "another Service may have the address by now");
-  if (is("v1", "Pod")) {
+  if (isKind("v1", "Pod")) {
     leaveOut("spec", ["nodeName"], "Kubernetes deletes a pod whose node is gone");
     leaveOut("spec", ["ephemeralContainers"], "a new pod cannot have any");
   }
-  if (is("v1", "PersistentVolume"))
+  if (isKind("v1", "PersistentVolume"))
     leaveOut("spec.claimRef", ["uid", "resourceVersion"], "a volume without its claim is released");
-  if (is("batch/v1", "Job") && spec["manualSelector"] !== true) {
+  if (isKind("batch/v1", "Job") && spec["manualSelector"] !== true) {
     leaveOut("spec", ["selector"], "it names the old Job. The new Job runs again");
-    remove(fieldsAt(metadata, "labels"), JOB_LABELS);
-    remove(fieldsAt(spec, "template", "metadata", "labels"), JOB_LABELS);
+    remove(fieldsAt(metadata, "labels"), JOB_UID_LABELS);
+    remove(fieldsAt(spec, "template", "metadata", "labels"), JOB_UID_LABELS);
   }
-  if (is("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition")) upgradeDefinition(object);
+  if (isKind("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition")) upgradeDefinition(object);
   for (const name of ["annotations", "labels", "finalizers"])
     if (Object.keys(metadata[name] ?? {}).length === 0) remove(metadata, [name]);
   return notes;
@@ -97,5 +103,7 @@ function copy(from: Fields, name: string, to: Fields, newName: string): void {
 
 /** Deletes the named fields, and returns the names of those that existed. */
 function remove(fields: Fields, names: readonly string[]): string[] {
-  return names.filter((name) => Object.hasOwn(fields, name) && delete fields[name]);
+  const existing = names.filter((name) => Object.hasOwn(fields, name));
+  for (const name of existing) delete fields[name];
+  return existing;
 }
