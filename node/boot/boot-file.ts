@@ -1,7 +1,7 @@
 /**
  * Reads and checks the boot file `<boot-dir>/<name>.json`, with which an operator controls a member. The file's ticket permits
  * the member to create or join a cluster, and its fence says with which data the member may run. The file may be replaced at any
- * time, also through a symbolic link to one of its parent directories.
+ * time, also by redirecting a symbolic link to one of its parent directories, as the kubelet does to update ConfigMap volumes.
  */
 import { join } from "node:path";
 import type { BootFence, BootFile, BootMode, BootTicket } from "../../src/api/boot.ts";
@@ -22,7 +22,7 @@ export function bootFilePath(directory: string, name: string): string {
   return join(directory, `${name}.json`);
 }
 
-/** Reads and parses the boot file. An absent file counts as an empty one. Rejects with "configuration", naming file and field. */
+/** Reads and parses the boot file. An absent file counts as an empty one. */
 export async function readBootFile(path: string): Promise<BootFile> {
   try {
     return parseBootFile(path, decodeText(path, await rereadUserBytes(path)));
@@ -33,8 +33,8 @@ export async function readBootFile(path: string): Promise<BootFile> {
 }
 
 /**
- * Parses the text of a boot file. Ignores unknown fields, which a later release may have added. Throws "configuration", naming
- * file and field.
+ * Parses the text of a boot file. Ignores unknown fields, which a later release may have added. For invalid content, it throws a
+ * `QuorateError` with the code "configuration", whose message names the file and the field.
  */
 export function parseBootFile(path: string, text: string): BootFile {
   let document: unknown;
@@ -44,8 +44,8 @@ export function parseBootFile(path: string, text: string): BootFile {
     throw new QuorateError("configuration", `${path} is not JSON`, error);
   }
   const root = new Fields(path, "", document);
-  const ticket = root.part("ticket");
-  const fence = root.part("fence");
+  const ticket = root.nestedObject("ticket");
+  const fence = root.nestedObject("fence");
   return {
     ticket: ticket === null ? null : toTicket(ticket),
     fence: fence === null ? null : toFence(fence),
@@ -59,12 +59,13 @@ function toTicket(fields: Fields): BootTicket {
   const nonce = fields.text("nonce");
   if (!NONCE.test(nonce)) fields.refuse("nonce", "must be 1 to 64 letters, digits, '.', '_', '-'");
   const initialCluster = fields.text("initialCluster");
+  // The list is parsed only to validate it. The ticket keeps the text.
   if (initialCluster !== "") parseInitialCluster(fields.nameOf("initialCluster"), initialCluster);
   else if (mode !== "forceNew") fields.refuse("initialCluster", "must name the members");
   return {
     mode,
     nonce,
-    incarnation: fields.count("incarnation"),
+    incarnation: fields.positiveInteger("incarnation"),
     clusterId: fields.id("clusterId"),
     initialCluster,
   };
@@ -72,7 +73,7 @@ function toTicket(fields: Fields): BootTicket {
 
 function toFence(fields: Fields): BootFence {
   return {
-    incarnation: fields.count("incarnation"),
+    incarnation: fields.positiveInteger("incarnation"),
     clusterId: fields.id("clusterId"),
     memberId: fields.id("memberId"),
   };
@@ -108,7 +109,7 @@ class Fields {
   }
 
   /** Returns the object that is nested in the field, or null if the field is null or absent. */
-  part(field: string): Fields | null {
+  nestedObject(field: string): Fields | null {
     const value = this.value(field) ?? null;
     return value === null ? null : new Fields(this.#path, field, value);
   }
@@ -118,7 +119,7 @@ class Fields {
     return typeof value === "string" ? value : this.refuse(field, "must be a string");
   }
 
-  count(field: string): number {
+  positiveInteger(field: string): number {
     const value = this.value(field);
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= 1) return value;
     return this.refuse(field, "must be a whole number from 1 on");

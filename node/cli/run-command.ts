@@ -1,4 +1,4 @@
-/** Runs the process as a command instead of a member. */
+/** Runs a command, such as `quorate ctl get`, in a process that is not a member. Handles signals, output, and the exit code. */
 import type { Writable } from "node:stream";
 import { QuorateError } from "../../src/base/errors.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
@@ -6,6 +6,7 @@ import { type CommandIo, ENDED_BY_SIGNAL, type RunCommand } from "./base/command
 import { endBySignal, type EndSignal, onEndSignal } from "../runtime/end-signals.ts";
 import { type Program, programOf } from "../runtime/program.ts";
 
+/** Loads the commands for each name under which the executable can be started. */
 const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
   quorate: async () => (await import("./commands.ts")).runCommand,
   etcd: async () => (await import("./commands.ts")).runCommand,
@@ -25,12 +26,12 @@ export async function main(args: readonly string[]): Promise<void> {
   // Deprecation warnings come from libraries. A user can do nothing about them.
   process.noDeprecation ||= true;
   const abort = new AbortController();
-  let received: { readonly signal: EndSignal; readonly at: number } | null = null;
+  let received: { readonly signal: EndSignal; readonly atMs: number } | null = null;
   onEndSignal((signal) => {
     if (received === null) {
-      received = { signal, at: performance.now() };
+      received = { signal, atMs: performance.now() };
       abort.abort(new QuorateError("cancelled", `ended by ${signal}`));
-    } else if (performance.now() - received.at > SAME_SIGNAL_MS) endBySignal(signal);
+    } else if (performance.now() - received.atMs > SAME_SIGNAL_MS) endBySignal(signal);
   });
   // The output may be closed early, as in `quorate … | head`.
   process.stdout.on("error", () => process.exit(EXIT_FAILURE));
@@ -47,6 +48,7 @@ export async function main(args: readonly string[]): Promise<void> {
   const code = await run(args, io);
   // The end of the process would discard output that a pipe has not accepted yet.
   await Promise.all([process.stdout, process.stderr].map(drained));
+  // An interrupted command can ask to end by the signal itself, now that it has cleaned up.
   if (code === ENDED_BY_SIGNAL) endBySignal(signalOf(received));
   else process.exit(code);
 }

@@ -1,6 +1,6 @@
 /**
- * Tracks the holder of each lease, which is the client that uses it, and explains why a lease has ended. Members tell each other
- * about their own clients with `LeaseNewsExchange`.
+ * Tracks the holder of each lease, which is the client that uses it, and explains why a lease has ended. Commands such as
+ * `quorate ctl lease history` show the result. Members tell each other about their own clients with `LeaseNewsExchange`.
  *
  * Every lease ends with a log entry that revokes it, even if it has expired. Only the member that proposed the entry explains the
  * end, because that member is the leader or knows the client that asked. A replayed entry is not explained again.
@@ -64,11 +64,13 @@ export class LeaseHolders {
     this.#news = new LeaseNewsExchange(context, this.outages);
   }
 
+  /** Returns the record of the call's connection, and creates it on first use. */
   connectionOf(call: ServerCall): ClientConnection {
     const known = this.#connections.get(call.remoteAddress);
     if (known !== undefined) return known;
     const { memberId } = this.#context.identity;
     const connection = new ClientConnection(memberId, call.remoteAddress, certificateName(call));
+    // If the call has ended, `onDisconnected` may have run already, and would never remove the entry.
     if (call.ended) connection.closedMs = performance.now();
     else setBounded(this.#connections, call.remoteAddress, connection);
     return connection;
@@ -89,11 +91,17 @@ export class LeaseHolders {
     this.#news.tell(lease);
   }
 
-  /** Called when a renewal has to wait. Notes that the client wants to keep the lease, even if the renewal then fails. */
+  /**
+   * Called when a renewal cannot be answered at once, for example because it must go to the leader. Notes that the client wants
+   * to keep the lease, even if the renewal then fails.
+   */
   onAttempt(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
-    // Only a lease whose holder is known, and has not tried to renew it before, needs the note.
-    if (lease === undefined || holderOf(lease)?.isKept !== false) return;
+    if (lease === undefined) return;
+    const holder = holderOf(lease);
+    // Only the first attempt of a known holder needs the note.
+    if (holder === null || holder.isKept) return;
+    // This call is the note: it replaces the lease's holder with one that is marked as having tried to renew.
     keptHolderOf(lease, connection, user);
     this.#news.tell(lease);
   }
@@ -108,6 +116,7 @@ export class LeaseHolders {
     this.#news.tell(lease);
   }
 
+  /** Called for a renewal that a peer with an older release has forwarded. Such a peer does not name the client. */
   onRenewedByOlderMember(id: bigint): void {
     this.onRenewed(id, UNKNOWN_CLIENT, "");
   }
@@ -130,6 +139,7 @@ export class LeaseHolders {
   /** Explains and records the end of a lease, if this member proposed the entry. Called before the entry revokes the lease. */
   onRevoking(id: bigint, origin: Origin, request: RequestId): void {
     const { machine, requestIds } = this.#context;
+    // While this cluster follows another one, its leases end because they have ended there.
     if (!requestIds.hasIssued(request) || machine.following.isActive) return;
     const revokerKey = `${id} ${origin.user}`;
     const revoker = this.#revokers.get(revokerKey);
@@ -138,31 +148,31 @@ export class LeaseHolders {
     if (lease === undefined) return;
     const info = leaseInfoOf(lease, NO_TIME_LEFT);
     const holder = holderOf(lease);
-    const isQueued = info.keys.some((key) => lockNameOf(toKey(key), id) !== null);
-    // A member proposes a revocation as its own only when the lease has expired.
+    const isInLockQueue = info.keys.some((key) => lockNameOf(toKey(key), id) !== null);
+    // `own` marks an entry that a member proposed for itself, not for a client. It revokes a lease that way only on expiry.
     const isExpired = origin.own;
-    const ending = {
+    const circumstances = {
       holder,
       ttlMs: lease.ttl * 1000,
       isExpired,
-      isQueued,
+      isQueued: isInLockQueue,
       nowMs: performance.now(),
     };
-    const { reason, blame } = judgeEnding(ending, this.outages);
+    const { reason, blame } = judgeEnding(circumstances, this.outages);
     const end = {
       lease: info,
       unixMs: Date.now(),
       reason,
       // The revision after the entry, which makes a new revision only if it deletes keys.
-      revision: machine.store.revision + Math.min(1, lease.keyCount),
+      revision: machine.store.revision + (lease.keyCount > 0 ? 1 : 0),
       revoker: isExpired
         ? null
         : clientInfoOf(revoker ?? UNKNOWN_CLIENT, origin.user || (revoker?.name ?? "")),
       faultyMember: blame?.member ?? 0n,
       outageMs: Math.round(blame?.outageMs ?? 0),
     };
-    const isForPeers = this.ended.record(end);
-    if (isForPeers) this.#news.tellEnd(end);
+    const peersNeedCopy = this.ended.record(end);
+    if (peersNeedCopy) this.#news.tellEnd(end);
   }
 
   onNews(peer: MemberId, news: LeaseNews): void {
@@ -209,6 +219,7 @@ function clientInfoOf({ member, address, closedMs }: ClientConnection, user: str
   return { member, address, user, closedUnixMs: unixMsOf(closedMs) };
 }
 
+/** Converts a time of `performance.now()` to milliseconds since 1970. Null becomes 0. */
 function unixMsOf(atMs: number | null): number {
   return atMs === null ? 0 : Math.round(Date.now() - (performance.now() - atMs));
 }

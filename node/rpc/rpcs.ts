@@ -49,8 +49,11 @@ const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
 /** As in etcd, a certificate is enough, even if its name belongs to no user. Health checks often use such a certificate. */
 const IDENTIFIED: Permission<unknown> = { needs: "any user or certificate", check: () => null };
 
-/** Declares a permission that the service checks itself, for each message or for each RPC that it calls. */
-function checkedLater(needs: string): Unchecked {
+/**
+ * Declares a permission that the router does not check. Either the service checks each message of its stream (Watch), or it calls
+ * other RPCs on behalf of the client, and those are checked (Lock, Election). `needs` is the text for the reference.
+ */
+function checkedByService(needs: string): Unchecked {
   return { needs, check: "none" };
 }
 
@@ -58,12 +61,13 @@ const READ_RANGE: Permission<RangeRequest> = {
   needs: "`read` on every key of the range",
   check: (authorizer, info, value) => authorizer.checkKeys(info, { kind: "range", value }),
 };
-const READ_ELECTION = checkedLater(
+const READ_ELECTION = checkedByService(
   "`read` on the keys that begin with the election's name and `/`",
 );
-const LEADER_KEY = checkedLater("`readwrite` on the leader's key");
+const READWRITE_LEADER_KEY = checkedByService("`readwrite` on the leader's key");
 
-const READ_LISTED = {
+/** Any user may call, and the handler leaves out what that user may not see. */
+const FILTERED_LISTING = {
   needs:
     "any user, who gets only what concerns keys that it may `read`, its own leases without keys, and only the addresses of its own clients",
   check: "user",
@@ -128,13 +132,15 @@ const RPCS: {
   },
   Election: {
     campaign: {
-      access: checkedLater("`readwrite` on the keys that begin with the election's name and `/`"),
+      access: checkedByService(
+        "`readwrite` on the keys that begin with the election's name and `/`",
+      ),
       compose: election.campaign,
     },
-    proclaim: { access: LEADER_KEY, compose: election.proclaim },
+    proclaim: { access: READWRITE_LEADER_KEY, compose: election.proclaim },
     leader: { access: READ_ELECTION, compose: election.leader },
     observe: { access: READ_ELECTION, open: (_, call, { local }) => openObserve(local, call) },
-    resign: { access: LEADER_KEY, compose: election.resign },
+    resign: { access: READWRITE_LEADER_KEY, compose: election.resign },
   },
   Events: {
     list: {
@@ -170,25 +176,25 @@ const RPCS: {
   },
   Holders: {
     listLeases: {
-      access: READ_LISTED,
+      access: FILTERED_LISTING,
       learner: "served",
       diagnostic: true,
       handle: holders.listLeases,
     },
     listEndedLeases: {
-      access: READ_LISTED,
+      access: FILTERED_LISTING,
       learner: "served",
       diagnostic: true,
       handle: holders.listEndedLeases,
     },
     listLocks: {
-      access: READ_LISTED,
+      access: FILTERED_LISTING,
       learner: "served",
       diagnostic: true,
       handle: holders.listLocks,
     },
     listWatchers: {
-      access: READ_LISTED,
+      access: FILTERED_LISTING,
       learner: "served",
       diagnostic: true,
       handle: holders.listWatchers,
@@ -233,7 +239,9 @@ const RPCS: {
     },
     leaseRevoke: { proposes: "leaseRevoke", handle: lease.revoke },
     leaseKeepAlive: {
-      access: checkedLater(`${IDENTIFIED.needs}, with \`write\` on all keys attached to the lease`),
+      access: checkedByService(
+        `${IDENTIFIED.needs}, with \`write\` on all keys attached to the lease`,
+      ),
       moves: lease.openKeepAlive,
     },
     leaseTimeToLive: {
@@ -256,10 +264,10 @@ const RPCS: {
   },
   Lock: {
     lock: {
-      access: checkedLater("`readwrite` on the keys that begin with the lock's name and `/`"),
+      access: checkedByService("`readwrite` on the keys that begin with the lock's name and `/`"),
       compose: lock.lock,
     },
-    unlock: { access: checkedLater("`write` on the lock's key"), compose: lock.unlock },
+    unlock: { access: checkedByService("`write` on the lock's key"), compose: lock.unlock },
   },
   Log: {
     read: { access: ROOT_ONLY, learner: "served", diagnostic: true, open: openLog },
@@ -319,7 +327,7 @@ const RPCS: {
   },
   Watch: {
     watch: {
-      access: checkedLater("`read` on every key watched"),
+      access: checkedByService("`read` on every key watched"),
       withoutQuorum: true,
       moves: openWatch,
     },
@@ -346,7 +354,8 @@ const PORTABLE_SERVICES: ReadonlySet<string> = new Set<keyof Services>([
 export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(RPCS).flatMap(
   ([service, rows]) =>
     Object.entries(SERVICES[service as keyof Services]).map(([name, spec]) => {
-      // `npm run generate` gets here with a new RPC before the compiler does.
+      // The type of `RPCS` already demands every row. But after an RPC is added to the schema, `npm run generate` runs this code
+      // without a type check, and should say what is missing.
       const row = assertDefined(rows[name], `${service}.${name} needs a row in node/rpc/rpcs.ts`);
       const isPortable = PORTABLE_SERVICES.has(service) && (row as AnyRow).diagnostic !== true;
       return { spec, row, isPortable } as Rpc;

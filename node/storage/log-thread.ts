@@ -37,6 +37,7 @@ export interface ThreadWrite {
 }
 
 export class LogThread {
+  /** The slots: seven integers (`#control`), and then two floats for the file offset and the duration (`#floats`). */
   readonly #memory = new SharedArrayBuffer(CONTROL_SIZE);
   readonly #control = new Int32Array(this.#memory, 0, 7);
   readonly #floats = new Float64Array(this.#memory, FLOATS_BYTE, 2);
@@ -49,9 +50,8 @@ export class LogThread {
   /** A buffer to which writes from other memory are copied. */
   #copy: Uint8Array = new Uint8Array(new SharedArrayBuffer(0));
   #copyNumber = 0;
-  /** How many buffers have been posted to the thread so far. */
-  #buffers = 0;
-  #requests = 0;
+  #lastBufferNumber = 0;
+  #lastRequestNumber = 0;
 
   /** `spins` is how often the thread polls for the next request before it sleeps. */
   constructor(batch: SharedArrayBuffer, spins: number) {
@@ -61,7 +61,8 @@ export class LogThread {
     this.#worker = new Worker(script, { workerData, name: "quorate-log", execArgv: [] });
     // The thread's first message says that it is ready. The event "online" comes too early, before the script is loaded.
     this.#worker.once("message", () => (this.#isReady = true));
-    // The thread ends only on request. If it dies, pending writes must fail.
+    // Normally the thread ends only on request. If it crashes, the listener for "error" keeps the error from ending the process,
+    // and "exit" follows, which fails the pending write.
     this.#worker.on("error", () => this.#worker.unref());
     this.#worker.on("exit", () => this.#onLost());
     this.#batch = batch;
@@ -76,7 +77,7 @@ export class LogThread {
   /** Shares `batch` with the thread, so that writes from it need no copy. */
   use(batch: SharedArrayBuffer): void {
     this.#batch = batch;
-    this.#batchNumber = this.#post(batch, BATCH_ROLE);
+    this.#batchNumber = this.#shareBuffer(batch, BATCH_ROLE);
   }
 
   /** Writes durably, one request at a time. */
@@ -90,7 +91,7 @@ export class LogThread {
       if (bytes.length > this.#copy.length) {
         const memory = new SharedArrayBuffer(bytes.length);
         this.#copy = new Uint8Array(memory);
-        this.#copyNumber = this.#post(memory, COPY_ROLE);
+        this.#copyNumber = this.#shareBuffer(memory, COPY_ROLE);
       }
       this.#copy.set(bytes);
       control[BUFFER] = this.#copyNumber;
@@ -99,11 +100,12 @@ export class LogThread {
     control[FD] = fd;
     control[SIZE] = bytes.length;
     this.#floats[OFFSET] = offset;
-    const before = this.#requests;
-    this.#request();
+    const previousRequest = this.#lastRequestNumber;
+    this.#sendRequest();
     // Waits in a loop, because the notification of the previous write can arrive this late. That happens if the thread lost the
     // CPU right after it stored that write's result.
-    while (Atomics.load(control, DONE) === before) await untilChanged(control, DONE, before);
+    while (Atomics.load(control, DONE) === previousRequest)
+      await untilChanged(control, DONE, previousRequest);
     return { errno: control[ERRNO] ?? 0, tookMs: this.#floats[TOOK_MS] ?? 0 };
   }
 
@@ -112,7 +114,7 @@ export class LogThread {
     this.#hasEnded = true;
     const ended = new Promise((settle) => this.#worker.once("exit", settle));
     this.#control[FD] = STOP;
-    this.#request();
+    this.#sendRequest();
     await ended;
   }
 
@@ -121,23 +123,23 @@ export class LogThread {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#control[ERRNO] = EIO;
-    Atomics.store(this.#control, DONE, this.#requests);
+    Atomics.store(this.#control, DONE, this.#lastRequestNumber);
     Atomics.notify(this.#control, DONE);
   }
 
   /** Shares a buffer with the thread, and returns its number. */
-  #post(memory: SharedArrayBuffer, role: 0 | 1): number {
-    this.#buffers += 1;
-    const message: BufferMessage = { number: this.#buffers, role, memory };
+  #shareBuffer(memory: SharedArrayBuffer, role: 0 | 1): number {
+    this.#lastBufferNumber += 1;
+    const message: BufferMessage = { number: this.#lastBufferNumber, role, memory };
     this.#worker.postMessage(message);
-    return this.#buffers;
+    return this.#lastBufferNumber;
   }
 
   /** Sends the request in `#control` to the thread. */
-  #request(): void {
+  #sendRequest(): void {
     // Wraps after 2^31 requests, as the slots do. Only equality matters.
-    this.#requests = (this.#requests + 1) | 0;
-    Atomics.store(this.#control, REQUEST, this.#requests);
+    this.#lastRequestNumber = (this.#lastRequestNumber + 1) | 0;
+    Atomics.store(this.#control, REQUEST, this.#lastRequestNumber);
     Atomics.notify(this.#control, REQUEST);
   }
 }

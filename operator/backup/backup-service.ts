@@ -4,7 +4,11 @@
  *
  * - The check (`check`, `checked`) verifies the snapshot before the members stop.
  * - The restore itself (`start`, `progress`) writes the data to the first member's volume.
- * - The relay (`relay`, `relayed`) serves the files of a backup claim to the other two, if their nodes cannot mount the claim.
+ * - The relay (`relay`, `relayed`) serves the files of a backup claim (a PersistentVolumeClaim that holds backups) to the other
+ *   two, if their nodes cannot mount the claim.
+ *
+ * In these methods, `source` is what the user has asked to restore, such as the name of a backup. `origin` is where that data is
+ * stored, or null if it has not been looked up yet. `BackupPort` documents the results.
  */
 import { randomBytes } from "node:crypto";
 import { spaceShortage } from "../../src/backup/transfer/space.ts";
@@ -49,11 +53,11 @@ const DEADLINE_SECONDS = 6 * 3_600;
 
 export class BackupService implements BackupPort {
   readonly #kube: KubeApi;
-  readonly #ask: AskArchive;
+  readonly #askArchive: AskArchive;
 
   constructor(kube: KubeApi, ask: AskArchive = askArchive) {
     this.#kube = kube;
-    this.#ask = ask;
+    this.#askArchive = ask;
   }
 
   /** Reads the progress of the restore Job. If there is no Job, the result says where the snapshot is, for use with `start`. */
@@ -65,11 +69,12 @@ export class BackupService implements BackupPort {
   ): Promise<RestoreProgress> {
     const outcome = await readRestore(this.#kube, job, now);
     if (outcome.kind === "failed") {
+      // `harmless` means that the old data is certainly untouched, and `lasting` that a retry cannot help.
       const { reason } = outcome;
       return { ...outcome, harmless: leavesDataAlone(reason), lasting: isPermanent(reason) };
     }
     if (outcome.kind !== "absent") return outcome;
-    return { kind: "absent", source: await this.#find(job, source, origin) };
+    return { kind: "absent", source: await this.#locateSnapshot(job, source, origin) };
   }
 
   async start(request: RestoreRequest): Promise<void> {
@@ -91,7 +96,7 @@ export class BackupService implements BackupPort {
       const message = spaceShortage((await freeBytes()) ?? Infinity, check.sizeBytes);
       if (message !== null) return { kind: "failed", message };
     }
-    return check ?? { kind: "absent", source: await this.#find(job, source, origin) };
+    return check ?? { kind: "absent", source: await this.#locateSnapshot(job, source, origin) };
   }
 
   async check(request: CheckRequest): Promise<void> {
@@ -104,7 +109,7 @@ export class BackupService implements BackupPort {
     const seen = await readJob(this.#kube, job);
     if (seen === null) return { kind: "absent" };
     const outcome = jobOutcome(seen.job, seen.pods, now);
-    // The program rejects the command if its image is from an earlier release, which has no relay.
+    // If the Job's image is from an earlier release, its `quorate-operator` has no command `relay`, and fails with a usage error.
     if (outcome.kind === "failed" && /unknown (command|flag|option)/i.test(outcome.message))
       return { kind: "unsupported" };
     if (outcome.kind !== "running") return { kind: "ended" };
@@ -120,16 +125,16 @@ export class BackupService implements BackupPort {
     const image = { image: request.image, ...pullSettingsOf(pull) };
     // The relay serves the claim's files first to the check and then to the restore, so it gets the time for both.
     const wanted = buildRelayJob({ ...request, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
+    // If only one node can mount the claim, and a pod is using it, a new Job must run on that pod's node.
+    const existingJob = await kube.get<Job>(JOB, ref);
     const job =
-      (await kube.get<Job>(JOB, ref)) ??
-      (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
+      existingJob ?? (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
     // Existing objects are never updated, since a pod may already have read the relay's random key from the Secret.
     for (const { resource, object } of buildRelayObjects(job, randomBytes(32), hasNetworkPolicy))
       if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);
   }
 
-  /** Looks up the snapshot that `source` names, unless the caller already has its location in `origin`. */
-  async #find(
+  async #locateSnapshot(
     { namespace }: ObjectRef,
     source: RestoreSource,
     origin: SnapshotLocation | null,
@@ -138,6 +143,7 @@ export class BackupService implements BackupPort {
     return await findSnapshot(this.#kube, namespace ?? "", source);
   }
 
+  /** `awakeSince` is when the cluster last woke from hibernation (zero replicas), during which it cannot be backed up. */
   async health(
     cluster: ObjectRef,
     backups: readonly QuorateBackup[],
@@ -154,7 +160,7 @@ export class BackupService implements BackupPort {
   }
 
   async archive(cluster: QuorateCluster, now: number): Promise<ArchiveState | null> {
-    const facts = await observeArchive(this.#kube, this.#ask, cluster, now);
+    const facts = await observeArchive(this.#kube, this.#askArchive, cluster, now);
     return facts === null ? null : archiveState(facts);
   }
 

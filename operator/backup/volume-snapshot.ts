@@ -1,4 +1,6 @@
-/** Builds and inspects VolumeSnapshots, which are copies of volumes that the storage system makes. Pure. */
+/**
+ * Builds and inspects VolumeSnapshots, for backups in which the storage system copies a member's volume. The functions are pure.
+ */
 import type { DefaultedBackupSpec, QuorateBackup } from "../api/gen/types.ts";
 import { quantityOf } from "../api/quantity.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
@@ -24,12 +26,13 @@ export interface VolumeSnapshot extends KubeObject {
   };
 }
 
+/** The message for a Kubernetes API server that does not serve the resource VolumeSnapshot. */
 export const NOT_SERVED =
   "this Kubernetes cluster does not support VolumeSnapshots: install the snapshot controller and its CustomResourceDefinitions (snapshot.storage.k8s.io/v1), or use a file in a store";
 
 /**
- * Returns the VolumeSnapshot for a backup. The QuorateBackup owns the VolumeSnapshot until the backup is complete, so Kubernetes
- * deletes both together.
+ * Returns the VolumeSnapshot for a backup. The QuorateBackup is its owner, so Kubernetes deletes both together. With the deletion
+ * policy Retain, the operator removes the owner reference just before it marks the backup as complete.
  */
 export function buildVolumeSnapshot(
   { metadata }: QuorateBackup,
@@ -56,6 +59,10 @@ export function buildVolumeSnapshot(
   };
 }
 
+/**
+ * Whether the snapshot was made for this backup, and not for another one of the same name. `storedUid` is the UID that the backup
+ * had at that time. It differs from `metadata.uid` if the QuorateBackup has since been restored from a copy.
+ */
 export function isOf({ metadata }: VolumeSnapshot, backup: QuorateBackup): boolean {
   return metadata.annotations?.[BACKUP_UID] === storedUid(backup);
 }

@@ -14,31 +14,32 @@ import { ROOT, say, typed } from "./programs.ts";
 import type { Deployment } from "./progress.ts";
 
 /** The keys of the labels and annotations with which Flux and Argo CD track their objects. */
-const OF_GITOPS = /\.toolkit\.fluxcd\.io\/|^argocd\.argoproj\.io\//;
+const GITOPS_KEY = /\.toolkit\.fluxcd\.io\/|^argocd\.argoproj\.io\//;
 
-type Commands = Pick<Kubectl, "name" | "command">;
+type CommandBuilder = Pick<Kubectl, "name" | "command">;
 
 /**
  * Returns the upgrade instructions for each operator. The oldest operator comes first, because it owns the CRDs that
  * the others need.
  */
 export function describeOperatorUpgrades(
-  kubectl: Commands,
+  kubectl: CommandBuilder,
   operators: readonly Deployment[],
   image: Image,
 ): string[] {
   const created = ({ metadata }: Deployment): string => metadata.creationTimestamp ?? "";
-  const handOver = `it the chart or manifest of this checkout, and the image ${image.name}.`;
+  // Completes the sentence "Give ..." in both messages below, where "it" is the tool that manages the operator.
+  const whatToGive = `it the chart or manifest of this checkout, and the image ${image.name}.`;
   return operators
     .toSorted((a, b) => created(a).localeCompare(created(b)))
     .map((operator) => {
       const commands = operatorCommands(kubectl, operator, image);
       if (commands === null)
-        return `\nAnother tool manages the ${nameOf(operator)}. Give ${handOver}`;
+        return `\nAnother tool manages the ${nameOf(operator)}. Give ${whatToGive}`;
       const purpose = `To upgrade the ${nameOf(operator)}, which restarts no member:`;
       // The warning is needed because GitOps cannot always be detected: Argo CD can also track objects by a label that any other
       // tool may set.
-      return `${offer(purpose, commands)}\n\nIf a GitOps tool manages the operator, do not run this. Give ${handOver}`;
+      return `${formatCommands(purpose, commands)}\n\nIf a GitOps tool manages the operator, do not run this. Give ${whatToGive}`;
     });
 }
 
@@ -47,12 +48,12 @@ export function describeOperatorUpgrades(
  * another tool manages the operator.
  */
 function operatorCommands(
-  kubectl: Commands,
+  kubectl: CommandBuilder,
   { metadata }: Deployment,
   image: Image,
 ): string[] | null {
   const { name, namespace, annotations = {}, labels = {} } = metadata;
-  if (Object.keys({ ...annotations, ...labels }).some((key) => OF_GITOPS.test(key))) return null;
+  if (Object.keys({ ...annotations, ...labels }).some((key) => GITOPS_KEY.test(key))) return null;
   const release = annotations["meta.helm.sh/release-name"];
   if (release !== undefined) {
     const where = [`--kube-context=${kubectl.name}`, `--namespace=${namespace}`];
@@ -84,14 +85,14 @@ export function offerMemberUpgrades(kubectl: Kubectl, image: Image): void {
  * that cluster gets an explanation instead of a command.
  */
 export function describeMemberUpgrades(
-  kubectl: Commands,
+  kubectl: CommandBuilder,
   clusters: readonly QuorateCluster[],
-  { name, repository, tag }: Image,
+  { name: newImage, repository, tag }: Image,
 ): string[] {
   const commands: string[] = [];
   const explanations: string[] = [];
   for (const { metadata, status } of clusters) {
-    if (status?.image === undefined || status.image === name) continue;
+    if (status?.image === undefined || status.image === newImage) continue;
     // Without a running member, the status has no version, so the image's tag is used.
     const version = status.version ?? status.image.slice(repositoryOf(status.image).length + 1);
     if (skipsMinor(version, tag)) {
@@ -113,9 +114,11 @@ export function describeMemberUpgrades(
   }
   const purpose =
     "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):";
-  return commands.length === 0 ? explanations : [offer(purpose, commands), ...explanations];
+  return commands.length === 0
+    ? explanations
+    : [formatCommands(purpose, commands), ...explanations];
 }
 
-function offer(purpose: string, commands: readonly string[]): string {
+function formatCommands(purpose: string, commands: readonly string[]): string {
   return `\n${purpose}\n\n${commands.map((command) => `  ${command}`).join("\n")}`;
 }

@@ -14,7 +14,13 @@ import { QuorateError } from "../base/errors.ts";
 import type { BucketWriter } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { nameOf, ROOT } from "./names.ts";
-import { isValidRange, mergeGrants, type Grants, type Permission } from "./permission.ts";
+import {
+  isValidRange,
+  mergeGrants,
+  PermissionType,
+  type Grants,
+  type Permission,
+} from "./permission.ts";
 import type { RoleCodec } from "./role-record.ts";
 import { Roles } from "./roles.ts";
 import { SimpleTokens } from "./token.ts";
@@ -47,7 +53,7 @@ const REVISION_KEY = Buffer.from("authRevision");
 const FIRST_REVISION = 1;
 /** Reading and writing all keys, which is the permission that clients see for the role root. */
 const EVERYTHING: Permission = {
-  permType: 2,
+  permType: PermissionType.readWrite,
   key: Buffer.alloc(0),
   rangeEnd: Buffer.from([0]),
 };
@@ -79,7 +85,7 @@ export class Auth {
     return this.#enabled;
   }
 
-  /** The number of changes of users, roles and permissions, plus one. */
+  /** Starts at 1, and increases when users, roles, or permissions change, and when authentication is disabled. */
   get revision(): number {
     return this.#revision;
   }
@@ -208,7 +214,7 @@ export class Auth {
     return name === ROOT ? [EVERYTHING] : role.keyPermission;
   }
 
-  /** Replaces all users, roles and settings. All tokens end. */
+  /** Replaces all users, roles, and settings with those of the etcd that this cluster follows. All tokens end. */
   replace(rows: AuthRows): void {
     this.users.replace(rows.users);
     this.roles.replace(rows.roles);
@@ -224,13 +230,13 @@ export class Auth {
   }
 
   /**
-   * Copies the tokens of `before`, except those of users whose password has changed. A member calls this when it replaces its
-   * store with a snapshot, which contains no tokens.
+   * Copies the tokens of `previous`, except those of users that were deleted or whose password has changed. A member calls this
+   * when it replaces its store with a snapshot, which contains no tokens.
    */
-  inheritTokens(before: Auth): void {
+  inheritTokens(previous: Auth): void {
     if (!this.#enabled) return;
-    this.tokens.inherit(before.tokens, (name) =>
-      sameCredential(before.users.get(name), this.users.get(name)),
+    this.tokens.inherit(previous.tokens, (name) =>
+      haveSamePassword(previous.users.get(name), this.users.get(name)),
     );
   }
 
@@ -264,6 +270,6 @@ export class Auth {
   }
 }
 
-function sameCredential(before: User | null, now: User | null): boolean {
-  return before !== null && now !== null && Buffer.compare(before.password, now.password) === 0;
+function haveSamePassword(a: User | null, b: User | null): boolean {
+  return a !== null && b !== null && Buffer.compare(a.password, b.password) === 0;
 }

@@ -1,4 +1,7 @@
-/** Roles. They are stored in etcd's format, authpb.Role by name. */
+/**
+ * Keeps the roles in memory for `Auth` (auth.ts), which validates each change first. Every change is also written to the store,
+ * in etcd's format: the key is the role's name, and the value is an authpb.Role.
+ */
 import { compareBytes, equalBytes, copyBytes } from "../base/bytes.ts";
 import type { BucketWriter } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -10,7 +13,10 @@ export class Roles {
   readonly #writer: BucketWriter;
   readonly #codec: RoleCodec;
   readonly #byName = new Map<string, Role>();
-  /** Records of the roles whose permissions have changed since the start. */
+  /**
+   * The encoded form of each role whose permissions this process has changed. The next change patches these bytes, which is
+   * faster than encoding the whole role again.
+   */
   readonly #records = new Map<string, RoleRecord>();
 
   constructor(writer: BucketWriter, codec: RoleCodec) {
@@ -54,38 +60,43 @@ export class Roles {
     this.#writer.delete(Bucket.roles, nameBytes(name));
   }
 
-  /** Grants a permission. It replaces the role's permission on the same range, if there is one. */
+  /** Grants a permission, which replaces any on the same range. `role` is the result of `get(name)`, here and in `revoke`. */
   grant(name: string, role: Role, permission: Permission): void {
     const { permType, key, rangeEnd } = permission;
     const added = { permType, key: copyBytes(key), rangeEnd: copyBytes(rangeEnd) };
-    this.#replace(name, role, permission, [added]);
+    this.#replacePermission(name, role, permission, [added]);
   }
 
   /** Removes the role's permission on exactly this range. Returns false if there is none. */
   revoke(name: string, role: Role, key: Uint8Array, rangeEnd: Uint8Array): boolean {
-    return this.#replace(name, role, { key, rangeEnd }, []);
+    return this.#replacePermission(name, role, { key, rangeEnd }, []);
   }
 
   /**
    * Removes the role's permission on `range`, and inserts `added` after the remaining permissions with that key. All of `added`
    * must have the same key as `range`. Returns whether a permission was removed.
    */
-  #replace(name: string, role: Role, range: KeyRange, added: readonly Permission[]): boolean {
+  #replacePermission(
+    name: string,
+    role: Role,
+    range: KeyRange,
+    added: readonly Permission[],
+  ): boolean {
     const { keyPermission } = role;
     // The permissions are sorted by key, and those in [from, end) have the key of `range`.
-    const from = firstAt(keyPermission, (order) => order >= 0, range.key);
-    const end = firstAt(keyPermission, (order) => order > 0, range.key);
-    const others = keyPermission.slice(from, end).filter((each) => !hasRange(each, range));
-    const removes = others.length < end - from;
-    if (!removes && added.length === 0) return false;
+    const from = findFirst(keyPermission, ({ key }) => compareBytes(key, range.key) >= 0);
+    const end = findFirst(keyPermission, ({ key }) => compareBytes(key, range.key) > 0);
+    const remaining = keyPermission.slice(from, end).filter((each) => !hasRange(each, range));
+    const hadPermission = remaining.length < end - from;
+    if (!hadPermission && added.length === 0) return false;
     const record = this.#records.get(name) ?? new RoleRecord(this.#codec, role);
-    const replacements = [...others, ...added];
+    const replacements = [...remaining, ...added];
     record.replace(from, end, replacements);
     this.#records.set(name, record);
     const changed = keyPermission.toSpliced(from, end - from, ...replacements);
     this.#byName.set(name, { name: role.name, keyPermission: changed });
     this.#writer.put(Bucket.roles, nameBytes(name), record.bytes);
-    return removes;
+    return hadPermission;
   }
 }
 
@@ -95,17 +106,13 @@ function byKey(a: Permission, b: Permission): number {
   return compareBytes(a.key, b.key);
 }
 
-/** Binary search: returns the first position for which `isThere(compareBytes(its key, key))` holds, or else the length. */
-function firstAt(
-  sorted: readonly Permission[],
-  isThere: (order: number) => boolean,
-  key: Uint8Array,
-): number {
+/** Returns the position of the first match by binary search, or else the length. All matches must be at the end of `sorted`. */
+function findFirst(sorted: readonly Permission[], matches: (each: Permission) => boolean): number {
   let low = 0;
   let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (isThere(compareBytes((sorted[middle] as Permission).key, key))) high = middle;
+    if (matches(sorted[middle] as Permission)) high = middle;
     else low = middle + 1;
   }
   return low;

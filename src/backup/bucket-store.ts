@@ -38,6 +38,7 @@ const DISCARD_MS = 10_000;
 /** A listing fails after this many pages in a row without a new object. Stores send some while they skip deleted objects. */
 const EMPTY_PAGES_MAX = 1_000;
 
+/** A request of the driver. It gets the signal of one attempt, which also aborts when that attempt misses a deadline. */
 type Work<T> = (signal: AbortSignal) => Promise<T>;
 
 export class BucketStore implements ObjectStore {
@@ -55,7 +56,9 @@ export class BucketStore implements ObjectStore {
 
   async probe(signal: AbortSignal, prefix = ""): Promise<void> {
     // A listing is used instead of HEAD, because only the body of a response tells wrong credentials from missing permissions.
-    await this.#call(null, signal, (abort) => this.#driver.list({ prefix, objectsMax: 1 }, abort));
+    await this.#requestWithRetries(null, signal, (attemptSignal) =>
+      this.#driver.list({ prefix, objectsMax: 1 }, attemptSignal),
+    );
   }
 
   async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
@@ -65,22 +68,29 @@ export class BucketStore implements ObjectStore {
       throw new StoreError("conflict", `${this.uri(key)} exists and belongs to another backup`);
     const writeId = randomUUID();
     const upload = this.#driver.upload(key, { owner, writeId });
+    // The generator yields the full parts. Its return value is the last part, which is shorter and may be empty.
     const parts = partsOf(body);
     try {
       let next = await untilAborted(signal, () => parts.next());
       while (next.done !== true) {
         // The source fills the next part while this one is sent.
-        const [part, pending] = [next.value, parts.next()];
+        const part = next.value;
+        const pending = parts.next();
         pending.catch(() => {}); // thrown when it is awaited
-        await this.#call(key, signal, (abort) => upload.add(part, abort));
+        await this.#requestWithRetries(key, signal, (attemptSignal) =>
+          upload.add(part, attemptSignal),
+        );
         next = await untilAborted(signal, () => pending);
       }
       const last = next.value;
-      await this.#finish(key, writeId, signal, (abort) => upload.finish(last, abort));
+      await this.#finishUpload(key, writeId, signal, (attemptSignal) =>
+        upload.finish(last, attemptSignal),
+      );
       return last.offset + last.bytes.length;
     } catch (thrown) {
-      const discard: Work<void> = async (abort) => await upload.discard?.(abort);
-      await this.#once(key, AbortSignal.timeout(DISCARD_MS), discard).catch(() => {});
+      const discard: Work<void> = async (attemptSignal) => await upload.discard?.(attemptSignal);
+      await this.#requestOnce(key, AbortSignal.timeout(DISCARD_MS), discard).catch(() => {});
+      // An abort while waiting for the source arrives as the signal's bare reason, and still has to become a `StoreError`.
       throw signal.aborted && thrown === signal.reason
         ? this.#driver.explain(thrown, key, signal)
         : thrown;
@@ -94,18 +104,18 @@ export class BucketStore implements ObjectStore {
    * Completes an upload. After a failure, `writeId` shows whether the object was written and only the response was lost. The
    * store would reject a second attempt in that case, because the upload is gone or the object is immutable.
    */
-  async #finish(
+  async #finishUpload(
     key: string,
     writeId: string,
     signal: AbortSignal,
     finish: Work<void>,
   ): Promise<void> {
-    const head: Work<StoredObject> = (abort) => this.#driver.head(key, abort);
+    const head: Work<StoredObject> = (attemptSignal) => this.#driver.head(key, attemptSignal);
     await this.#retry(signal, async () => {
       try {
-        await this.#once(key, signal, finish);
+        await this.#requestOnce(key, signal, finish);
       } catch (thrown) {
-        const found = await this.#once(key, signal, head).catch(() => null);
+        const found = await this.#requestOnce(key, signal, head).catch(() => null);
         if (found?.writeId !== writeId) throw thrown;
       }
     });
@@ -119,7 +129,9 @@ export class BucketStore implements ObjectStore {
       const { offset } = progress;
       const attempt = new Attempt(this.#limits, signal);
       try {
-        const download = await attempt.wait((abort) => this.#driver.read(key, offset, abort));
+        const download = await attempt.wait((attemptSignal) =>
+          this.#driver.read(key, offset, attemptSignal),
+        );
         download.body.on("error", () => {}); // the attempt reports it
         const chunks = chunksOf(download.body, (next) => attempt.wait(next));
         yield* progress.continueWith(download, chunks);
@@ -129,12 +141,13 @@ export class BucketStore implements ObjectStore {
         const error = this.#driver.explain(thrown, key, signal);
         // A connection that breaks after the last byte does no harm.
         if (progress.isComplete && error.kind === "unreachable") break;
+        // An attempt that delivered bytes starts the count of failures again.
         if (progress.offset > offset) failures = 1;
         // If the read cannot resume, use up the attempts, so that the error is thrown.
         if (!progress.isResumable) failures = this.#limits.attempts;
         await this.#pauseOrThrow(error, failures, signal);
       } finally {
-        // This block also runs when the caller stops reading.
+        // Only a complete read leaves its connection open for reuse. This block also runs when the caller stops reading.
         if (progress.isComplete) attempt.finish();
         else attempt.abandon();
       }
@@ -144,39 +157,45 @@ export class BucketStore implements ObjectStore {
 
   async head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
     checkKey(key);
-    const head: Work<ObjectInfo> = async (abort) => {
-      const { bytes, owner, modifiedMs } = await this.#driver.head(key, abort);
+    const head: Work<ObjectInfo> = async (attemptSignal) => {
+      const { bytes, owner, modifiedMs } = await this.#driver.head(key, attemptSignal);
       return { key, bytes, owner, modifiedMs };
     };
-    return await this.#call(key, signal, head).catch(nullIfNotFound);
+    return await this.#requestWithRetries(key, signal, head).catch(nullIfNotFound);
   }
 
   async *list(prefix: string, signal: AbortSignal): AsyncGenerator<ObjectInfo, void, undefined> {
-    const [keys, tokens] = [new Set<string>(), new Set<string>()];
+    // These guard against a store that repeats objects, or whose pages go in a circle.
+    const seenKeys = new Set<string>();
+    const seenTokens = new Set<string>();
     let position: { readonly token?: string } = {};
     for (let emptyPages = 0; ; emptyPages++) {
       const query = { prefix, ...position };
-      const page = await this.#call(null, signal, (abort) => this.#driver.list(query, abort));
+      const page = await this.#requestWithRetries(null, signal, (attemptSignal) =>
+        this.#driver.list(query, attemptSignal),
+      );
       for (const object of page.objects) {
-        if (keys.has(object.key)) continue;
-        keys.add(object.key);
+        if (seenKeys.has(object.key)) continue;
+        seenKeys.add(object.key);
         emptyPages = 0;
         yield object;
       }
       if (page.next === null) return;
-      if (tokens.has(page.next) || emptyPages >= EMPTY_PAGES_MAX)
+      if (seenTokens.has(page.next) || emptyPages >= EMPTY_PAGES_MAX)
         throw new StoreError(
           "failed",
-          `${this.uri(prefix)}: the listing is incomplete: the store's pages do not advance after ${keys.size} objects`,
+          `${this.uri(prefix)}: the listing is incomplete: the store's pages do not advance after ${seenKeys.size} objects`,
         );
-      tokens.add(page.next);
+      seenTokens.add(page.next);
       position = { token: page.next };
     }
   }
 
   async delete(key: string, signal: AbortSignal): Promise<void> {
     checkKey(key);
-    await this.#call(key, signal, (abort) => this.#driver.delete(key, abort));
+    await this.#requestWithRetries(key, signal, (attemptSignal) =>
+      this.#driver.delete(key, attemptSignal),
+    );
   }
 
   close(): void {
@@ -184,11 +203,11 @@ export class BucketStore implements ObjectStore {
   }
 
   /** Runs a request with deadlines and retries. `key` is null if the request concerns the whole bucket. */
-  async #call<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
-    return await this.#retry(signal, () => this.#once(key, signal, work));
+  async #requestWithRetries<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
+    return await this.#retry(signal, () => this.#requestOnce(key, signal, work));
   }
 
-  async #once<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
+  async #requestOnce<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
     const attempt = new Attempt(this.#limits, signal);
     try {
       return await attempt.wait(work);
@@ -260,7 +279,9 @@ class ReadProgress {
     chunks: AsyncIterable<Uint8Array>,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     // The range looks like `bytes 100-199/200`. A store or proxy that ignores the requested range sends the whole object instead.
-    const [, start = 0, total = contentLength] = /(\d+)-\d+\/(\d+)/.exec(contentRange) ?? [];
+    const range = /(\d+)-\d+\/(\d+)/.exec(contentRange);
+    const start = range?.[1] ?? 0;
+    const total = range?.[2] ?? contentLength;
     if (this.offset === 0) {
       [this.#version, this.#checksum] = [version, checksum];
       this.#totalBytes = total === undefined ? undefined : Number(total);
@@ -272,6 +293,7 @@ class ReadProgress {
     if (chunkOffset > this.offset)
       throw new StoreError("failed", `${this.#uri}: byte ${this.offset} is not in ${contentRange}`);
     for await (const chunk of chunks) {
+      // Skips the bytes that the caller already has, which may be the whole chunk.
       const fresh = chunk.subarray(this.offset - chunkOffset);
       chunkOffset += chunk.length;
       this.offset += fresh.length;

@@ -46,19 +46,20 @@ export type GcsCredentials =
 
 export const GOOGLE_EXCHANGE = "https://sts.googleapis.com/v1/token";
 /** The names under which an object's metadata records the backup that owns the object, and the `put` call that wrote it. */
-const OWNER = "quorate-backup";
-const WRITE_ID = "quorate-write";
-const NO_IDENTITY =
+const OWNER_KEY = "quorate-backup";
+const WRITE_ID_KEY = "quorate-write";
+const NO_IDENTITY_ADVICE =
   "outside of GKE, the store needs workloadIdentityProvider or credentialsSecretRef";
-const ROLE = "the identity needs the role Storage Object User for the bucket";
-const KINDS: ErrorKinds = {
+const MISSING_ROLE_ADVICE = "the identity needs the role Storage Object User for the bucket";
+/** The kinds of `StoreError` for the reasons that Google gives in error responses. */
+const KINDS_BY_REASON: ErrorKinds = {
   objectUnderActiveHold: "immutable",
   retentionPolicyNotMet: "immutable",
 };
 /** Matches a URL, to remove its query from messages. With its query, the URL of an upload accepts data without credentials. */
-const ADDRESS = /(https?:\/\/[^\s?"]+)\?[^\s"]*/g;
+const URL_WITH_QUERY = /(https?:\/\/[^\s?"]+)\?[^\s"]*/g;
 /** The status of an upload that expects more data. */
-const INCOMPLETE = 308;
+const STATUS_INCOMPLETE = 308;
 
 /** Opens a store in the bucket, without sending a request. Rejects with "credentials" if the key is invalid. */
 export async function openGcs(settings: GcsSettings, limits?: StoreLimits): Promise<ObjectStore> {
@@ -138,17 +139,17 @@ class GcsDriver implements StoreDriver {
 
   explain(thrown: unknown, key: string | null, signal: AbortSignal): StoreError {
     const where = key === null ? `gs://${this.#settings.bucket}` : this.uri(key);
-    const { kind, message } = toStoreError(thrown, where, KINDS, signal, (found) =>
-      found === "denied" ? ROLE : null,
+    const { kind, message } = toStoreError(thrown, where, KINDS_BY_REASON, signal, (found) =>
+      found === "denied" ? MISSING_ROLE_ADVICE : null,
     );
-    return new StoreError(kind, message.replaceAll(ADDRESS, "$1"));
+    return new StoreError(kind, message.replaceAll(URL_WITH_QUERY, "$1"));
   }
 
   async head(key: string, signal: AbortSignal): Promise<StoredObject> {
     const { data } = await this.#send({ url: this.#url("", key) }, signal);
     const found = (await readJson(data)) as Google.FileMetadata;
     const mark = (name: string): string | null => found.metadata?.[name]?.toString() ?? null;
-    return { ...infoOf(found), owner: mark(OWNER), writeId: mark(WRITE_ID) };
+    return { ...infoOf(found), owner: mark(OWNER_KEY), writeId: mark(WRITE_ID_KEY) };
   }
 
   async list({ prefix, token, objectsMax }: PageQuery, signal: AbortSignal): Promise<Page> {
@@ -172,13 +173,19 @@ class GcsDriver implements StoreDriver {
   }
 
   async read(key: string, offset: number, signal: AbortSignal): Promise<Download> {
-    // Asks for the bytes as they are stored: Google would decompress an object with a content encoding.
-    const asked = {
+    // The bytes must arrive as they are stored. If an object is stored with the content encoding gzip, Google decompresses it
+    // unless the request accepts that encoding.
+    const requestHeaders = {
       "accept-encoding": "gzip",
       ...(offset === 0 ? {} : { range: `bytes=${offset}-` }),
     };
     const { data, headers } = await this.#send(
-      { url: this.#url("", key), params: { alt: "media" }, headers: asked, compress: false },
+      {
+        url: this.#url("", key),
+        params: { alt: "media" },
+        headers: requestHeaders,
+        compress: false,
+      },
       signal,
     );
     const length = headers["content-length"];
@@ -216,9 +223,11 @@ class GcsDriver implements StoreDriver {
       url ??= await this.#createUpload(key, marks, signal);
       const { index, offset, bytes } = part;
       const end = offset + bytes.length;
-      // `stored` is the number of bytes of the object that Google has. An earlier try may have delivered any amount of this part.
+      // An earlier try may have delivered any amount of this part, so a retry has to ask.
       const isRetry = index < partsBegun;
+      // The number of bytes of the object that Google has, or "all" once it reports the upload as complete.
       let stored = isRetry ? await this.#askStored(url, signal) : offset;
+      // The checksum must include each part only once, however often the part is tried.
       if (index === partsBegun) checksum.update(asBuffer(bytes));
       partsBegun = index + 1;
       // The last part states the total size and the checksum, with which Google rejects a damaged upload.
@@ -226,13 +235,13 @@ class GcsDriver implements StoreDriver {
       const headers: Request["headers"] = isLast
         ? { "x-goog-hash": `crc32c=${checksum.toString()}` }
         : {};
-      // Google may accept only some of the bytes. Send the rest until it has the whole part, or for the last part, until it
-      // reports the upload as complete.
-      let storedMin = offset;
+      // Google may accept only some of a request's bytes, so the rest is sent again. A part is done when Google has all bytes up
+      // to `end`. The last part is done only at "all", so it needs a request even if it is empty.
+      let storedBytesMin = offset;
       while (stored !== "all" && (isLast || stored !== end)) {
-        if (stored < storedMin || stored > end)
+        if (stored < storedBytesMin || stored > end)
           throw new Error(`the upload has ${stored} bytes after ${end} were sent`);
-        storedMin = stored + 1; // each request must make progress
+        storedBytesMin = stored + 1; // each request must make progress
         const range = contentRangeOf(stored, end, total);
         stored = await this.#put(url, range, bytes.subarray(stored - offset), headers, signal);
       }
@@ -246,7 +255,7 @@ class GcsDriver implements StoreDriver {
 
   /** Starts a resumable upload, and resolves with its URL. */
   async #createUpload(name: string, marks: Marks, signal: AbortSignal): Promise<string> {
-    const metadata = { [OWNER]: marks.owner, [WRITE_ID]: marks.writeId };
+    const metadata = { [OWNER_KEY]: marks.owner, [WRITE_ID_KEY]: marks.writeId };
     const { headers, data } = await this.#send(
       {
         method: "POST",
@@ -271,20 +280,21 @@ class GcsDriver implements StoreDriver {
     url: string,
     range: string,
     bytes: Uint8Array | null,
-    more: Request["headers"],
+    extraHeaders: Request["headers"],
     signal: AbortSignal,
   ): Promise<number | "all"> {
     const headers = {
-      ...more,
+      ...extraHeaders,
       "content-range": `bytes ${range}`,
       "content-length": String(bytes?.length ?? 0),
     };
     const body = bytes === null ? {} : { data: slicesOf(bytes) };
     const response = await this.#send({ method: "PUT", url, headers, ...body }, signal);
     await readText(response.data);
-    if (response.status !== INCOMPLETE) return "all";
+    if (response.status !== STATUS_INCOMPLETE) return "all";
     // The header has the last byte that Google has stored, as in `bytes=0-42`. It is absent if Google has none.
-    return Number(/-(\d+)$/.exec(response.headers["range"] ?? "")?.[1] ?? -1) + 1;
+    const lastByte = /-(\d+)$/.exec(response.headers["range"] ?? "")?.[1];
+    return lastByte === undefined ? 0 : Number(lastByte) + 1;
   }
 
   async delete(key: string, signal: AbortSignal): Promise<void> {
@@ -311,7 +321,7 @@ class GcsDriver implements StoreDriver {
     } as const;
     const response: Response = await client.request<Readable>(options);
     const { status, data } = response;
-    if (status < 300 || (status === INCOMPLETE && request.method === "PUT")) return response;
+    if (status < 300 || (status === STATUS_INCOMPLETE && request.method === "PUT")) return response;
     throw new ResponseError(status, await readText(data));
   }
 
@@ -321,17 +331,18 @@ class GcsDriver implements StoreDriver {
    */
   async #logIn(signal: AbortSignal): Promise<Google.Storage["authClient"]> {
     const { authClient } = this.#storage;
-    // An abort replaces the client. A login whose response was cut short never ends, and all later logins would wait for it.
-    const forget = (): void => void (this.#storage = this.#newStorage());
-    signal.addEventListener("abort", forget);
+    // The library never ends a login whose response was cut short, and all later logins of that client would wait for it. So if
+    // the request is aborted during the login, later requests get a new client.
+    const replaceClient = (): void => void (this.#storage = this.#newStorage());
+    signal.addEventListener("abort", replaceClient);
     try {
       await authClient.getAccessToken();
       return authClient;
     } catch (thrown) {
-      const advice = this.#settings.credentials.kind === "environment" ? NO_IDENTITY : null;
+      const advice = this.#settings.credentials.kind === "environment" ? NO_IDENTITY_ADVICE : null;
       throw toLoginError(thrown, "the login to Google", advice);
     } finally {
-      signal.removeEventListener("abort", forget);
+      signal.removeEventListener("abort", replaceClient);
     }
   }
 

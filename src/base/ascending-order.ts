@@ -28,13 +28,15 @@ function mergeRuns(
   middle: number,
   end: number,
 ): void {
-  let a = left;
-  let b = middle;
+  let leftAt = left;
+  let rightAt = middle;
   for (let at = left; at < end; at++) {
+    // Once a run is used up, the other one supplies the rest. Until then the smaller number wins, and the left one wins a tie.
     const takesLeft =
-      b === end ||
-      (a < middle &&
-        (numbers[from[a] as number] as number) <= (numbers[from[b] as number] as number));
-    into[at] = from[takesLeft ? a++ : b++] as number;
+      rightAt === end ||
+      (leftAt < middle &&
+        (numbers[from[leftAt] as number] as number) <=
+          (numbers[from[rightAt] as number] as number));
+    into[at] = from[takesLeft ? leftAt++ : rightAt++] as number;
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Reads a bbolt file and checks it, as bbolt's own check does: each page has the expected kind and is referred to once, its keys
- * are in order and within the range of its parent, and all other pages are free.
+ * Reads a bbolt file, which is etcd's database, to import etcd's snapshots and data directories (`node/etcd-database`). It checks
+ * the file as bbolt's own check does: each page has the expected kind and is referred to once, its keys are in order and within
+ * the range of its parent, and all other pages are free.
  */
 import {
   BUCKET_BYTES,
@@ -23,11 +24,12 @@ import {
 } from "./pages.ts";
 import { QuorateError } from "../base/errors.ts";
 
+/** A file begins with two meta pages, which give its page size and root page. Only this many bytes of each have content. */
 const META_READ_BYTES = 80;
 /** Deeper than the tree of any file that fits on a disk. */
 const DEPTH_MAX = 64;
 
-/** A key with its value, as views that do not change. */
+/** A key with its value. Later reads do not overwrite these bytes, so the caller may keep them. */
 export type BoltRow = readonly [key: Buffer, value: Buffer];
 
 interface BucketRoot {
@@ -129,13 +131,15 @@ export class BoltScan {
   async finish(): Promise<void> {
     for (const bucket of this.#unread) {
       const rows = this.rows(bucket);
+      // Reading the rows checks the bucket's pages. The rows themselves are not needed.
       while ((await rows.next()).done !== true);
     }
     const { freelist, pageCount } = this.#meta;
     if (freelist === null) return; // all pages that no other page refers to are free
-    const { head, page } = await this.#reader.read(freelist, PageFlags.freelist);
+    const { head, page: bytes } = await this.#reader.read(freelist, PageFlags.freelist);
     this.#markReached(freelist, head.overflow);
-    for (const free of freePages(head, page)) {
+    for (const free of freePages(head, bytes)) {
+      // Pages 0 and 1 are the meta pages, which are never free.
       if (!(free >= 2 && free < pageCount))
         throw damaged(`its freelist contains the invalid page ${free}`);
       this.#markReached(free, 0);
@@ -149,16 +153,16 @@ export class BoltScan {
   async *#walk(root: number): AsyncGenerator<readonly LeafElement[]> {
     const stack: Visit[] = [{ page: root, from: null, end: null, depth: 0 }];
     for (let visit = stack.pop(); visit !== undefined; visit = stack.pop()) {
-      const { head, page } = await this.#reader.read(visit.page, NODE_FLAGS);
+      const { head, page: bytes } = await this.#reader.read(visit.page, NODE_FLAGS);
       this.#markReached(visit.page, head.overflow);
       if (head.flags === PageFlags.leaf) {
-        const elements = leafElements(head, page);
+        const elements = leafElements(head, bytes);
         checkOrder(visit, elements);
         yield elements;
         continue;
       }
       if (visit.depth >= DEPTH_MAX) throw damaged("its tree is too deep");
-      const elements = branchElements(head, page);
+      const elements = branchElements(head, bytes);
       checkOrder(visit, elements);
       // Pushes the last child first, so that the children are visited in key order.
       for (let place = elements.length - 1; place >= 0; place--) {
@@ -224,6 +228,7 @@ function inlineElements(page: Buffer): LeafElement[] {
 function checkOrder(visit: Visit, elements: readonly { readonly key: Buffer }[]): void {
   let previous: Buffer | null = null;
   for (const { key } of elements) {
+    // The first key may equal the start of the range. Every other key must be above the one before it.
     const isInOrder =
       previous === null
         ? visit.from === null || Buffer.compare(visit.from, key) <= 0

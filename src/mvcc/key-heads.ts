@@ -1,7 +1,12 @@
 /**
- * Searches the separator keys of an inner node with few cache misses. The separators are strings that are scattered over the
- * heap. So the search first compares their "heads": numbers made of the four bytes after the prefix that all separators share. It
+ * Searches the separator keys of an inner node of the key index, a B+tree (`tree-node.ts`), with few cache misses. The separators
+ * are strings that are scattered over the heap. So the search first compares their "heads", which are together in one array, and
  * compares strings only if the heads are equal.
+ *
+ * A head is a number made of the four bytes after the prefix that all separators share. For `/pods/alpha`, `/pods/alpha2`, and
+ * `/pods/beta`, the prefix is `/pods/`, and the heads are the bytes of `alph`, `alph`, and `beta`.
+ *
+ * The node owns the separators, and passes them to each method as `keys`, of which the first `count` are in use.
  */
 import type { Key } from "../base/bytes.ts";
 
@@ -17,11 +22,13 @@ export class KeyHeads {
   /** The position of the first of the `count` keys that is at or above `key`. */
   lowerBound(keys: readonly Key[], count: number, key: Key): number {
     const prefix = this.#prefix;
+    // A key without the prefix sorts before all separators, or after all of them.
     if (!key.startsWith(prefix)) return key < prefix ? 0 : count;
     const heads = this.#heads;
     const head = headOf(key, prefix.length);
     let from = firstHeadFrom(heads, count, head);
     if (from === count || heads[from] !== head || (keys[from] as Key) >= key) return from;
+    // `keys[from]` has the same head as `key`, but is smaller. Search on, comparing strings only where the head is the same.
     let end = count;
     while (from < end) {
       const middle = (from + end) >>> 1;
@@ -58,6 +65,7 @@ export class KeyHeads {
     }
     const first = keys[0] as Key;
     const last = keys[count - 1] as Key;
+    // The keys are sorted, so a prefix that the first and the last one share is shared by all.
     let shared = 0;
     while (shared < first.length && first.charCodeAt(shared) === last.charCodeAt(shared)) shared++;
     this.#prefix = first.slice(0, shared) as Key;

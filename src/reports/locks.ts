@@ -1,6 +1,9 @@
 /**
  * Reports which client holds each lock, and which clients wait for it. A lock is a queue of keys named `NAME/LEASE_ID`, and the
  * oldest key holds the lock. An election is the same kind of queue, but its keys have values.
+ *
+ * `quorate ctl locks`, the console, and the doctor use this report. It is made in three steps: find the names of the locks, read
+ * the queue of each, and ask the members about the leases in those queues.
  */
 import { Holders } from "../api/gen/methods.ts";
 import { lockNameOf } from "../api/lease-ends.ts";
@@ -23,7 +26,7 @@ const SEARCHED_PER_PAGE = 10_000;
  * Matches a key that seems to be in a lock's queue, because it ends with a lease ID like those that servers choose. etcd 3.7
  * leaves out a key's lease when it is read with `keysOnly`, so `searchNames` cannot always compare the key with its lease.
  */
-const LIKE_QUEUED = /^(.*)\/[\da-f]{12,19}$/s;
+const LIKELY_QUEUE_KEY = /^(.*)\/[\da-f]{12,19}$/s;
 
 export interface LocksOptions {
   readonly prefix?: Uint8Array | undefined;
@@ -31,15 +34,19 @@ export interface LocksOptions {
   readonly limit?: number | undefined;
 }
 
-interface Names extends Report {
+interface LockNames extends Report {
   readonly names: readonly Key[];
+  /** Whether the limit has left out some names. */
   readonly more: boolean;
 }
 
 interface Queue {
   readonly name: Key;
+  /** The oldest key, which holds the lock. */
   readonly first: KeyValue;
+  /** The next keys, at most `WAITERS_MAX`. */
   readonly waiting: readonly KeyValue[];
+  /** The number of all keys in the queue, including the first. */
   readonly count: number;
 }
 
@@ -49,11 +56,12 @@ export async function readLocks(
 ): Promise<Locks> {
   const survey = await surveyMembers(client);
   // Without a leader, only serializable reads succeed.
-  const serializable = !survey.reached.some(({ id, status }) => status.leader === id);
-  return await readFrom(client, survey, { prefix, limit, serializable });
+  const hasLeader = survey.reached.some(({ id, status }) => status.leader === id);
+  return await readSurveyedLocks(client, survey, { prefix, limit, serializable: !hasLeader });
 }
 
-async function readFrom(
+/** Makes the report, asking only the members that `survey` has reached about locks and leases. */
+async function readSurveyedLocks(
   client: Client,
   survey: Survey,
   { prefix, limit, serializable }: { prefix: Uint8Array; limit: number; serializable: boolean },
@@ -61,29 +69,31 @@ async function readFrom(
   const { names, more, gaps } =
     (await askNames(client, survey, prefix, limit)) ??
     (await searchNames(client, prefix, limit, serializable));
+  // Queues that the user may not read are left out.
   const queues = await gatherPermitted(names, (name) => readQueue(client, name, serializable));
   if (queues.length === 0) return { locks: [], more, gaps };
   const rows = queues.flatMap(({ first, waiting }) => [first].concat(waiting));
   const ids = [...new Set(rows.map(({ lease }) => lease))].filter((id) => id !== 0n);
   const revisions = rows.map(({ createRevision }) => createRevision);
   const found = await findLeases(client, survey, { ids, revisions, limit: ids.length });
-  const leases = new Map(found.leases.map((lease) => [lease.id, lease]));
-  const times = new Map(
+  const leasesById = new Map(found.leases.map((lease) => [lease.id, lease]));
+  // A client joined its queue when its key was created. The members report 0 or nothing if they do not know that time.
+  const unixMsByRevision = new Map(
     revisions.map((revision, at) => [revision, found.revisionUnixMs[at] || null]),
   );
-  const show = ({ key, value, createRevision, lease }: KeyValue): Contender => ({
+  const toContender = ({ key, value, createRevision, lease }: KeyValue): Contender => ({
     key: shownKey(key),
     value:
       printable(value.subarray(0, VALUE_BYTES_MAX)) + (value.length > VALUE_BYTES_MAX ? "..." : ""),
     createRevision,
-    queuedUnixMs: times.get(createRevision) ?? null,
-    lease: leases.get(hex16(lease)) ?? null,
+    queuedUnixMs: unixMsByRevision.get(createRevision) ?? null,
+    lease: leasesById.get(hex16(lease)) ?? null,
   });
   const locks = queues.map(({ name, first, waiting, count }) => {
     return {
       name: shownKey(fromKey(name)),
-      holder: show(first),
-      waiters: waiting.map(show),
+      holder: toContender(first),
+      waiters: waiting.map(toContender),
       waiterCount: count - 1,
     };
   });
@@ -100,15 +110,19 @@ export async function longestLockWaitMs(
   vitals: readonly ShownVitals[],
   gaps: string[],
 ): Promise<number> {
-  // Vitals are the figures that a member reports about its present state, including its clock. A leader without vitals, such as
-  // etcd, is not checked, because finding its locks would mean reading all keys. A cluster without a leader is not checked
-  // either, because then every client waits.
+  // The current time comes from the leader's vitals, which are the figures that it reports about itself. Two cases are skipped:
+  // - There is no leader, so every client waits.
+  // - The leader has no vitals, as with etcd. Finding its locks would mean reading all keys.
   const leader = reached.find(({ id, status }) => status.leader === id);
   const nowMs = vitals.find(({ memberId }) => memberId === idText(leader?.id ?? 0n))?.unixMs;
   if (leader === undefined || nowMs === undefined) return 0;
   try {
     const options = { prefix: EMPTY, limit: LOCKS_MAX, serializable: true };
-    const { locks } = await readFrom(client, { reached: [leader], unreached: [] }, options);
+    const { locks } = await readSurveyedLocks(
+      client,
+      { reached: [leader], unreached: [] },
+      options,
+    );
     const waiters = locks.flatMap((lock) => lock.waiters).filter(({ value }) => value === "");
     return Math.max(0, ...waiters.map(({ queuedUnixMs }) => nowMs - (queuedUnixMs ?? nowMs)));
   } catch (thrown) {
@@ -126,7 +140,7 @@ async function askNames(
   survey: Survey,
   prefix: Uint8Array,
   limit: number,
-): Promise<Names | null> {
+): Promise<LockNames | null> {
   const { answers } = await askEach(client, survey, Holders.listLocks, { prefix, limit }, "locks");
   if (answers.length === 0) return null;
   const names = new Set(answers.flatMap(({ response }) => response.names.map(toKey)));
@@ -140,9 +154,9 @@ async function searchNames(
   prefix: Uint8Array,
   limit: number,
   serializable: boolean,
-): Promise<Names> {
+): Promise<LockNames> {
   const names = new Set<Key>();
-  const result = (more: boolean, gaps: readonly string[]): Names => ({
+  const result = (more: boolean, gaps: readonly string[]): LockNames => ({
     names: [...names].toSorted(),
     more,
     gaps,
@@ -159,9 +173,10 @@ async function searchNames(
     searched += rows.length;
     for (const row of rows) {
       const key = toKey(row.key);
+      // A lease of 0 may mean that the server has left it out, so only the form of the key can tell.
       const name =
         row.lease === 0n
-          ? (LIKE_QUEUED.exec(key)?.[1] as Key | undefined)
+          ? (LIKELY_QUEUE_KEY.exec(key)?.[1] as Key | undefined)
           : lockNameOf(key, row.lease);
       if (name === undefined || name === null || names.has(name)) continue;
       if (names.size === limit) return result(true, []);

@@ -9,12 +9,13 @@ import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
 
 async function download(ctl: Context, endpoint: string, path: string): Promise<SavedSnapshot> {
   const client = await ctl.clientOf([endpoint]);
-  const limited = ctl.isSet("command-timeout");
-  const deadline = limited ? [timeoutSignal(ctl.flags["command-timeout"])] : [];
+  // A download can take long, so --command-timeout applies only if the user has set it.
+  const hasTimeout = ctl.isSet("command-timeout");
+  const deadline = hasTimeout ? [timeoutSignal(ctl.flags["command-timeout"])] : [];
   const signal = AbortSignal.any([ctl.io.signal, ...deadline]);
-  let bytes = 0;
+  let receivedBytes = 0;
   try {
-    return await saveSnapshot(client, path, signal, (_, received) => (bytes = received));
+    return await saveSnapshot(client, path, signal, (_, received) => (receivedBytes = received));
   } catch (cause) {
     const { syscall, path: file = path } = cause as NodeJS.ErrnoException;
     if (syscall === "open") {
@@ -24,8 +25,9 @@ async function download(ctl: Context, endpoint: string, path: string): Promise<S
       throw new Error(`could not open ${shown} (${reason})`, { cause });
     }
     if (!(cause instanceof TransferError)) throw cause;
-    if (bytes < DIGEST_BYTES)
-      throw new Error(`sha256 checksum not found [bytes: ${bytes}]`, { cause });
+    // The checksum did not verify. It is at the end of the download, which may have been too short even to contain one.
+    if (receivedBytes < DIGEST_BYTES)
+      throw new Error(`sha256 checksum not found [bytes: ${receivedBytes}]`, { cause });
     throw new Error("sha256 checksum does not match: the snapshot was damaged on its way", {
       cause,
     });
@@ -52,6 +54,7 @@ export const SNAPSHOT_COMMAND = command({
       ctl.print(`Snapshot saved at ${path}\n`);
       if (version !== "") ctl.print(`Server version ${version}\n`);
     } catch (thrown) {
+      // As in etcdctl, every failure to save has this exit code.
       throw new CtlError(Exit.interrupted, messageOf(thrown));
     }
   },

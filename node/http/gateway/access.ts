@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import type { HttpHead, HttpResponse } from "../../../src/grpc/service.ts";
 
 export interface AccessOptions {
+  /** In both lists, `*` allows everything, and so does an empty list. */
   readonly hostWhitelist: readonly string[];
   readonly corsOrigins: readonly string[];
 }
@@ -14,11 +15,11 @@ const CERTIFICATE_IGNORED: HttpResponse = {
   body: "CommonName of client sending a request against gateway will be ignored and not used as expected\n",
 };
 
-const ALLOWED = {
+const CORS_HEADERS = {
   "access-control-allow-headers": "accept, content-type, authorization",
   "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
 } as const;
-const TEXT = { "content-type": "text/plain; charset=utf-8" } as const;
+const PLAIN_TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" } as const;
 
 export class Access {
   readonly #hosts: ReadonlySet<string>;
@@ -38,7 +39,7 @@ export class Access {
   findError(head: HttpHead): HttpResponse | null {
     const host = hostOf(head);
     if (!head.secure && !this.#isAllowedHost(host)) {
-      return { status: 421, headers: TEXT, body: misdirected(host) };
+      return { status: 421, headers: PLAIN_TEXT_HEADERS, body: describeForbiddenHost(host) };
     }
     const commonName = head.certificate?.subject.CN ?? "";
     if (commonName.length > 0 && isGatewayPath(head.target) && this.#usesCertificates())
@@ -51,17 +52,20 @@ export class Access {
 
   /** CORS headers of the response. */
   headers(head: HttpHead): Readonly<Record<string, string>> {
-    if (this.#allowsOrigin("*")) return { ...ALLOWED, "access-control-allow-origin": "*" };
+    if (this.#allowsOrigin("*")) return { ...CORS_HEADERS, "access-control-allow-origin": "*" };
     const origin = head.headers.get("origin") ?? "";
     if (!this.#allowsOrigin(origin)) return {};
-    return { ...ALLOWED, "access-control-allow-origin": origin, vary: "Origin" };
+    return { ...CORS_HEADERS, "access-control-allow-origin": origin, vary: "Origin" };
   }
 
   #allowsOrigin(origin: string): boolean {
     return this.#origins.size === 0 || this.#origins.has("*") || this.#origins.has(origin);
   }
 
-  /** Protects against DNS rebinding: the Host header of such a request names the attacker's host. */
+  /**
+   * Protects against DNS rebinding: the Host header of such a request names the attacker's host. Requests over TLS need no check,
+   * because a browser would reject the member's certificate for that host.
+   */
   #isAllowedHost(host: string): boolean {
     return this.#hosts.size === 0 || this.#hosts.has("*") || this.#hosts.has(host);
   }
@@ -83,17 +87,19 @@ export function splitTarget(target: string): readonly [string, string] {
  */
 function cleanTarget(target: string): string | null {
   const [path] = splitTarget(target);
+  // Only a path that contains `//` or `/.` can need cleaning.
   if (!path.startsWith("/") || !/\/[/.]/.test(path)) return null;
   const clean = posix.normalize(path);
   // Backslashes are escaped, because browsers read `/\` as the start of another host's name.
   return clean === path ? null : clean.replaceAll("\\", "%5C") + target.slice(path.length);
 }
 
+/** Returns the Host header without the port, and without the brackets of an IPv6 address: `[::1]:2379` becomes `::1`. */
 function hostOf({ headers }: HttpHead): string {
   const named = headers.get("host") ?? "";
   return named.replace(/:\d*$/, "").replace(/^\[(.*)\]$/, "$1");
 }
 
-function misdirected(host: string): string {
+function describeForbiddenHost(host: string): string {
   return `the Host header names ${JSON.stringify(host)}, which is no allowed host: use TLS, or add it to --host-whitelist\n`;
 }

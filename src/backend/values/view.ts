@@ -16,40 +16,43 @@ import { findIn, type Place, placeOf } from "./files.ts";
 import type { ValueReader } from "./reader.ts";
 import { summaryOf } from "./summary.ts";
 
-const BYTES_DEFAULT = 256 * 1024;
+const NEXT_BYTES_DEFAULT = 256 * 1024;
 /** Two records with a smaller gap between them are read together. */
 const GAP_BYTES_MAX = 32 * 1024;
 
 export class ValueView implements BackendView {
-  readonly #view: RecordsView;
+  readonly #levelDbView: RecordsView;
   readonly #reader: ValueReader;
   readonly #files: readonly ValueFile[];
   readonly #tracker = new ScanTracker();
-  #holds: readonly AsyncDisposable[];
+  /** Keep the files open until the view is closed, even if they are deleted meanwhile. */
+  #fileHolds: readonly AsyncDisposable[];
 
   constructor(view: RecordsView, files: readonly ValueFile[], reader: ValueReader) {
     this.#reader = reader;
-    this.#view = view;
+    this.#levelDbView = view;
     this.#files = files;
-    this.#holds = files.map((file) => file.hold());
+    this.#fileHolds = files.map((file) => file.hold());
+    // The open views are tracked, because a conversion to the format without value files must wait for them.
     reader.views.add(this);
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
-    const rows = this.#view.iterate(from, end, options);
-    // With `fromTables`, the caller wants summaries. These may be newer than the view's files, so they are not looked up there.
+    const rows = this.#levelDbView.iterate(from, end, options);
+    // `fromTables` reads LevelDB's table files directly, bypassing its snapshot, and is used only to read summaries. Such a
+    // summary may be newer than the view's value files, so it must not be looked up in them.
     return options.fromTables === true
       ? rows
       : new ValueIterator(rows, this.#files, options, this.#tracker);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    const values = await this.#view.getMany(keys);
+    const values = await this.#levelDbView.getMany(keys);
     const places = values.map((value, at) =>
       value === undefined ? null : placeOfRow(this.#files, [keys[at] as Uint8Array, value]),
     );
-    const whole = await readPlaces(places);
-    return values.map((value, at) => whole[at] ?? value);
+    const fileValues = await readPlaces(places);
+    return values.map((value, at) => fileValues[at] ?? value);
   }
 
   readMany(reads: readonly ValueRead[]): Promise<void> {
@@ -59,11 +62,14 @@ export class ValueView implements BackendView {
   }
 
   async close(): Promise<void> {
-    const holds = this.#holds;
-    this.#holds = [];
+    const holds = this.#fileHolds;
+    this.#fileHolds = [];
     this.#tracker.end();
     try {
-      await Promise.all([this.#view.close(), ...holds.map((hold) => hold[Symbol.asyncDispose]())]);
+      await Promise.all([
+        this.#levelDbView.close(),
+        ...holds.map((hold) => hold[Symbol.asyncDispose]()),
+      ]);
     } finally {
       this.#reader.views.delete(this);
     }
@@ -99,11 +105,11 @@ class ValueIterator implements BackendIterator {
   readonly #options: IterateOptions;
   readonly #tracker: ScanTracker;
   /**
-   * The rows of LevelDB's last read, of which `#taken` have been returned. Short summaries stand for large values, so a call of
-   * `next` may reach `bytesMax` before it has taken all rows.
+   * The rows of the last read from LevelDB, which may take several calls of `next` to return. For example, 100 summaries fit
+   * easily into a `bytesMax` of 256 KiB, but if each stands for a value of 64 KiB, one call returns only four of them.
    */
-  #ahead: readonly BackendRow[] = [];
-  #taken = 0;
+  #fetchedRows: readonly BackendRow[] = [];
+  #returnedCount = 0;
 
   constructor(
     rows: BackendIterator,
@@ -117,26 +123,29 @@ class ValueIterator implements BackendIterator {
     this.#options = options;
   }
 
-  async next(rowsMax: number, bytesMax: number = BYTES_DEFAULT): Promise<readonly BackendRow[]> {
-    if (this.#taken === this.#ahead.length) {
-      this.#ahead = await this.#rows.next(rowsMax, bytesMax);
-      this.#taken = 0;
+  async next(
+    rowsMax: number,
+    bytesMax: number = NEXT_BYTES_DEFAULT,
+  ): Promise<readonly BackendRow[]> {
+    if (this.#returnedCount === this.#fetchedRows.length) {
+      this.#fetchedRows = await this.#rows.next(rowsMax, bytesMax);
+      this.#returnedCount = 0;
     }
     const readsValues = this.#options.summaries !== true;
-    const from = this.#taken;
-    const end = Math.min(this.#ahead.length, from + rowsMax);
+    const from = this.#returnedCount;
+    const end = Math.min(this.#fetchedRows.length, from + rowsMax);
     const places: (Place | null)[] = [];
-    for (let bytes = 0; this.#taken < end && bytes < bytesMax;) {
-      const place = placeOfRow(this.#files, this.#ahead[this.#taken++] as BackendRow);
+    for (let bytes = 0; this.#returnedCount < end && bytes < bytesMax;) {
+      const place = placeOfRow(this.#files, this.#fetchedRows[this.#returnedCount++] as BackendRow);
       places.push(place);
       if (readsValues && place !== null) bytes += place.file.index.sizeOf(place.at);
     }
-    const rows = this.#ahead.slice(from, this.#taken);
+    const rows = this.#fetchedRows.slice(from, this.#returnedCount);
     const first = places.find((place) => place !== null);
     if (!readsValues || first === undefined) return rows;
     this.#tracker.reach(first);
-    const whole = await readPlaces(places);
-    return rows.map(([key, value], at) => [key, whole[at] ?? value]);
+    const fileValues = await readPlaces(places);
+    return rows.map(([key, value], at) => [key, fileValues[at] ?? value]);
   }
 
   async close(): Promise<void> {
@@ -144,27 +153,37 @@ class ValueIterator implements BackendIterator {
   }
 }
 
+/** Returns where a value file has the row's record, or null if the row is a whole record and not a summary. */
 function placeOfRow(files: readonly ValueFile[], [recordKey, value]: BackendRow): Place | null {
   const summary = summaryOf(recordKey, value);
   return summary === null ? null : placeOf(files, recordKey, summary);
 }
 
-/** Reads the values at these places, and returns them in the same order. Records that are neighbors in a file share a read. */
+/** Records that are close together in one file, and are fetched with a single read. */
+interface SharedRead {
+  readonly file: ValueFile;
+  /** The records' numbers in the file's index. */
+  readonly recordNumbers: number[];
+  /** For each record, the position of its value in the result of `readPlaces`. */
+  readonly slots: number[];
+}
+
+/** Reads the values at these places, and returns them in the same order. The value for a null place is undefined. */
 async function readPlaces(
   places: readonly (Place | null)[],
 ): Promise<readonly (Uint8Array | undefined)[]> {
-  const runs: { file: ValueFile; numbers: number[]; slots: number[] }[] = [];
+  const sharedReads: SharedRead[] = [];
   for (const [slot, place] of places.entries()) {
     if (place === null) continue;
-    const run = runs.at(-1);
-    if (run?.file === place.file && continues(run.numbers, place)) {
-      run.numbers.push(place.at);
-      run.slots.push(slot);
-    } else runs.push({ file: place.file, numbers: [place.at], slots: [slot] });
+    const last = sharedReads.at(-1);
+    if (last?.file === place.file && canShareRead(last.recordNumbers, place)) {
+      last.recordNumbers.push(place.at);
+      last.slots.push(slot);
+    } else sharedReads.push({ file: place.file, recordNumbers: [place.at], slots: [slot] });
   }
   const values = Array.from<Uint8Array | undefined>({ length: places.length });
-  const reads = runs.map(async ({ file, numbers, slots }) => {
-    for (const [at, value] of (await file.readValues(numbers)).entries()) {
+  const reads = sharedReads.map(async ({ file, recordNumbers, slots }) => {
+    for (const [at, value] of (await file.readValues(recordNumbers)).entries()) {
       values[slots[at] as number] = value;
     }
   });
@@ -173,7 +192,11 @@ async function readPlaces(
 }
 
 /** Whether the record at this place can share a read with the records `numbers` of the same file. */
-function continues(numbers: readonly number[], { file: { index, isFaulty }, at }: Place): boolean {
+function canShareRead(
+  numbers: readonly number[],
+  { file: { index, isFaulty }, at }: Place,
+): boolean {
+  // The last record of the read ends where the one after it begins. A negative gap means that this record is out of order.
   const gap = index.offsetOf(at) - index.offsetOf((numbers.at(-1) as number) + 1);
   const span = index.offsetOf(at) - index.offsetOf(numbers[0] as number);
   // A faulty file is read without gaps, so that a bad sector in a deleted record does not fail the live ones around it.

@@ -1,4 +1,7 @@
-/** Counts the bytes queued for one client, and makes services wait while there are too many. */
+/**
+ * Counts the bytes that the gRPC server has queued for one client, and makes services wait while there are too many. The code
+ * that queues and sends the bytes updates the counts.
+ */
 import { BACKPRESSURE_BYTES } from "../limits.ts";
 
 /**
@@ -24,7 +27,7 @@ export class Backlog {
     return this.bytes + this.expectedBytes >= this.#bytesMax;
   }
 
-  /** Whether `resumeWaiting` would call back. */
+  /** Whether a callback is waiting, and the backlog is down to half of its limit, so that `resumeWaiting` would call back. */
   get hasDrained(): boolean {
     const bytes = this.bytes + this.expectedBytes;
     return this.#waiting.size > 0 && bytes <= this.#bytesMax / 2;
@@ -39,7 +42,10 @@ export class Backlog {
     this.#waiting.delete(callback);
   }
 
-  /** If the backlog has drained, runs the waiting callbacks until it is full again. Do not call this from a service. */
+  /**
+   * If the backlog has drained, runs the waiting callbacks until it is full again. The callbacks belong to services, so calling
+   * this from a service could reenter that service. The connection calls it at the end of the event loop's turn.
+   */
   resumeWaiting(): void {
     if (!this.hasDrained) return;
     for (const callback of this.#waiting) {

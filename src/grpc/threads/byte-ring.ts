@@ -2,6 +2,9 @@
  * Carries records from one thread to another through a ring buffer in shared memory. A record has a kind, the number of a client
  * connection, and a payload. The sender publishes all records of an event-loop turn at once, and wakes the receiver only if it
  * sleeps, so that a busy pair of threads needs no system calls.
+ *
+ * The main thread and each network thread of the gRPC server share two rings, one for each direction. `protocol.ts` lists the
+ * kinds of records.
  */
 import { untilChanged } from "../../base/until-changed.ts";
 
@@ -9,9 +12,9 @@ import { untilChanged } from "../../base/until-changed.ts";
 const WRITTEN = 0;
 const READ = 1;
 /**
- * Flags that are 1 while the receiver waits for records, or the sender for room. A thread sets its flag, checks the other
- * thread's position again, and then sleeps on the flag. If it slept on the position instead, an early wake-up could clear the
- * flag and be lost.
+ * Flags that are 1 while the receiver waits for records, or while the sender waits for the receiver to take some. A thread sets
+ * its flag, checks the other thread's position again, and then sleeps for as long as the flag is 1. The other thread clears the
+ * flag to wake it. If a thread slept on the position instead, a wake-up just before the sleep could clear the flag and be lost.
  */
 const RECEIVER_SLEEPS = 2;
 const SENDER_SLEEPS = 3;
@@ -23,7 +26,7 @@ const HEADER_BYTES = 12;
 export const PAYLOAD_BYTES_MAX = 65_536;
 /** The kind of every part of a split record except the last. */
 const CONTINUED = -1;
-/** Bytes that the receiver takes out of the ring at a time: at least one record. */
+/** The most bytes that the receiver takes out of the ring at a time. The largest record must fit. */
 const BATCH_BYTES = 131_072;
 
 /** Gets the records. `payload` is valid until this returns. */
@@ -43,7 +46,7 @@ function wake(control: Int32Array, flag: number): void {
 }
 
 /** A record for which the ring had no room. */
-interface Waiting {
+interface WaitingRecord {
   readonly kind: number;
   readonly connection: number;
   readonly payload: Uint8Array;
@@ -61,7 +64,7 @@ export class RingSender {
   readonly #bytes: Uint8Array;
   readonly #onRoom: () => void;
   #written = 0;
-  #waiting: Waiting[] = [];
+  #waiting: WaitingRecord[] = [];
 
   /** `onRoom` is called when all records that had to wait are in the ring. */
   constructor(memory: SharedArrayBuffer, onRoom: () => void) {
@@ -95,19 +98,19 @@ export class RingSender {
     wake(this.#control, RECEIVER_SLEEPS);
   }
 
-  /** Whether the receiver has taken everything up to `mark`, which is an earlier value of `sentBytes`. */
-  hasDelivered(mark: number): boolean {
+  /** Whether the receiver has taken everything up to `sentBytesThen`, which is an earlier value of `sentBytes`. */
+  hasDelivered(sentBytesThen: number): boolean {
     // `READ` wraps and `sentBytes` does not, but their difference modulo 2^32 is the number of bytes not yet taken.
-    const underWay = (this.sentBytes - Atomics.load(this.#control, READ)) >>> 0;
-    return this.sentBytes - underWay >= mark;
+    const undeliveredBytes = (this.sentBytes - Atomics.load(this.#control, READ)) >>> 0;
+    return this.sentBytes - undeliveredBytes >= sentBytesThen;
   }
 
-  async untilDelivered(mark: number): Promise<void> {
+  async untilDelivered(sentBytesThen: number): Promise<void> {
     const control = this.#control;
     this.publish();
     for (;;) {
       Atomics.store(control, SENDER_SLEEPS, 1);
-      if (this.hasDelivered(mark)) return;
+      if (this.hasDelivered(sentBytesThen)) return;
       await untilChanged(control, SENDER_SLEEPS, 1);
     }
   }
@@ -127,16 +130,17 @@ export class RingSender {
     if (used + size > RING_BYTES) return false;
     const at = this.#written >>> 0;
     const words = this.#words;
+    // The number of words is a power of two, so the mask makes an index wrap around.
     const mask = words.length - 1;
     words[(at >>> 2) & mask] = payload.length;
     words[((at >>> 2) + 1) & mask] = connection;
     words[((at >>> 2) + 2) & mask] = kind;
     const start = (at + HEADER_BYTES) % RING_BYTES;
-    const first = Math.min(payload.length, RING_BYTES - start);
-    if (first === payload.length) this.#bytes.set(payload, start);
+    const bytesBeforeWrap = Math.min(payload.length, RING_BYTES - start);
+    if (bytesBeforeWrap === payload.length) this.#bytes.set(payload, start);
     else {
-      this.#bytes.set(payload.subarray(0, first), start);
-      this.#bytes.set(payload.subarray(first), 0);
+      this.#bytes.set(payload.subarray(0, bytesBeforeWrap), start);
+      this.#bytes.set(payload.subarray(bytesBeforeWrap), 0);
     }
     this.#written = (this.#written + size) | 0;
     return true;
@@ -199,7 +203,10 @@ export class RingReceiver {
     wake(this.#control, RECEIVER_SLEEPS);
   }
 
-  /** Call this in `onRecord` if the payload must stay valid: the next batch then gets new memory. */
+  /**
+   * Call this in `onRecord` to keep using the payload afterward. Payloads are views of a buffer that the next batch of records
+   * would overwrite, so this gives the next batch a new buffer.
+   */
   keepBatch(): void {
     this.#batch = Buffer.allocUnsafeSlow(BATCH_BYTES);
   }
@@ -227,9 +234,11 @@ export class RingReceiver {
     if (available === 0) return 0;
     const count = Math.min(available, batch.length);
     const start = (this.#read >>> 0) % RING_BYTES;
-    const first = Math.min(count, RING_BYTES - start);
-    batch.set(this.#ring.subarray(start, start + first), 0);
-    if (first < count) batch.set(this.#ring.subarray(0, count - first), first);
+    const bytesBeforeWrap = Math.min(count, RING_BYTES - start);
+    batch.set(this.#ring.subarray(start, start + bytesBeforeWrap), 0);
+    if (bytesBeforeWrap < count)
+      batch.set(this.#ring.subarray(0, count - bytesBeforeWrap), bytesBeforeWrap);
+    // The copy may end in the middle of a record. That record stays in the ring for the next batch.
     let end = 0;
     while (end + HEADER_BYTES <= count) {
       const next = end + recordBytes(batch.readInt32LE(end));

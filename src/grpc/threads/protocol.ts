@@ -1,10 +1,12 @@
 /**
- * Declares the messages between the main thread ("the event loop") and a network thread, which owns client sockets. Records
- * travel through ring buffers in shared memory (`byte-ring.ts`). Orders and their answers travel by `postMessage`.
+ * Declares the messages between the main thread ("the event loop") and a network thread, which owns client sockets:
+ *
+ * - Records carry the bytes and events of connections. They travel through ring buffers in shared memory (`byte-ring.ts`).
+ * - Orders, such as to listen on a port, and their answers travel by `postMessage`.
  */
 import type { TlsOptions } from "node:tls";
 
-/** Kinds of records. A connection has the number that its thread gave it. */
+/** Kinds of records. A record names its connection by a number, which the network thread assigns. */
 export const Kind = {
   /** From the thread: a new connection. The payload is an `Opening`, as V8 serializes it. */
   open: 1,
@@ -14,7 +16,7 @@ export const Kind = {
   halfClosed: 3,
   /** From the thread: the connection is closed. */
   closed: 4,
-  /** From the thread: the client has taken this many bytes more, an int32. */
+  /** From the thread: the socket has sent more data. The payload is the number of bytes since the last report, an int32. */
   taken: 5,
   /** From the thread: a TLS handshake failed. The payload is a `Rejection`, as V8 serializes it. */
   rejected: 6,
@@ -26,7 +28,10 @@ export const Kind = {
   accepted: 9,
   /** From the thread: an accepted socket has closed, whether or not it was ever announced with `open`. */
   released: 10,
-  /** To the thread: close its half of the connection once everything before was sent. From the thread: that has happened. */
+  /**
+   * To the thread: send the remaining data, and then close the sending half of the connection, as `socket.end()` does. From the
+   * thread: that is done.
+   */
   end: 11,
   /** To the thread: close the connection now. */
   destroy: 12,

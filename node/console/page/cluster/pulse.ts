@@ -1,13 +1,14 @@
 /**
- * Collects the cluster's pulse: the findings of `quorate ctl doctor`, and recent samples of the overview (each member's status)
- * and of the vitals (each member's counters). This runs on every page, so that each page can show problems, and the charts have
- * no gaps.
+ * Collects the cluster's pulse for the web console: the findings of `quorate ctl doctor`, and recent samples of the overview
+ * (each member's status) and of the vitals (each member's counters). This runs on every page, so that each page can show
+ * problems, and the charts have no gaps.
  */
 import { useMemo, useRef } from "preact/hooks";
 import { type Answer, type Asked, type Polled, useAnswer } from "../base/server.ts";
 
 const EVERY_MS = 2_000;
 const FINDINGS_EVERY_MS = 15_000;
+/** Findings that are older than this count as stale. */
 const FINDINGS_FRESH_MS = 3 * FINDINGS_EVERY_MS;
 /** Samples are kept for this long. */
 export const WINDOW_MS = 600_000;
@@ -35,8 +36,10 @@ export interface Pulse {
 
 /** Polls the cluster's overview, its members' vitals, and the findings. The findings reach `backMs` into the past. */
 export function usePulse(backMs: number): Pulse {
+  // With `isCheap`, polling does not back off after a slow response. These two requests are slow only while a member is down.
   const overview = useAnswer("overview", {}, { everyMs: EVERY_MS, isCheap: true });
   const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS, isCheap: true });
+  // A member's status lists its alarms in `errors`, along with other problems, such as the lack of a leader.
   const version = overview.data?.members
     .map(({ role, status }) => `${role} ${status?.errors.length}`)
     .join();
