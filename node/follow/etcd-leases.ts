@@ -1,6 +1,7 @@
 /**
- * Copies the leases of a followed etcd, which has no stream that reports them. Each event names the lease of its key, and a
- * regular listing finds the leases without keys.
+ * Copies the leases of the etcd that this cluster follows in a live migration. etcd has no stream that reports leases, so they
+ * are found in two ways. Each watch event names the lease of its key (`missingFor`), and a periodic listing finds the leases
+ * that have no keys or have ended (`difference`).
  */
 import type { StoredLease } from "../../src/api/gen/command.ts";
 import { Lease } from "../../src/api/gen/methods.ts";
@@ -11,12 +12,12 @@ import type { Replica } from "../consensus/replica.ts";
 export interface LeaseDifference {
   /** Leases that this cluster does not have yet. */
   readonly leases: readonly StoredLease[];
-  /** Leases that have ended. Those whose keys are not deleted here yet must be kept. */
+  /** Leases that etcd does not list. The state machine revokes such a lease only if it has no keys here anymore. */
   readonly revokedLeases: readonly bigint[];
 }
 
 /** The most requests that are sent to etcd at a time. */
-const QUESTIONS_MAX = 64;
+const CONCURRENT_REQUESTS_MAX = 64;
 /**
  * The TTL, in seconds, for a lease that an event names but that has already ended in etcd. The value hardly matters, because one
  * of the next revisions deletes the keys of such a lease.
@@ -45,13 +46,15 @@ export class EtcdLeases {
 
   /**
    * Returns what has to change so that this cluster has the same leases as etcd. An etcd member lists only the leases that it has
-   * applied, so a member that is behind may leave out the newest ones until a later listing. With `exactly`, only a member that
-   * has caught up is asked.
+   * applied, so a member that is behind may leave out the newest ones until a later listing. `needsCaughtUpMember` prevents
+   * that.
    */
-  async difference(signal: AbortSignal, exactly: boolean): Promise<LeaseDifference> {
+  async difference(signal: AbortSignal, needsCaughtUpMember: boolean): Promise<LeaseDifference> {
     const { lessor } = this.#context.machine;
     const idsHere = lessor.list();
-    const idsInEtcd = await (exactly ? this.#listExactly(signal) : this.#list({ signal }));
+    const idsInEtcd = await (needsCaughtUpMember
+      ? this.#listFromCaughtUpMember(signal)
+      : this.#list({ signal }));
     for (const id of this.#proposed) if (lessor.has(id)) this.#proposed.delete(id);
     const inEtcd = new Set(idsInEtcd);
     return {
@@ -66,11 +69,11 @@ export class EtcdLeases {
   }
 
   /** Returns the lease IDs from the first etcd member that has caught up with the others. */
-  async #listExactly(signal: AbortSignal): Promise<readonly bigint[]> {
-    const ending = new AbortController();
-    const either = AbortSignal.any([signal, ending.signal]);
+  async #listFromCaughtUpMember(signal: AbortSignal): Promise<readonly bigint[]> {
+    const cancelOthers = new AbortController();
+    const requestSignal = AbortSignal.any([signal, cancelOthers.signal]);
     const lists = this.#client.endpoints.map(async (endpoint) => {
-      const options = { endpoint, signal: either };
+      const options = { endpoint, signal: requestSignal };
       // A linearizable read of any key waits until the member has caught up.
       await this.#client.kv.range("\0", { ...options, countOnly: true });
       return await this.#list(options);
@@ -80,7 +83,7 @@ export class EtcdLeases {
     } catch (thrown) {
       throw thrown instanceof AggregateError ? thrown.errors[0] : thrown;
     } finally {
-      ending.abort();
+      cancelOthers.abort();
     }
   }
 
@@ -94,9 +97,9 @@ export class EtcdLeases {
     const { lessor } = this.#context.machine;
     const unknown = [...new Set(ids)].filter((id) => !lessor.has(id) && !this.#proposed.has(id));
     const found = new Map<bigint, StoredLease>();
-    for (let from = 0; from < unknown.length; from += QUESTIONS_MAX) {
-      const some = unknown.slice(from, from + QUESTIONS_MAX);
-      for (const lease of await Promise.all(some.map((id) => this.#ask(id, signal)))) {
+    for (let from = 0; from < unknown.length; from += CONCURRENT_REQUESTS_MAX) {
+      const batch = unknown.slice(from, from + CONCURRENT_REQUESTS_MAX);
+      for (const lease of await Promise.all(batch.map((id) => this.#fetchLease(id, signal)))) {
         found.set(lease.id, lease);
         this.#proposed.add(lease.id);
       }
@@ -104,7 +107,7 @@ export class EtcdLeases {
     return found;
   }
 
-  async #ask(id: bigint, signal: AbortSignal): Promise<StoredLease> {
+  async #fetchLease(id: bigint, signal: AbortSignal): Promise<StoredLease> {
     const { grantedTtl } = await this.#client.leases.timeToLive(id, { signal });
     return { id, ttl: grantedTtl > 0 ? grantedTtl : ENDED_TTL, remainingTtl: 0 };
   }

@@ -1,6 +1,8 @@
 /**
  * Follows a Quorate cluster, the source, by reading its log. Each entry is applied here as it was there, so this cluster has the
  * same keys, history, leases, and users. StateMachine skips the entries that concern only the source.
+ *
+ * `Source` documents the public members. Here, a position is an index in the source's log.
  */
 import { type Command, decodeCommand, encodeFollowedEntry } from "../../src/api/gen/command.ts";
 import type { LogRecord } from "../../src/api/gen/log.ts";
@@ -34,7 +36,7 @@ export class QuorateSource implements Source {
   constructor(context: Replica, client: Client) {
     this.#context = context;
     this.#client = client;
-    this.#reader.promise.catch(() => {}); // `read` rejects, too
+    this.#reader.promise.catch(() => {}); // `read` reports the same error, so this rejection needs no handling
   }
 
   get applied(): number {
@@ -79,8 +81,8 @@ export class QuorateSource implements Source {
     const { clusterId, index, term } = machine.following.record;
     const position = { clusterId, fromIndex: index + 1, previousTerm: term };
     try {
-      const reader = standbyReaderName(identity.clusterId);
-      return await this.#client.log.read({ reader, ...position, signal });
+      const readerName = standbyReaderName(identity.clusterId);
+      return await this.#client.log.read({ reader: readerName, ...position, signal });
     } catch (error) {
       throw explain(error, index);
     }
@@ -103,8 +105,9 @@ export class QuorateSource implements Source {
   }
 
   /**
-   * Whether the source rejected an alarm command because its user lacked the permission. The members here record the source's
-   * alarms without checking permissions. So the leader checks for them, with the users as they were after the previous entry.
+   * Whether the source rejected an alarm command because its user lacked the permission. The source's log has the command either
+   * way, and the members here would record the alarm without checking. So the leader repeats the source's check before it
+   * proposes the entry. It first waits until all earlier entries are applied, to see the same users and roles as the source did.
    */
   async #wasDenied(command: Command, log: FollowedLog): Promise<boolean> {
     await log.drain();
@@ -126,7 +129,7 @@ function decodeEntry(data: Uint8Array, index: number): Command | null {
   return command;
 }
 
-/** Whether it is a client's request to raise or clear an alarm. */
+/** Whether the command raises or clears an alarm, and needs a permission check. A member's `own` commands need none. */
 function changesAlarms(command: Command | null): command is Command {
   return (
     command?.kind?.kind === "alarm" && !command.own && command.kind.value.action !== AlarmAction.get

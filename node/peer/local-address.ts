@@ -21,34 +21,36 @@ export function peerLocator(
   if (featureGates.get(GATE) !== true) return addressesOf;
   // etcd sorts the URLs too.
   const hosts = urls.toSorted().map((url) => dialHost(hostUrl(url).hostname));
-  const localAddress = hosts.find(isSpecific);
+  const localAddress = hosts.find(isNonLoopbackIp);
   if (localAddress === undefined) {
     logger.warn({ urls }, `${GATE} has no effect: advertise an IP address that is not loopback`);
     return addressesOf;
   }
   let wasPresent = true;
   return async (host) => {
-    const found = await addressesOf(host);
-    // Asked each time, since the machine may get the address later.
+    const peerAddresses = await addressesOf(host);
+    // Check each time whether this machine has the advertised address, since it may get the address later.
     const isPresent = await canBind(localAddress);
     if (wasPresent && !isPresent) {
       const message = `${GATE} has no effect while this machine lacks the advertised address`;
       logger.warn({ address: localAddress }, message);
     }
     wasPresent = isPresent;
-    const alike = found.filter(({ family }) => isPresent && family === isIP(localAddress));
-    return alike.length === 0 ? found : alike.map(({ address }) => ({ address, localAddress }));
+    if (!isPresent) return peerAddresses;
+    const sameFamily = peerAddresses.filter(({ family }) => family === isIP(localAddress));
+    if (sameFamily.length === 0) return peerAddresses;
+    return sameFamily.map(({ address }) => ({ address, localAddress }));
   };
 }
 
-/** An IP address that is neither loopback nor unspecified. */
-function isSpecific(host: string): boolean {
-  const unfit = new BlockList();
-  unfit.addSubnet("127.0.0.0", 8);
-  unfit.addAddress("0.0.0.0");
-  unfit.addRange("::", "::1", "ipv6");
+/** Whether the host is an IP address, and is neither loopback nor unspecified (`0.0.0.0` or `::`). */
+function isNonLoopbackIp(host: string): boolean {
+  const excluded = new BlockList();
+  excluded.addSubnet("127.0.0.0", 8);
+  excluded.addAddress("0.0.0.0");
+  excluded.addRange("::", "::1", "ipv6");
   const family = isIP(host);
-  return family !== 0 && !unfit.check(withoutZone(host), family === 4 ? "ipv4" : "ipv6");
+  return family !== 0 && !excluded.check(withoutZone(host), family === 4 ? "ipv4" : "ipv6");
 }
 
 function canBind(address: string): Promise<boolean> {

@@ -29,7 +29,7 @@ export interface SnapshotTarget {
   abandon(path: string, backend: Backend): Promise<void>;
 }
 
-/** Sends the answers for one snapshot. */
+/** The stream on which the receiver replies to the sender. */
 export interface SnapshotAnswers {
   reply(reply: SnapshotReply): void;
   end(): void;
@@ -43,7 +43,7 @@ const NOT_HANDED_OVER = false;
 
 /** Receives one snapshot. Gives it up if the sender makes no progress. */
 export class SnapshotReceiver {
-  #answers: SnapshotAnswers;
+  #replyStream: SnapshotAnswers;
   readonly #target: SnapshotTarget;
   readonly #logger: Logger;
   readonly #unpacker = new RowUnpacker();
@@ -51,31 +51,32 @@ export class SnapshotReceiver {
   readonly #deadline = new ProgressDeadline(({ message }) => this.abort(message));
   #header: SnapshotHeader | null = null;
   #store: { readonly backend: Backend; readonly path: string } | null = null;
+  /** How many bytes of the snapshot's data have been handled. The next chunk must begin here. */
   #offset = 0;
-  #acknowledged = 0;
+  #acknowledgedOffset = 0;
   /** The chain of steps that handle the chunks one after the other. Resolves when all chunks that have arrived are handled. */
-  #work: Promise<void>;
-  /** The number of steps in `#work`. While there are any, the transfer waits for this member, not for the sender. */
-  #steps = 0;
+  #stepChain: Promise<void>;
+  /** The unfinished steps of the chain. While there are any, the transfer waits for this member, not for the sender. */
+  #pendingStepCount = 0;
   /**
-   * The new stream of a resumed transfer, until its first reply. That reply waits until all chunks of the previous stream are
-   * handled, because it tells the sender where to continue.
+   * The new stream of a resumed transfer, until it is told at which offset to continue; null at other times. That offset is
+   * known only when all chunks of the previous stream are handled.
    */
-  #resumingOn: SnapshotAnswers | null = null;
+  #streamAwaitingOffset: SnapshotAnswers | null = null;
   #isComplete = false;
   #ended = false;
 
-  /** Nothing is written before `after` has resolved. */
+  /** Writes nothing until `earlierCleanup` resolves, because an earlier transfer may still have to delete its store. */
   constructor(
     answers: SnapshotAnswers,
     target: SnapshotTarget,
     logger: Logger,
-    after: Promise<void> = Promise.resolve(),
+    earlierCleanup: Promise<void> = Promise.resolve(),
   ) {
-    this.#answers = answers;
+    this.#replyStream = answers;
     this.#target = target;
     this.#logger = logger;
-    this.#work = after;
+    this.#stepChain = earlierCleanup;
     this.#deadline.start();
   }
 
@@ -90,11 +91,12 @@ export class SnapshotReceiver {
   }
 
   onMessage(message: Uint8Array): void {
+    // The message is only borrowed, and is handled later, so it is copied.
     const bytes = takeBuffer(message.length).subarray(0, message.length);
     bytes.set(message);
     this.#enqueue(async () => {
       const chunk = decodeSnapshotChunk(bytes);
-      await this.#take(chunk);
+      await this.#handleChunk(chunk);
       // Return the buffer to the pool, unless it holds the header, which is kept.
       if (chunk.header === null) giveBuffer(bytes);
     });
@@ -102,15 +104,15 @@ export class SnapshotReceiver {
 
   /** Continues on another stream, and tells the sender at which offset to continue. */
   resume(answers: SnapshotAnswers): void {
-    this.#answers.end();
-    this.#answers = answers;
-    this.#resumingOn = this.#isComplete ? null : answers;
-    // If everything has arrived, say so at once, because the step below must wait until the snapshot is installed.
+    this.#replyStream.end();
+    this.#replyStream = answers;
+    this.#streamAwaitingOffset = this.#isComplete ? null : answers;
+    // If all data has arrived, the offset is final, so reply at once. A new step would wait until the snapshot is installed.
     if (this.#isComplete) this.#acknowledge(NOT_HANDED_OVER);
     this.#enqueue(async () => {
-      // Do nothing if the reply was sent above, or if yet another stream has taken over.
-      if (this.#ended || this.#resumingOn !== answers) return;
-      this.#resumingOn = null;
+      // The previous stream's chunks are now handled. Reply, unless that was done above, or yet another stream has taken over.
+      if (this.#ended || this.#streamAwaitingOffset !== answers) return;
+      this.#streamAwaitingOffset = null;
       this.#logger.info({ offset: this.#offset }, "resuming snapshot from peer");
       this.#acknowledge(NOT_HANDED_OVER);
     });
@@ -125,25 +127,25 @@ export class SnapshotReceiver {
 
   /** Resolves once everything that has arrived is handled. */
   async settled(): Promise<void> {
-    await this.#work;
+    await this.#stepChain;
   }
 
   /** Runs `step` after all earlier steps, and gives up the transfer if it fails. The deadline runs only while no step is left. */
   #enqueue(step: () => Promise<void>): void {
-    this.#steps++;
+    this.#pendingStepCount++;
     this.#deadline.stop();
-    this.#work = this.#work
+    this.#stepChain = this.#stepChain
       .then(step)
       .catch((error: unknown) => {
         this.#refuse(QuorateError.from(error).message);
         return this.#abandon();
       })
       .finally(() => {
-        if (--this.#steps === 0 && !this.#ended) this.#deadline.start();
+        if (--this.#pendingStepCount === 0 && !this.#ended) this.#deadline.start();
       });
   }
 
-  async #take(chunk: SnapshotChunk): Promise<void> {
+  async #handleChunk(chunk: SnapshotChunk): Promise<void> {
     if (this.#ended) return;
     if (chunk.header !== null) await this.#begin(chunk.header);
     else if (chunk.last) await this.#finish(chunk);
@@ -180,7 +182,8 @@ export class SnapshotReceiver {
     for (const row of rows)
       if (row.type === "put" && isLarge(row.key, row.value)) checkRecord(row.key, row.value);
     if (rows.length > 0) await store.backend.commit(rows);
-    if (this.#offset - this.#acknowledged >= ACKNOWLEDGE_BYTES) this.#acknowledge(NOT_HANDED_OVER);
+    if (this.#offset - this.#acknowledgedOffset >= ACKNOWLEDGE_BYTES)
+      this.#acknowledge(NOT_HANDED_OVER);
   }
 
   async #finish(chunk: SnapshotChunk): Promise<void> {
@@ -200,23 +203,25 @@ export class SnapshotReceiver {
     this.#store = null;
     this.#acknowledge(HANDED_OVER);
     this.#ended = true;
-    this.#answers.end();
+    this.#replyStream.end();
   }
 
   /** Tells the sender the current offset. */
   #acknowledge(isHandedOver: boolean): void {
-    // A resumed stream gets no acknowledgments of the previous stream's chunks (see `#resumingOn`).
-    if (this.#ended || (this.#resumingOn !== null && !isHandedOver)) return;
-    this.#acknowledged = this.#offset;
-    this.#answers.reply(snapshotReply({ offset: this.#offset, complete: isHandedOver }));
+    // A resumed stream takes its first reply as the offset at which to continue, so it must not get the acknowledgments of the
+    // previous stream's chunks. Only the reply that says that the snapshot is handed over is always sent.
+    const isPremature = this.#streamAwaitingOffset !== null && !isHandedOver;
+    if (this.#ended || isPremature) return;
+    this.#acknowledgedOffset = this.#offset;
+    this.#replyStream.reply(snapshotReply({ offset: this.#offset, complete: isHandedOver }));
   }
 
   #refuse(reason: string): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#logger.warn({ reason }, "rejected snapshot from peer");
-    this.#answers.reply(snapshotReply({ refusal: reason }));
-    this.#answers.end();
+    this.#replyStream.reply(snapshotReply({ refusal: reason }));
+    this.#replyStream.end();
   }
 
   async #abandon(): Promise<void> {

@@ -37,7 +37,7 @@ const ALARM_NAMES: Readonly<Record<number, string>> = {
   [AlarmType.corrupt]: "CORRUPT",
 };
 
-/** The state of this member, which a learner reports too. */
+/** Answers Status with the state of this member. A learner serves this call too. */
 export function status(context: MaintenanceContext, call: UnaryCall): void {
   const { machine } = context;
   const raft = context.raftStatus();
@@ -85,16 +85,18 @@ export const alarm: Unary = (context, call, message, principal) => {
   }
   // A switch freezes a cluster with a special alarm. Members with an older release would not understand it.
   const isFreezing = action === AlarmAction.activate && isFreeze({ alarm: type, memberId });
+  // A member that was never connected has an unknown release, and does not block the switch.
   const includesNeverConnected = false;
-  const lacking = isFreezing
+  const membersToUpgrade = isFreezing
     ? membersWithout(context, ENTRY_RULES.follow, includesNeverConnected)
     : [];
-  if (lacking.length > 0) {
-    const text = `quorate: a switch needs members that know what it freezes: upgrade ${lacking.join(", ")} first`;
+  if (membersToUpgrade.length > 0) {
+    const text = `quorate: a switch needs members that know what it freezes: upgrade ${membersToUpgrade.join(", ")} first`;
     failWith(call, new QuorateError("failedPrecondition", text));
     return;
   }
-  // Any certificate may list the alarms. If it names no user, `vouchedFor` makes the entry the member's own.
+  // Listing alarms goes through the log too, but needs no permission. An entry is rejected if its caller is not a user, so for a
+  // certificate that names no user, the member proposes the listing as its own request.
   const origin = action === AlarmAction.get ? vouchedFor(context, principal) : principal;
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
 };
@@ -107,30 +109,32 @@ function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply)
 }
 
 export const hashKv: Unary = (context, call, message, principal) => {
-  const hash = (request: Uint8Array): void =>
+  // Hashing takes a while, so the call fails if users or roles have changed by the time that the hash is ready.
+  const answerWithHash = (request: Uint8Array): void =>
     hashKvChecked(context, call, request, () => outdated(context, principal));
   if (decodeHashKVRequest(message).revision <= context.machine.store.revision) {
-    hash(message);
+    answerWithHash(message);
     return;
   }
-  // Catch up first, because another member may have acknowledged the revision. Without a quorum, answer with what is here.
-  const kept = copyBytes(message);
+  // This member does not have the revision yet, but another may already have acknowledged it, so catch up first. If that fails,
+  // as it does without a quorum, answer from the data that is here.
+  const messageCopy = copyBytes(message);
   linearize(context)
     .catch(() => {})
-    .then(() => hash(kept))
+    .then(() => answerWithHash(messageCopy))
     .catch((error: unknown) => failWith(call, error));
 };
 
-/** Answers with the hash, unless `check` returns an error once the hash is ready. */
+/** Answers HashKV for a client or a peer. Calls `checkBeforeReply` once the hash is ready, and fails with its error, if any. */
 export function hashKvChecked(
   context: MaintenanceContext,
   call: UnaryCall,
   message: Uint8Array,
-  check: () => ApiError | null,
+  checkBeforeReply: () => ApiError | null,
 ): void {
   const { revision } = decodeHashKVRequest(message);
   const abort = new AbortController();
-  call.context = abort;
+  call.context = abort; // for `cancelHash`
   const began = performance.now();
   context.machine.store.hash(revision, abort.signal).then(
     (outcome) => {
@@ -140,7 +144,7 @@ export function hashKvChecked(
         fail(call, isCompacted ? API_ERRORS.compacted : API_ERRORS.futureRevision);
         return;
       }
-      const error = check();
+      const error = checkBeforeReply();
       if (error !== null) {
         fail(call, error);
         return;

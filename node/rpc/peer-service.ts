@@ -1,4 +1,7 @@
-/** The service for other members, on the peer port. */
+/**
+ * The gRPC service that other members call on the peer port. It receives their Raft messages and snapshots, the requests that
+ * they forward for their clients, and the calls with which members compare and repair their data.
+ */
 import { decodeCommand } from "../../src/api/gen/command.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
@@ -49,24 +52,24 @@ import type { RpcContext } from "./context.ts";
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
 const slabs = new SlabAllocator(32 * 1024);
 
-/** `clients` serves the calls that peers forward. */
+/** Returns the handler of each method by its path. `clients` is the router for clients, which also serves forwarded calls. */
 export function buildPeerRouter(
   context: HostContext,
   snapshots: SnapshotInbox,
   integrity: Integrity,
   clients: Router,
 ): Router {
-  const load: RebuildLoad = { streams: 0 };
+  const rebuildLoad: RebuildLoad = { streams: 0 };
   const leaderOnly = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
     unary<Request, Response>((request) => {
       if (!context.isLeader()) throw toError(API_ERRORS.notLeader);
       return run(context, request);
     });
-  const rows: { [Name in keyof typeof Peer]: PeerRow<(typeof Peer)[Name]> } = {
+  const builders: { [Name in keyof typeof Peer]: HandlerBuilder<(typeof Peer)[Name]> } = {
     stream: stream((call) => new PeerStream(context, call)),
     snapshot: stream((call) => snapshots.open(call)),
-    rebuild: stream((call) => new RebuildStream(context, call, load)),
-    leaseRenew: unary((request) => renew(context, request)),
+    rebuild: stream((call) => new RebuildStream(context, call, rebuildLoad)),
+    leaseRenew: unary((request) => renewLeases(context, request)),
     leaseTimeToLive: leaderOnly(lease.timeToLive),
     leaseLeases: leaderOnly(lease.leases),
     memberPromote: leaderOnly(memberPromote),
@@ -93,23 +96,25 @@ export function buildPeerRouter(
   };
   const router = new Map<string, Method>();
   for (const [name, spec] of Object.entries(Peer)) {
-    const method = rows[name as keyof typeof Peer](spec as never);
+    const method = builders[name as keyof typeof Peer](spec as never);
     if (method !== null) router.set(spec.path, method);
   }
   return router;
 }
 
 /** Builds the handler of one method, or returns null if the method is not served. */
-type PeerRow<Spec> = (spec: Spec) => Method | null;
+type HandlerBuilder<Spec> = (spec: Spec) => Method | null;
 
-function stream(open: (call: StreamCall) => StreamReceiver): PeerRow<{ kind: "bidiStream" }> {
+function stream(
+  open: (call: StreamCall) => StreamReceiver,
+): HandlerBuilder<{ kind: "bidiStream" }> {
   return ({ kind }) => ({ kind, open });
 }
 
 /** Wraps `handle` as a unary method. The response is encoded only when it is sent, since all encoders share one output buffer. */
 function unary<Request, Response>(
   handle: (request: Request) => Response | Promise<Response>,
-): PeerRow<MethodSpec<Request, Response, "unary">> {
+): HandlerBuilder<MethodSpec<Request, Response, "unary">> {
   return ({ kind, decodeRequest, encodeResponse }) => {
     const answer = async (message: Uint8Array): Promise<Response> =>
       await handle(decodeRequest(copyBytes(message)));
@@ -130,8 +135,8 @@ function unary<Request, Response>(
 class PeerStream implements StreamReceiver {
   readonly #context: RpcContext;
   readonly #call: StreamCall;
-  /** The last handshake that was accepted. */
-  #theirs: Handshake | null = null;
+  /** The peer's last accepted handshake; null before the first, and after the stream has closed. */
+  #peerHandshake: Handshake | null = null;
 
   constructor(context: RpcContext, call: StreamCall) {
     this.#context = context;
@@ -144,19 +149,20 @@ class PeerStream implements StreamReceiver {
       const kept = slabs.take(message.length);
       kept.set(message);
       const batch = decodePeerMessages(kept);
-      if (batch.handshake !== null || this.#theirs === null) {
+      if (batch.handshake !== null || this.#peerHandshake === null) {
         this.#onHandshake(batch.handshake); // the first message, or a later one that measures the round-trip time
         return;
       }
-      if (!this.#context.admission.hears(this.#theirs, this)) return;
-      const from = this.#theirs.from as MemberId;
+      // Drop the batch unless `admission`, which checks the members' histories, lets this peer's messages through to Raft.
+      if (!this.#context.admission.hears(this.#peerHandshake, this)) return;
+      const from = this.#peerHandshake.from as MemberId;
       const { memberId } = this.#context.identity;
       for (const wire of batch.messages) {
         const received = fromWire(wire, from, memberId);
         if (received === null) continue;
         // Older releases do not check that a proposal can be decoded, so this member does it for them.
         const isUnchecked =
-          received.kind === "propose" && this.#theirs.protocolMax < CHECKING_PROTOCOL;
+          received.kind === "propose" && this.#peerHandshake.protocolMax < CHECKING_PROTOCOL;
         if (isUnchecked) this.#proposeChecked(received);
         else this.#context.loop.receive(received);
       }
@@ -176,10 +182,10 @@ class PeerStream implements StreamReceiver {
   }
 
   onClose(): void {
-    if (this.#theirs === null) return;
-    this.#context.admission.onStreamClosed(this.#theirs.from, this);
-    this.#context.links.onPeerStreamClosed(this.#theirs, this);
-    this.#theirs = null;
+    if (this.#peerHandshake === null) return;
+    this.#context.admission.onStreamClosed(this.#peerHandshake.from, this);
+    this.#context.links.onPeerStreamClosed(this.#peerHandshake, this);
+    this.#peerHandshake = null;
   }
 
   /**
@@ -200,10 +206,12 @@ class PeerStream implements StreamReceiver {
   }
 
   /**
-   * Answers the peer's handshake, and accepts or rejects the peer. A peer is rejected if it is foreign, such as a removed member
-   * or one of another cluster. It is also rejected if `admission` finds a conflict between what the two members know of each
-   * other's history. The answer to a peer that is not foreign has this member's `evidence`, so that the peer reaches the same
-   * verdict.
+   * Answers the peer's handshake, and accepts or rejects the peer. There are two reasons to reject it:
+   *
+   * - The peer is foreign, such as a removed member or a member of another cluster.
+   * - `admission` finds a conflict between what the two members know of each other's history.
+   *
+   * Unless the peer is foreign, the answer includes what this member knows (`evidence`), so that both reach the same verdict.
    */
   #onHandshake(theirs: Handshake | null): void {
     if (theirs === null) {
@@ -221,7 +229,7 @@ class PeerStream implements StreamReceiver {
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
     this.#call.send(encodePeerMessages(peerMessages({ handshake })));
     if (error === "") {
-      this.#theirs = theirs;
+      this.#peerHandshake = theirs;
       this.#context.links.onPeerHandshake(theirs, this);
       return;
     }
@@ -239,7 +247,8 @@ function isCommand(data: Uint8Array): boolean {
   }
 }
 
-async function renew(
+/** Renews leases for the clients of a peer. Fails unless this member is the leader. */
+async function renewLeases(
   context: RpcContext,
   { ids, tellsHolders }: LeaseRenewRequest,
 ): Promise<LeaseRenewResponse> {
@@ -253,7 +262,10 @@ async function renew(
   return { ttls };
 }
 
-/** Handles another member's report that the data of the `condemned` members differs from that of the others. */
+/**
+ * Handles a peer's report that the data of the `condemned` members, which include this one, differs from that of the majority.
+ * The response says whether this member will rebuild its data.
+ */
 function markDivergent(
   context: RpcContext,
   integrity: Integrity,
@@ -275,6 +287,7 @@ function takeOver(context: RpcContext, request: TakeOverRequest): TakeOverRespon
   return {};
 }
 
+/** Returns the ID of the member that sent a request. Throws unless that member shares this member's history. */
 function checkedSender(context: RpcContext, handshake: Handshake | null): MemberId {
   if (handshake === null)
     throw new QuorateError("failedPrecondition", "the request has no handshake");
@@ -282,12 +295,13 @@ function checkedSender(context: RpcContext, handshake: Handshake | null): Member
   return handshake.from as MemberId;
 }
 
+/** Tells a peer about this member and its cluster. */
 function describe(context: RpcContext, { isLeaving }: Integrity): DescribeResponse {
   const { identity, machine } = context;
-  // No peer may rely on this member while it is still joining (its list is empty), has another history than the majority, or is
-  // about to stop because of damage.
-  if (machine.members.list().length === 0 || context.admission.isKeptOut || isLeaving)
-    throw toError(API_ERRORS.unhealthy);
+  // A peer may take an answer to mean that it can rely on this member. So the call fails while this member is still joining, if
+  // it has another history than the majority (`isKeptOut`), or if it is about to stop because of damage (`isLeaving`).
+  const isJoining = machine.members.list().length === 0;
+  if (isJoining || context.admission.isKeptOut || isLeaving) throw toError(API_ERRORS.unhealthy);
   return {
     clusterId: identity.clusterId,
     memberId: identity.memberId,

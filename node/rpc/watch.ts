@@ -83,8 +83,8 @@ function toCreateRequest({ noPut, noDelete, ...request }: WatchRequest): WatchCr
 type KeyRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
 
 /**
- * Whether the grants cover the watcher's keys. No request is built for the check, because one change of a role can affect a
- * hundred thousand watchers.
+ * Whether the grants allow reading the watcher's keys. This asks the grants directly, and does not build a request for the
+ * authorizer, because one change of a role can make the member check a hundred thousand watchers.
  */
 export function mayWatch({ read }: Grants, { key, end, isSingleKey }: Watcher): boolean {
   return isSingleKey ? read.has(key) : read.covers({ from: key, end });
@@ -100,10 +100,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   readonly #context: WatchContext;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
-  /** The user of the watchers. Null if none was created while authentication was on. */
+  /** The user as whom the stream watches. Null until the caller is identified, which happens only while authentication is on. */
   #principal: Principal | null = null;
-  /** The request that waits for this member to catch up with the cluster, and the requests after it; null if none waits. */
-  #waiting: { readonly first: Uint8Array; readonly rest: WaitingMessages } | null = null;
+  /** A denied create request that waits for `#retryAfterCatchUp`, and the requests that came after it; null if none waits. */
+  #waiting: { readonly denied: Uint8Array; readonly later: WaitingMessages } | null = null;
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
 
@@ -131,14 +131,14 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return this.#call.hasBackpressure;
   }
 
-  onDrained(below: number, callback: () => void): void {
-    this.#call.onDrained(below, callback);
+  onDrained(belowBytes: number, callback: () => void): void {
+    this.#call.onDrained(belowBytes, callback);
   }
 
   onMessage(message: Uint8Array): void {
     const hasCaughtUp = false;
     if (this.#waiting === null) this.#handle(message, hasCaughtUp);
-    else this.#waiting.rest.add(message);
+    else this.#waiting.later.add(message);
   }
 
   /** `hasCaughtUp` is true if this member has caught up with the cluster since the message arrived. */
@@ -167,18 +167,20 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * Handles a denied create request again after this member has caught up with the cluster, because the permission may be newer
    * than the entries that it has applied. Later requests wait, because clients expect the answers in order.
    */
-  #handleLater(message: Uint8Array): void {
-    const waiting = { first: copyBytes(message), rest: new WaitingMessages(this.#call) };
+  #retryAfterCatchUp(message: Uint8Array): void {
+    const waiting = { denied: copyBytes(message), later: new WaitingMessages(this.#call) };
     this.#waiting = waiting;
     linearize(this.#context).then(
       () => {
         this.#waiting = null;
         if (this.#stream.closed || this.#call.ended) return;
         const hasCaughtUp = true;
-        this.#handle(waiting.first, hasCaughtUp);
-        waiting.rest.handOver((next) => this.onMessage(next));
+        this.#handle(waiting.denied, hasCaughtUp);
+        waiting.later.handOver((next) => this.onMessage(next));
       },
-      (error: unknown) => this.#stream.closed || failWith(this.#call, error),
+      (error: unknown) => {
+        if (!this.#stream.closed) failWith(this.#call, error);
+      },
     );
   }
 
@@ -192,8 +194,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   handOver(): StreamPosition {
-    const requests = this.#waiting === null ? [] : [this.#waiting.first];
-    this.#waiting?.rest.handOver((message) => requests.push(message));
+    const requests = this.#waiting === null ? [] : [this.#waiting.denied];
+    this.#waiting?.later.handOver((message) => requests.push(message));
     return {
       appliedIndex: this.#context.machine.appliedIndex,
       login: this.#principal && toLogin(this.#principal),
@@ -216,17 +218,18 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * Called before this member ends the stream so that its client tries another member. Sends the progress notifications that the
    * client needs to resume its watchers, and returns whether the client can safely open the stream again.
    *
-   * Returns false if the stream has outlived its token, because a client without a password could not open another stream.
-   * Quorate's client library is exempt. It sends a header that consents to the change of member, and does so only if it has a
-   * password or needs no token.
+   * A stream can outlive its token. Its client then needs a password to open another one, and this member cannot tell whether
+   * it has one, so the result is false. The exception is a client that consents to a redirect in a header. Only Quorate's client
+   * library sends that header, and only if it has a password or needs no token.
    */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
-    const hasConsent = consentOf(this.#call) !== null;
-    const needsToken = machine.auth.enabled && !hasConsent;
-    if (needsToken && identify(this.#context, this.#call).kind === "denied") return false;
-    // Quorate's client hides a progress notification that the application has not asked for.
-    return watch.prepareToResume(this.#stream, machine.store.compactRevision, hasConsent);
+    const acceptsRedirect = consentOf(this.#call) !== null;
+    const needsValidToken = machine.auth.enabled && !acceptsRedirect;
+    if (needsValidToken && identify(this.#context, this.#call).kind === "denied") return false;
+    // Quorate's client hides progress notifications that the application has not asked for, so all its watchers may get one.
+    const notifiesAll = acceptsRedirect;
+    return watch.prepareToResume(this.#stream, machine.store.compactRevision, notifiesAll);
   }
 
   /**
@@ -244,6 +247,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
     const identityError = lostIdentity(this.#context, this.#principal);
+    // Without a valid identity there are no grants, so all watchers are canceled.
     const grants =
       identityError !== null || this.#principal === null
         ? null
@@ -263,7 +267,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return this.#context.machine.authorizer.checkKeys(principal, { kind: "watch", value: range });
   }
 
-  #createError(request: WatchCreateRequest): ApiError | null {
+  /** Identifies the caller and keeps it as the stream's user. Returns why it may not create the watcher, or null if it may. */
+  #authorizeCreate(request: WatchCreateRequest): ApiError | null {
     // A negative revision needs no permission check, because creating that watcher fails with "compacted" anyway.
     if (!this.#context.machine.auth.enabled || request.startRevision < 0) return null;
     const found = identify(this.#context, this.#call);
@@ -276,7 +281,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const { stats } = this.#context;
     const { watches } = stats;
     const { kind } = delivery;
-    // Only a sample of the responses with events is timed.
+    // Metrics record how long it takes to send a response. Of the responses with events, only a sample is timed.
     if (kind === "events" && !watches.sampling.isDue()) {
       sendEvents(this.#context, this.#call, delivery);
       return;
@@ -320,9 +325,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   #onCreate(request: WatchCreateRequest, message: Uint8Array, hasCaughtUp: boolean): void {
-    const error = this.#createError(request);
+    const error = this.#authorizeCreate(request);
     if (error === null || hasCaughtUp) this.#create(request, error);
-    else this.#handleLater(message);
+    else this.#retryAfterCatchUp(message);
   }
 
   /**

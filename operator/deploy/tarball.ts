@@ -10,7 +10,7 @@ export const ARCHITECTURES = ["amd64", "arm64"] as const;
 type Architecture = (typeof ARCHITECTURES)[number];
 
 /** The name of each architecture in Node.js. */
-const IN_NODE: Readonly<Record<Architecture, string>> = { amd64: "x64", arm64: "arm64" };
+const NODE_ARCH_NAMES: Readonly<Record<Architecture, string>> = { amd64: "x64", arm64: "arm64" };
 const EXECUTABLE = 0o755;
 /** The magic number, the method deflate, no flags and no time, and the system Unix. */
 const GZIP_HEADER = Buffer.from("1f8b0800000000000003", "hex");
@@ -32,7 +32,9 @@ export interface TarballOptions {
 
 export function tarball(options: TarballOptions): void {
   const wanted = options.architecture ?? process.arch;
-  const architecture = ARCHITECTURES.find((each) => wanted === each || wanted === IN_NODE[each]);
+  const architecture = ARCHITECTURES.find(
+    (each) => wanted === each || wanted === NODE_ARCH_NAMES[each],
+  );
   if (architecture === undefined)
     throw new Failure(`--architecture must be ${ARCHITECTURES.join(" or ")}, not "${wanted}".`);
   const given = options["etcd-version"] ?? ETCD_VERSION;
@@ -56,7 +58,7 @@ export function writeTarball(
   const top = `etcd-v${etcdVersion}-linux-${architecture}/`;
   withFolder((folder) => {
     show(
-      [process.execPath, "node/build/executable/main.ts", folder, IN_NODE[architecture]],
+      [process.execPath, "node/build/executable/main.ts", folder, NODE_ARCH_NAMES[architecture]],
       "The build needs `npm ci` first, and access to your npm registry.",
     );
     const bytes = readFileSync(join(folder, "quorate"));
@@ -96,14 +98,11 @@ function gzip(parts: readonly Uint8Array[]): Buffer {
   );
   // The trailer has the CRC-32 and the length of the uncompressed data. Empty parts are skipped, because `crc32` may return 0 for
   // them instead of the sum so far.
+  const checksum = parts.reduce((sum, part) => (part.length === 0 ? sum : crc32(part, sum)), 0);
+  const totalBytes = parts.reduce((sum, part) => sum + part.length, 0);
   const trailer = Buffer.alloc(8);
-  trailer.writeUInt32LE(
-    parts.reduce((sum, part) => (part.length === 0 ? sum : crc32(part, sum)), 0),
-  );
-  trailer.writeUInt32LE(
-    parts.reduce((sum, part) => sum + part.length, 0),
-    4,
-  );
+  trailer.writeUInt32LE(checksum, 0);
+  trailer.writeUInt32LE(totalBytes, 4);
   const blocks = parts.flatMap((part) => deflated.get(part) ?? []);
   // `deflateRawSync("")` is an empty final block, which ends the stream.
   return Buffer.concat([GZIP_HEADER, ...blocks, deflateRawSync(""), trailer]);

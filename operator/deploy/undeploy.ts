@@ -1,4 +1,7 @@
-/** `npm run undeploy`: deletes what `npm run deploy` has created. It erases no data, and leaves an operator that is in use. */
+/**
+ * `npm run undeploy`: deletes what `npm run deploy` has created, which is a sample cluster, a shell to use it, and the operator.
+ * It recognizes those objects by a label (`isOurs`). It erases no data, and leaves an operator that is in use.
+ */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { KubeObject } from "../kube/api.ts";
 import { NAMESPACE } from "./install-manifest.ts";
@@ -27,7 +30,7 @@ export function undeploy(target: Target): void {
   checkVersion(kubectl);
   const installed = kubectl.find(operatorObjects().objects);
   const crdNames = installed.filter(isDefinition).map(({ metadata }) => metadata.name);
-  // The list has the sample cluster, or is empty.
+  // This list has at most one entry: the cluster with the name of the sample, which a user may also have created.
   const samples =
     crdNames.length === 0 ? [] : kubectl.get<QuorateCluster>([`quoratecluster/${SAMPLE}`]);
   const wouldEraseData = samples.some(
@@ -41,6 +44,7 @@ export function undeploy(target: Target): void {
   }
   remove(kubectl, [...kubectl.get([`deployment/${SHELL}`]), ...samples].filter(isOurs));
   removeOperator(kubectl, installed, crdNames);
+  // A cluster that a user has created under that name was not removed, and still uses its volumes.
   const isSampleGone = samples.every(isOurs);
   if (isSampleGone) tellAboutData(kubectl);
 }
@@ -79,6 +83,6 @@ function tellAboutData(kubectl: Kubectl): void {
   say(
     `\nThe data stays on ${names}, and the next \`npm run deploy\` reuses it. To erase it:\n\n  ${typed(erase)}`,
   );
-  const onNode = eraseOnMinikube(kubectl.context.cluster, claims);
-  if (onNode !== null) say(`  ${typed(onNode)}`);
+  const eraseOnNode = eraseOnMinikube(kubectl.context.cluster, claims);
+  if (eraseOnNode !== null) say(`  ${typed(eraseOnNode)}`);
 }

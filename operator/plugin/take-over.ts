@@ -1,6 +1,6 @@
 /**
- * Implements `follow`, `switch`, and `promote`, which run the matching `quorate ctl follow` command on a cluster with
- * `spec.follow`.
+ * The commands `kubectl quorate follow`, `switch`, and `promote`, for a standby, which is a cluster with `spec.follow`. Each runs
+ * the matching `quorate ctl follow` command on that cluster.
  */
 import * as flag from "../../src/process/flag.ts";
 import { command, DATA_LOSS_FLAG } from "./command.ts";
@@ -36,6 +36,7 @@ export const TAKE_OVER_COMMANDS = [
 
 async function runFollow(session: Session, name: string, words: readonly string[]): Promise<void> {
   const { spec, status } = await clusterOf(session, name);
+  // The status counts too, because the members keep following if `spec.follow` is removed before the takeover.
   if (spec.follow === undefined && status?.follow === undefined)
     throw usageError(
       `${name} does not follow another cluster: to get a standby, create a new cluster with spec.follow`,

@@ -5,12 +5,12 @@
 
 export const FLUSH_BYTES: number = 8 * 1024 * 1024;
 /**
- * For this long after a flush, the limit of bytes is `RECENT_FACTOR` times as high. Large values reach the limit quickly, but
- * they go to value files, and add only a short summary to LevelDB. Without the higher limit, frequent flushes would make many
- * small tables that LevelDB must merge.
+ * In the first second after a flush, the limit is 32 MiB instead of 8 MiB. Large values reach the limit quickly, but they go to
+ * value files, and add only a short summary to LevelDB. Without the higher limit, frequent flushes would make many small tables
+ * that LevelDB must merge.
  */
-const RECENT_MS = 1_000;
-const RECENT_FACTOR = 4;
+const RAISED_LIMIT_MS = 1_000;
+const RAISED_LIMIT_FACTOR = 4;
 /** Limits the time of a restart after a crash, which applies these operations again in about 30 µs each. */
 const FLUSH_OPERATIONS = 16_000;
 export const FLUSH_INTERVAL_MS = 30_000;
@@ -20,23 +20,24 @@ export class FlushPolicy {
   bytes = 0;
   operations = 0;
   /** The time of the first call of `due` after the last flush started. */
-  #lastMs: number | null = null;
+  #intervalStartMs: number | null = null;
   /** Whether a flush has started since the last call of `due`. */
-  #startedSince = false;
+  #hasFlushStarted = false;
 
   /** Whether a flush is due at the monotonic time `nowMs`. The interval begins with the first call after a flush started. */
   due(nowMs: number): boolean {
-    if (this.#lastMs === null || this.#startedSince) this.#lastMs = nowMs;
-    this.#startedSince = false;
-    const sinceMs = nowMs - this.#lastMs;
-    const bytesMax = sinceMs < RECENT_MS ? RECENT_FACTOR * FLUSH_BYTES : FLUSH_BYTES;
-    const isMuch = this.bytes >= bytesMax || this.operations >= FLUSH_OPERATIONS;
-    return isMuch || sinceMs >= FLUSH_INTERVAL_MS;
+    if (this.#intervalStartMs === null || this.#hasFlushStarted) this.#intervalStartMs = nowMs;
+    this.#hasFlushStarted = false;
+    const elapsedMs = nowMs - this.#intervalStartMs;
+    const bytesMax = elapsedMs < RAISED_LIMIT_MS ? RAISED_LIMIT_FACTOR * FLUSH_BYTES : FLUSH_BYTES;
+    const hasReachedLimit = this.bytes >= bytesMax || this.operations >= FLUSH_OPERATIONS;
+    return hasReachedLimit || elapsedMs >= FLUSH_INTERVAL_MS;
   }
 
+  /** Called when a flush starts. It is not given the time, so the next call of `due` begins the new interval. */
   started(): void {
     this.bytes = 0;
     this.operations = 0;
-    this.#startedSince = true;
+    this.#hasFlushStarted = true;
   }
 }

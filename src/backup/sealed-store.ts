@@ -2,6 +2,8 @@
  * Wraps an object store to encrypt (seal) objects when they are written, and to decrypt (open) them when they are read. Objects
  * whose names end in .json stay readable, because they only describe backups, and hold none of the cluster's keys or values.
  * Objects that were stored without encryption can still be read.
+ *
+ * As in S3, a string `key` is the name of an object. A `SealingKey` is an encryption key.
  */
 import {
   Opener,
@@ -30,7 +32,7 @@ export class SealedStore implements ObjectStore {
   constructor(store: ObjectStore, keyFile: string | null) {
     this.#store = store;
     this.#keyFile = keyFile;
-    this.#keys(); // reports a wrong file at once
+    this.#readSealingKeys(); // reports a wrong file at once
   }
 
   uri(key: string): string {
@@ -42,8 +44,10 @@ export class SealedStore implements ObjectStore {
   }
 
   async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
-    const [first] = key.endsWith(".json") ? [] : this.#keys();
-    return await this.#store.put(key, first === undefined ? body : seal(body, first), options);
+    const isExempt = key.endsWith(".json");
+    const sealingKey = isExempt ? undefined : this.#readSealingKeys()[0];
+    const stored = sealingKey === undefined ? body : seal(body, sealingKey);
+    return await this.#store.put(key, stored, options);
   }
 
   async *get(key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
@@ -59,7 +63,7 @@ export class SealedStore implements ObjectStore {
           if (head.length < SEALED_HEAD_BYTES) continue;
           bytes = head;
           if (isSealed(head)) {
-            opener = new Opener(head, this.#keys());
+            opener = new Opener(head, this.#readSealingKeys());
             bytes = head.subarray(SEALED_HEAD_BYTES);
           }
           head = null;
@@ -68,11 +72,12 @@ export class SealedStore implements ObjectStore {
         if (opened.length > 0) yield opened;
       }
       // The object was shorter than a header. If it begins like an encrypted one, it is truncated, and `Opener` reports that.
-      if (head !== null && isSealed(head)) opener = new Opener(head, this.#keys());
+      if (head !== null && isSealed(head)) opener = new Opener(head, this.#readSealingKeys());
+      // What remains is the end of the decrypted data, or all of a short object without encryption.
       const last = opener === null ? head : opener.end();
       if (last !== null && last.length > 0) yield last;
     } catch (thrown) {
-      throw thrown instanceof QuorateError ? named(this.uri(key), thrown) : thrown;
+      throw thrown instanceof QuorateError ? toTransferError(this.uri(key), thrown) : thrown;
     }
   }
 
@@ -97,10 +102,11 @@ export class SealedStore implements ObjectStore {
   }
 
   /** Returns the encryption keys. The file is read each time, so that a new first key takes effect without a restart. */
-  #keys(): readonly SealingKey[] {
+  #readSealingKeys(): readonly SealingKey[] {
     if (this.#keyFile === null) return [];
     try {
-      // Comments may be in any encoding.
+      // The file is decoded loosely, because its comments may be in any encoding. A read error calls the file "it", since the
+      // message below already names it.
       return parseSealingKeys(decodeLoosely(readUserBytes(this.#keyFile, "it")));
     } catch (thrown) {
       const reason = thrown instanceof Error ? thrown.message : String(thrown);
@@ -126,7 +132,8 @@ async function* seal(
   yield sealer.end();
 }
 
-function named(uri: string, thrown: QuorateError): TransferError {
+/** Returns the error for a failed read, with the object's URI in its message. */
+function toTransferError(uri: string, thrown: QuorateError): TransferError {
   const isMissingKey = thrown.code === "configuration";
   return new TransferError(
     isMissingKey ? "Misconfigured" : "SnapshotDamaged",

@@ -1,6 +1,7 @@
 /**
  * Decodes text as editors and shells save it: UTF-8, or UTF-16 as on Windows, with or without byte-order marks, and with any
- * line ending. Errors have the code "configuration", begin with `where`, and contain nothing of the text, which may be a secret.
+ * line ending. Errors have the code "configuration", and contain nothing of the text, which may be a secret. Their messages begin
+ * with the parameter `where`, which names the input, such as the path of a file.
  */
 import { QuorateError } from "./errors.ts";
 
@@ -43,6 +44,7 @@ export function decodePemFile(bytes: Uint8Array): Buffer {
 /** Decodes a password or a token. Drops the line endings and blank lines after it, but keeps its spaces. */
 export function decodePassword(where: string, bytes: Uint8Array): string {
   const text = decodeText(where, bytes);
+  // The password ends with the last line that is not blank. For example, "secret \n \n" becomes "secret ".
   const end = text.indexOf("\n", text.trimEnd().length);
   return end < 0 ? text : text.slice(0, end);
 }
@@ -80,7 +82,10 @@ export class LineDecoder {
   #encoding: Encoding | null = null;
   /** The input that is not decoded yet. */
   #pending: Buffer = Buffer.alloc(0);
-  /** Holds `#pending` at the end of its filled part. It grows by doubling, so that a long line is not copied for each piece. */
+  /**
+   * The memory behind `#pending`: first the bytes that were already taken, then `#pending`, which ends at the offset `#filled`,
+   * and then free space.
+   */
   #buffer: Buffer = this.#pending;
   #filled = 0;
   /** Length of the start of `#pending` that is known to contain no newline. */
@@ -97,6 +102,7 @@ export class LineDecoder {
   add(bytes: Uint8Array): void {
     const length = this.#pending.length + bytes.length;
     if (this.#filled + bytes.length > this.#buffer.length) {
+      // Leave room for `#pending` to double, so that a long line is not copied again for each piece.
       this.#buffer = Buffer.alloc(length + this.#pending.length);
       this.#filled = this.#pending.copy(this.#buffer);
     }
@@ -110,6 +116,7 @@ export class LineDecoder {
     if (this.#decoded.length === 0) {
       const end = this.#endOfLine();
       if (end < 0) return null;
+      // The text ends with a line feed, so the last part of the split is empty, and is dropped.
       this.#decoded = this.#decode(end, isLoose).split("\n").slice(0, -1).reverse();
     }
     this.#lineCount++;
@@ -144,6 +151,7 @@ export class LineDecoder {
         "configuration",
         `${this.#where}: line ${this.#lineCount + 1} is longer than 128 MiB`,
       );
+    // The last byte is searched again, because it may be the first half of a newline in UTF-16.
     this.#searched = Math.max(0, bytes.length - 1);
     return -1;
   }
@@ -184,7 +192,7 @@ function encodingOf([first, second]: Uint8Array): Encoding {
   return "utf-8";
 }
 
-/** Reads a list of passwords. Throws a SyntaxError if the text is not JSON. */
+/** Returns the strings of a JSON array of passwords, or none for other JSON. Throws a SyntaxError if the text is not JSON. */
 export function parsePasswords(text: string): readonly string[] {
   const parsed: unknown = JSON.parse(text);
   return Array.isArray(parsed) ? parsed.filter((each) => typeof each === "string") : [];

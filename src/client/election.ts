@@ -1,4 +1,7 @@
-/** Elections. An election has one leader at a time, with a value that all clients can read. Compatible with etcd's clients. */
+/**
+ * Elections. An election has one leader at a time, with a value that all clients can read. Each candidate puts a key under
+ * `<name>/` with a lease, and the key that was created first is the leader's (`queue.ts`). Compatible with etcd's clients.
+ */
 import { BYTES, type Bytes } from "./bytes.ts";
 import { READ_OPTIONS, SHARED_FIELDS, type SharedOptions, WRITE_OPTIONS } from "./calls.ts";
 import { SECONDS, check, exactly, isRecord, nullable } from "./check.ts";
@@ -69,9 +72,10 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<Leadership> {
     check("value", value, BYTES);
-    // A caller may pass the same options as to the election, so the election's own `ttl` is accepted here.
-    const isOwnTtl = isRecord(options) && "ttl" in options && options.ttl === this.#ttl;
-    check("options", options, isOwnTtl ? ELECTION_OPTIONS : WRITE_OPTIONS);
+    // `ttl` is not an option of `campaign`. But a caller may reuse the options object with which it created the election, so a
+    // `ttl` that equals the election's is accepted.
+    const repeatsElectionTtl = isRecord(options) && "ttl" in options && options.ttl === this.#ttl;
+    check("options", options, repeatsElectionTtl ? ELECTION_OPTIONS : WRITE_OPTIONS);
     const lease = await this.#client.leases.keep(this.#ttl, { signal: options.signal });
     const signal = anySignal(lease.lost, options.signal);
     try {
@@ -87,7 +91,7 @@ export class Election {
   /** Returns the leader's key with its value, or null if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | null> {
     check("options", options, READ_OPTIONS);
-    return (await this.#first(options)).leader;
+    return (await this.#readLeader(options)).leader;
   }
 
   /** Yields the current leader, then each new leader and each new value. May skip values that change quickly. */
@@ -96,18 +100,18 @@ export class Election {
   ): AsyncGenerator<KeyValue, void, undefined> {
     check("options", options, READ_OPTIONS);
     const { signal } = options;
-    const isOver = (): boolean => signal?.aborted === true;
-    let seen = 0;
+    const isAborted = (): boolean => signal?.aborted === true;
+    let yieldedModRevision = 0;
     const range = { prefix: `${this.#name}/` };
-    while (!isOver()) {
-      const found = await this.#first(options).catch((thrown: unknown) => {
-        if (isOver()) return null;
+    while (!isAborted()) {
+      const found = await this.#readLeader(options).catch((thrown: unknown) => {
+        if (isAborted()) return null;
         throw thrown;
       });
       if (found === null) return;
       const { leader, revision } = found;
-      if (leader !== null && leader.modRevision !== seen) {
-        seen = leader.modRevision;
+      if (leader !== null && leader.modRevision !== yieldedModRevision) {
+        yieldedModRevision = leader.modRevision;
         yield leader;
       }
       // Any change of a candidate's key may mean a new leader. Reads again after it.
@@ -120,7 +124,7 @@ export class Election {
     }
   }
 
-  async #first(
+  async #readLeader(
     options: CallOptions,
   ): Promise<{ readonly leader: KeyValue | null; readonly revision: number }> {
     const range = { prefix: `${this.#name}/` };

@@ -52,16 +52,16 @@ export class CompactedError extends ClientError {
 }
 
 /**
- * The error for a call whose signal was aborted, or whose client was closed. `cause` is the signal's reason. `last` is why the
- * call had not succeeded until then.
+ * The error for a call whose signal was aborted, or whose client was closed. Its `cause` is the signal's reason. If an earlier
+ * attempt of the call has failed, `lastFailure` is that error, and its text is added to the message.
  */
 export function abortedError(
   signal: AbortSignal,
   details: ClientErrorDetails = {},
-  last: ClientError | null = null,
+  lastFailure: ClientError | null = null,
 ): ClientError {
   if (signal.reason instanceof ClientError) return signal.reason;
-  const why = last === null ? "" : `: ${last.message}`;
+  const why = lastFailure === null ? "" : `: ${lastFailure.message}`;
   return new ClientError("cancelled", `the call was aborted${why}`, {
     ...details,
     cause: signal.reason,

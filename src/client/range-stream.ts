@@ -18,7 +18,7 @@ const SHORT_ROWS = 1_000;
 
 export class RangeStreams {
   readonly #calls: Calls;
-  #absentUntilMs = 0;
+  #unsupportedUntilMs = 0;
 
   constructor(calls: Calls) {
     this.#calls = calls;
@@ -26,7 +26,7 @@ export class RangeStreams {
 
   /** Whether the servers are assumed to support RangeStream. False for a while after one has rejected the method as unknown. */
   get isKnown(): boolean {
-    return performance.now() >= this.#absentUntilMs;
+    return performance.now() >= this.#unsupportedUntilMs;
   }
 
   /** Yields the messages of one stream. Does not retry. */
@@ -42,7 +42,7 @@ export class RangeStreams {
       }
     } catch (thrown) {
       if (thrown instanceof ClientError && thrown.code === "unimplemented") {
-        this.#absentUntilMs = performance.now() + ASK_AGAIN_MS;
+        this.#unsupportedUntilMs = performance.now() + ASK_AGAIN_MS;
       }
       throw thrown;
     }
@@ -56,12 +56,13 @@ export class RangeStreams {
   }
 
   /**
-   * Reads a range with a stream and returns it as one response. Returns null if the caller should use Range instead: for a small
-   * range, an unsupported option, or after an error. Rejects after the deadline, or if the caller's signal was aborted.
+   * Like `merged`, for a caller that can fall back to Range. Returns null if it should: for a small range, if the server or the
+   * request's options do not allow a stream, or after an error. Rejects after the deadline, or if the caller's signal is aborted.
    */
   async whole(request: RangeRequest, options: MemberCallOptions): Promise<RangeResponse | null> {
     const isShort = request.limit > 0 && request.limit <= SHORT_ROWS;
-    if (!this.isKnown || request.rangeEnd.length === 0 || request.countOnly || isShort) return null;
+    const isSingleKey = request.rangeEnd.length === 0;
+    if (!this.isKnown || isSingleKey || request.countOnly || isShort) return null;
     if (checkRangeStream(request) !== null) return null;
     return await this.#untilDeadline(options, async (signal) => {
       try {
@@ -92,13 +93,13 @@ export class RangeStreams {
     options: MemberCallOptions,
     read: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const late = new AbortController();
+    const timeout = new AbortController();
     const { leftMs } = this.#calls.deadline(options);
     const text = API_ERRORS.deadlineExceeded.text;
     const timer = Number.isFinite(leftMs)
-      ? new Timer(leftMs, () => late.abort(new ClientError("deadlineExceeded", text)))
+      ? new Timer(leftMs, () => timeout.abort(new ClientError("deadlineExceeded", text)))
       : undefined;
-    const signals = [late.signal, this.#calls.closed, options.signal];
+    const signals = [timeout.signal, this.#calls.closed, options.signal];
     try {
       return await read(AbortSignal.any(signals.filter((each) => each !== undefined)));
     } finally {

@@ -79,24 +79,27 @@ export class Store implements History {
     const progress = readProgress(buffer);
     const newIndex = (): TreeIndex => new TreeIndex(options.cacheBytesMax ?? CACHE_BYTES_MAX);
     let index = newIndex();
-    let found: (Rebuilt & { readonly header: CheckpointHeader | null }) | null =
+    let loaded: (Rebuilt & { readonly header: CheckpointHeader | null }) | null =
       checkpoint === null
         ? null
         : await loadCheckpoint(checkpoint, { backend, buffer, index }, progress);
-    const loadedCheckpoint = found === null ? null : found.header;
-    if (found === null) {
+    const loadedCheckpoint = loaded === null ? null : loaded.header;
+    if (loaded === null) {
+      // There is no checkpoint, or it was unusable and may have left the index partly filled.
       index = newIndex();
       const rebuilt = await rebuildIndex(backend, index, buffer.totals(Bucket.keys));
-      found = { ...rebuilt, header: null };
+      loaded = { ...rebuilt, header: null };
     }
     const core = new Core(backend, buffer, scheduler, index, options.onFatal);
-    // A compaction may have removed the newest record. The compaction's revision is then at least the store's last revision.
-    const main = Math.max(FIRST_REVISION, found.main, progress.scheduled, progress.finished);
+    // The store's revision is normally that of its newest record, `loaded.main`. But if that was a deletion, a compaction may
+    // have removed it, and only the compaction's revision still tells how far the store had come.
+    const main = Math.max(FIRST_REVISION, loaded.main, progress.scheduled, progress.finished);
     core.revision = main as Revision;
     core.headMain = main;
-    core.headSub = found.main === main ? found.sub : SUB_MAX;
+    // The head is the position of the newest change. Without a record at `main`, it is the end of that revision (`SUB_MAX`).
+    core.headSub = loaded.main === main ? loaded.sub : SUB_MAX;
     core.compactRevision = Math.max(progress.scheduled, progress.finished);
-    return new Store(core, progress, { leases: found.leases, loadedCheckpoint }, options);
+    return new Store(core, progress, { leases: loaded.leases, loadedCheckpoint }, options);
   }
 
   private constructor(
@@ -238,7 +241,8 @@ export class Store implements History {
 
   /** Keeps `position` readable until the pin is released, even if it is compacted meanwhile. */
   pin(position: Position): Pin {
-    // A position inside a main revision also needs the state at the end of the previous main revision.
+    // `floor` is the oldest revision whose final state the reader needs. At the end of revision 7 (`SUB_MAX`), that is 7. Partway
+    // through 7 it is 6, because the reader still sees the versions that the rest of 7 replaces.
     const floor = position.sub === SUB_MAX ? position.main : position.main - 1;
     assert(
       floor >= this.#core.compactRevision || position.main >= this.#core.revision,
@@ -275,15 +279,15 @@ export class Store implements History {
   }
 
   /**
-   * Adds the keys of a range of any size to `rows`, without blocking the event loop. Releasing `rows` ends the read. If `counted`
-   * is false, the read stops at the limit, and reports the next key instead of the count.
+   * Adds the keys of a range of any size to `rows`, without blocking the event loop. Releasing `rows` ends the read. Normally,
+   * the read continues past the limit to count all keys. If `wantsCount` is false, it stops there, and reports the next key.
    */
   rangeInto(
     query: RangeQuery,
     rows: RowFields,
-    counted: boolean = true,
+    wantsCount: boolean = true,
   ): RangeSummary | RevisionError | Promise<RangeSummary> {
-    return this.#reader.rangeInto(query, rows, counted);
+    return this.#reader.rangeInto(query, rows, wantsCount);
   }
 
   /** Reports the sizes of keys and their histories. See `measureKeys`. */
@@ -302,6 +306,8 @@ export class Store implements History {
     this.#core.sizeTrackers.push(size);
     return size;
   }
+
+  // The next four methods serve watchers that catch up. `History` documents them.
 
   readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice> {
     return readChanges(this.#core, from, end, revisionsMax);
@@ -336,7 +342,8 @@ export class Store implements History {
   }
 
   /**
-   * Applies an entry that adds `revisions` to the revision and compacts there. The new revision gets an empty record, as in a
+   * Skips `revisions` revisions, and compacts at the new one. This is for a cluster that may lack its last writes, such as a
+   * promoted standby, so that it does not reuse revisions that clients have seen. The new revision gets an empty record, as in a
    * restore of etcd, since etcd's tools take the revision of a snapshot from its last record.
    */
   raise(revisions: number): void {
@@ -351,7 +358,7 @@ export class Store implements History {
     this.#compactor.compact(main);
   }
 
-  /** HashKV at `revision`; 0 stands for the newest. See `hashHistory`. */
+  /** HashKV at `revision`; 0 stands for the newest. Unless `compactedAt` is 0, hashes as if the store were compacted there. */
   async hash(revision: number, signal: AbortSignal, compactedAt = 0): Promise<HashOutcome> {
     try {
       return await hashHistory(this.#core, this.#recentHashes, revision, signal, compactedAt);

@@ -1,6 +1,7 @@
 /**
- * Reports what fills the store. It asks a member for a count, which is the number and the sizes of the keys in each row of the
- * report. etcd and older releases of Quorate cannot count, so their keys are read and counted here.
+ * Builds the report of what fills the store, for the command line and the console. The figures come from a count (`UsageCount`):
+ * one pass over the keys that adds up their number and size for each row of the report. Normally, a member does that. etcd and
+ * older releases of Quorate cannot, so their keys are read and counted here.
  */
 import type { StatusResponse } from "../api/gen/maintenance.ts";
 import { Usage } from "../api/gen/methods.ts";
@@ -108,7 +109,9 @@ export async function usageQuery(
 ): Promise<UsageQuery> {
   const prefix = toKey(bytes);
   const query = { prefix, depth: depth ?? 1, limit };
-  if (by !== undefined || depth !== undefined || !REGISTRY.startsWith(prefix))
+  // Only a prefix such as "", "/", or "/registry/" covers all of Kubernetes' objects.
+  const coversRegistry = REGISTRY.startsWith(prefix);
+  if (by !== undefined || depth !== undefined || !coversRegistry)
     return { ...query, by: by ?? "prefix" };
   const [objects, all] = await Promise.all([countKeys(REGISTRY as Key), countKeys(prefix)]);
   return { ...query, by: objects > all / 2 ? "resource" : "prefix" };
@@ -118,7 +121,10 @@ export function tallyFor(query: UsageQuery): Tally {
   return new Tally([{ ...query, by: UsageGrouping[query.by] }]);
 }
 
-/** Builds a report from a count alone, without the count's age, and without the member's space and limits. */
+/**
+ * Builds a report from a count alone, without the count's age, and without the member's space and limits. `knows` says whether
+ * the count includes the size of old versions (`history`), and the sizes at an earlier count (`growth`).
+ */
 export function reportOf(
   query: UsageQuery,
   count: UsageCount,
@@ -128,6 +134,7 @@ export function reportOf(
     keys: group.keys,
     liveBytes: group.liveBytes,
     historyBytes: knows.history ? group.historyBytes : null,
+    // `earlierBytes` is -1 if the earlier size of this group is not known.
     grewBytes: knows.growth && group.earlierBytes >= 0 ? bytesOf(group) - group.earlierBytes : null,
     writesPerSecond: count.writesMs > 0 ? (1000 * group.writes) / count.writesMs : null,
     largestBytes: group.largestBytes > 0 ? group.largestBytes : null,
@@ -156,11 +163,11 @@ export function reportOf(
 function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
   const { ageMs, earlierUnixMs, dbBytes, quotaBytes, fullInMs, growthMs } = response;
   const count = response.count ?? usageCount();
-  const growth = earlierUnixMs > 0;
-  const gap = response.isPartial
+  const knowsGrowth = earlierUnixMs > 0;
+  const whyNoGrowth = response.isPartial
     ? "The figures leave out the growth, and the keys that this user may not read."
     : "The growth is not known yet, because the member has no earlier count.";
-  const report = reportOf(query, count, { history: true, growth });
+  const report = reportOf(query, count, { history: true, growth: knowsGrowth });
   const limits = showLimits(response.limits, query.prefix);
   const limitOf = (row: UsageRow): UsageRow["limit"] =>
     limits.find(({ prefix }) => prefix.base64 === row.prefix?.base64) ?? null;
@@ -169,7 +176,7 @@ function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
     rows: report.rows.map((row) => ({ ...row, limit: limitOf(row) })),
     limits,
     ageMs,
-    sinceUnixMs: growth ? earlierUnixMs : null,
+    sinceUnixMs: knowsGrowth ? earlierUnixMs : null,
     space: {
       dbBytes,
       quotaUsedBytes: countedTowardQuota(response.quotaUsedBytes, dbBytes),
@@ -177,10 +184,11 @@ function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
       fullInMs: fullInMs >= 0 ? fullInMs : null,
       growthMs: growthMs || null,
     },
-    gaps: growth ? [] : [gap],
+    gaps: knowsGrowth ? [] : [whyNoGrowth],
   };
 }
 
+/** Builds the report by reading all keys, for a server that cannot count. */
 async function scan(
   client: Client,
   query: UsageQuery,
@@ -189,6 +197,7 @@ async function scan(
 ): Promise<UsageReport> {
   const beganMs = performance.now();
   const tally = tallyFor(query);
+  // A read shows only the current versions, so the bytes of history and the number of writes are 0.
   const add = (row: KeyValue): void => tally.add(toKey(row.key), encodeKeyValue(row).length, 0, 0);
   const revision = await scanKeys(client, query.prefix, add, signal);
   const count = { ...tally.finish(), revision };
@@ -208,6 +217,7 @@ async function scan(
   };
 }
 
+/** Returns the name that a row shows, and the prefix or the single key that it stands for. A namespace's row has neither. */
 function namesOf(
   { by, prefix }: UsageQuery,
   { kind, name }: UsageGroup,

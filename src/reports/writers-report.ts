@@ -1,4 +1,7 @@
-/** Which clients write most, and where. Each member knows the writes of its own clients. */
+/**
+ * The report of which clients write most, and under which prefixes, with the texts that the command line and the console show for
+ * it. Each member knows only the writes of its own clients, so `writers.ts` builds the report from the counts of all members.
+ */
 import type { Report, ShownKey } from "./report.ts";
 import { weightOf } from "./writers-load.ts";
 
@@ -7,12 +10,16 @@ const SHOWN_MAX = 10;
 /** The `client` of the rows that add up all clients that are not named. */
 export const OTHER_CLIENTS = "other clients";
 
+/** A row of the report: the writes of one client under one prefix. */
 export interface Writer {
   /** The client as people would name it: its user or certificate, its program, and its address. */
   readonly client: string;
-  /** The Kubernetes resource, or the first segment of the keys. Empty for the client's keys that are in no other row. */
+  /**
+   * The prefix of a Kubernetes resource, such as `/registry/pods/`, or else the first segment of the keys. Empty in the row that
+   * adds up the client's remaining writes.
+   */
   readonly prefix: ShownKey;
-  /** The prefix with the namespace or the next segment, if one has most of the writes. */
+  /** `prefix` plus the namespace or next segment that has most of the writes, such as `/registry/pods/prod/`; null if none. */
   readonly mostlyUnder: ShownKey | null;
   /** Puts and deletes. */
   readonly writesPerSecond: number;
@@ -24,10 +31,11 @@ export interface Writer {
   readonly members: readonly string[];
 }
 
+/** The size limit of a prefix, and how much of it is used. */
 export interface ShownLimit {
   readonly prefix: ShownKey;
   readonly limitBytes: number;
-  /** The current versions of the keys under the prefix. */
+  /** The size of the current versions of the keys under the prefix. */
   readonly usedBytes: number;
 }
 
@@ -54,7 +62,7 @@ export function rejectedText({ rejectedPerSecond, writesPerSecond }: Writer): st
   return `${Math.max(1, Math.round((100 * rejectedPerSecond) / writesPerSecond))}%`;
 }
 
-/** Such as "/registry/pods/ (mostly prod/)". */
+/** Describes where the client writes, such as "/registry/pods/ (mostly prod/)". */
 export function placeOf({ prefix, mostlyUnder }: Writer): string {
   if (prefix.text === "") return "(other)";
   if (mostlyUnder === null) return prefix.text;

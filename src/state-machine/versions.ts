@@ -6,33 +6,34 @@ import { Bucket } from "../backend/buckets.ts";
 import { checkedPayload, toRecordKey } from "../backend/record.ts";
 
 /** Keys in the bucket `meta`. The values are `major.minor.patch` as text, and an etcdserverpb.DowngradeInfo. */
-const CLUSTER_KEY = Buffer.from("clusterVersion");
+const CLUSTER_VERSION_KEY = Buffer.from("clusterVersion");
 const DOWNGRADE_KEY = Buffer.from("downgrade");
 const NO_DOWNGRADE: DowngradeInfo = { enabled: false, targetVersion: "" };
 
 /**
- * The rules by which an entry is applied: those of this cluster, or those of the followed cluster if the entry is from its log.
+ * Says whether an entry is applied as in etcd 3.7 or as in 3.6. That depends on this cluster's version, or on the version of the
+ * followed cluster if the entry is from its log.
  */
 export type Rules = Pick<Versions, "uses37Rules">;
 
 export class Versions {
   readonly #buffer: BucketReader & BucketWriter;
-  #cluster: string | null;
+  #clusterVersion: string | null;
   #uses37Rules = false;
   #downgrade: DowngradeInfo;
 
   constructor(buffer: BucketReader & BucketWriter) {
     this.#buffer = buffer;
-    const cluster = buffer.getSync(Bucket.meta, CLUSTER_KEY);
-    this.#cluster = cluster === undefined ? null : Buffer.from(cluster).toString();
-    this.#uses37Rules = isSince37(this.#cluster);
+    const cluster = buffer.getSync(Bucket.meta, CLUSTER_VERSION_KEY);
+    this.#clusterVersion = cluster === undefined ? null : Buffer.from(cluster).toString();
+    this.#uses37Rules = isSince37(this.#clusterVersion);
     const downgrade = buffer.getSync(Bucket.meta, DOWNGRADE_KEY);
     this.#downgrade = downgrade === undefined ? NO_DOWNGRADE : decodeDowngradeInfo(downgrade);
   }
 
-  /** `major.minor.patch`; null if it was never set. */
+  /** The cluster version, as `major.minor.patch`; null if it was never set. */
   get cluster(): string | null {
-    return this.#cluster;
+    return this.#clusterVersion;
   }
 
   /**
@@ -50,9 +51,9 @@ export class Versions {
   }
 
   setCluster(version: string): void {
-    this.#cluster = version;
+    this.#clusterVersion = version;
     this.#uses37Rules = isSince37(version);
-    this.#buffer.put(Bucket.meta, CLUSTER_KEY, Buffer.from(version));
+    this.#buffer.put(Bucket.meta, CLUSTER_VERSION_KEY, Buffer.from(version));
   }
 
   setDowngrade({ enabled, targetVersion }: DowngradeInfo): void {
@@ -63,7 +64,7 @@ export class Versions {
 
 /** The cluster version at the time of a view of the store; null if it was never set. */
 export async function clusterVersionIn(view: BackendView): Promise<string | null> {
-  const key = toRecordKey(Bucket.meta, CLUSTER_KEY);
+  const key = toRecordKey(Bucket.meta, CLUSTER_VERSION_KEY);
   const [stored] = await view.getMany([key]);
   return stored === undefined ? null : Buffer.from(checkedPayload(key, stored)).toString();
 }

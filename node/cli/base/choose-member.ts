@@ -1,4 +1,4 @@
-/** Chooses the member that a snapshot is taken from, if a variable or DNS lists several members. */
+/** Chooses the member from which `snapshot save` downloads, if an environment variable or DNS lists several endpoints. */
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { CommandIo } from "./command-io.ts";
@@ -27,9 +27,9 @@ export async function chooseMember(
       "configuration",
       `the endpoints ${listed.join(", ")} belong to different clusters: name one with --endpoints`,
     );
-  // If no member answers, use the first endpoint. The download then fails with an error that says why.
-  const { endpoint = first } =
-    voters.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)[0] ?? {};
+  const [mostAdvanced] = voters.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex);
+  // If no voting member answers, use the first endpoint. If the download then fails, its error says why.
+  const endpoint = mostAdvanced?.endpoint ?? first;
   io.stderr.write(`taking the snapshot from ${endpoint}\n`);
   return endpoint;
 }

@@ -1,4 +1,4 @@
-/** The commands endpoint health, status and hashkv. */
+/** `quorate ctl endpoint health`, `status`, and `hashkv`, which ask each endpoint separately and print as etcdctl does. */
 import {
   AlarmType,
   type HashKVResponse,
@@ -7,7 +7,7 @@ import {
 import { KV, Maintenance } from "../../../src/api/gen/methods.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { durationText } from "../../../src/base/time-text.ts";
-import { ClientError } from "../../../src/client/client.ts";
+import { type Client, ClientError } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command, headerFields } from "./context.ts";
@@ -56,7 +56,7 @@ interface Health {
 }
 
 async function healthOf(ctl: Context, endpoint: string): Promise<Health> {
-  const from = performance.now();
+  const beganMs = performance.now();
   let error = "";
   let took = "";
   try {
@@ -68,15 +68,16 @@ async function healthOf(ctl: Context, endpoint: string): Promise<Health> {
       // As in etcdctl, a member that denies the read is healthy, because it has processed the request.
       if (thrown instanceof ClientError && thrown.is("permissionDenied")) error = "";
     }
-    took = durationText(performance.now() - from);
-    if (error === "") error = await alarmsOf(client);
+    took = durationText(performance.now() - beganMs);
+    if (error === "") error = await alarmErrorText(client);
   } catch (thrown) {
     error = messageOf(thrown);
   }
   return { endpoint, took, error };
 }
 
-async function alarmsOf(client: Awaited<ReturnType<Context["clientOf"]>>): Promise<string> {
+/** Returns an error text if an alarm is raised or the alarms cannot be listed, and otherwise an empty string. */
+async function alarmErrorText(client: Client): Promise<string> {
   try {
     const alarms = await client.maintenance.alarms();
     if (alarms.length === 0) return "";
@@ -104,19 +105,19 @@ function healthJson({ endpoint, took, error }: Health): string {
 async function callEach<T>(
   ctl: Context<typeof CLUSTER_FLAG>,
   what: string,
-  call: (client: Awaited<ReturnType<Context["clientOf"]>>) => Promise<T>,
-): Promise<{ readonly found: [string, T][]; readonly error: string | null }> {
-  const found: [string, T][] = [];
+  call: (client: Client) => Promise<T>,
+): Promise<{ readonly results: [string, T][]; readonly error: string | null }> {
+  const results: [string, T][] = [];
   let error: string | null = null;
   for (const endpoint of await endpointsOf(ctl)) {
     try {
-      found.push([endpoint, await call(await ctl.clientOf([endpoint]))]);
+      results.push([endpoint, await call(await ctl.clientOf([endpoint]))]);
     } catch (thrown) {
       error = messageOf(thrown);
       ctl.warn(`Failed to get the ${what} of endpoint ${endpoint} (${error})`);
     }
   }
-  return { found, error };
+  return { results, error };
 }
 
 const STATUS_HEADER = [
@@ -138,11 +139,16 @@ const STATUS_HEADER = [
   "downgrade enabled",
 ];
 
-function listJson(found: readonly [string, object][], name: string, message: string): string {
-  if (found.length === 0) return "null";
-  const each = found.map(
+/** Formats the answers as `[{"Endpoint":…,"FIELD":…}]`. `messageType` is the name of their protobuf message. */
+function listJson(
+  results: readonly [string, object][],
+  field: string,
+  messageType: string,
+): string {
+  if (results.length === 0) return "null";
+  const each = results.map(
     ([endpoint, answer]) =>
-      `{"Endpoint":${stringJson(endpoint)},"${name}":${messageJson(message, answer)}}`,
+      `{"Endpoint":${stringJson(endpoint)},"${field}":${messageJson(messageType, answer)}}`,
   );
   return `[${each.join(",")}]`;
 }
@@ -202,29 +208,30 @@ export const ENDPOINT_COMMANDS = [
     formats: ENDPOINT_FORMATS,
     async run(ctl) {
       const endpoints = await endpointsOf(ctl);
-      const found = await Promise.all(endpoints.map((endpoint) => healthOf(ctl, endpoint)));
-      const good = found.filter(({ error }) => error === "");
+      const results = await Promise.all(endpoints.map((endpoint) => healthOf(ctl, endpoint)));
+      const healthyResults = results.filter(({ error }) => error === "");
       ctl.show({
         simple: () => {
-          for (const { endpoint, error } of found) {
+          for (const { endpoint, error } of results) {
             if (error !== "")
               ctl.warn(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
           }
-          return good
+          return healthyResults
             .map(
               ({ endpoint, took }) =>
                 `${endpoint} is healthy: successfully committed proposal: took = ${took}\n`,
             )
             .join("");
         },
-        fields: () => found.map(healthFields).join(""),
+        fields: () => results.map(healthFields).join(""),
         table: [
           ["endpoint", "health", "took", "error"],
-          found.map(({ endpoint, took, error }) => [endpoint, String(error === ""), took, error]),
+          results.map(({ endpoint, took, error }) => [endpoint, String(error === ""), took, error]),
         ],
-        json: () => `[${found.map(healthJson).join(",")}]`,
+        json: () => `[${results.map(healthJson).join(",")}]`,
       });
-      if (good.length < found.length) throw new CtlError(Exit.error, "unhealthy cluster");
+      if (healthyResults.length < results.length)
+        throw new CtlError(Exit.error, "unhealthy cluster");
     },
   }),
   command({
@@ -233,15 +240,15 @@ export const ENDPOINT_COMMANDS = [
     flags: CLUSTER_FLAG,
     formats: ENDPOINT_FORMATS,
     async run(ctl) {
-      const { found, error } = await callEach(ctl, "status", (client) =>
+      const { results, error } = await callEach(ctl, "status", (client) =>
         client.call(Maintenance.status, {}, "local"),
       );
-      const rows = found.map(([endpoint, answer]) => statusRow(endpoint, answer));
+      const rows = results.map(([endpoint, answer]) => statusRow(endpoint, answer));
       ctl.show({
         simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
-        fields: () => found.map((each) => statusFields(...each, ctl.isHex)).join(""),
+        fields: () => results.map((each) => statusFields(...each, ctl.isHex)).join(""),
         table: [STATUS_HEADER, rows],
-        json: () => listJson(found, "Status", "StatusResponse"),
+        json: () => listJson(results, "Status", "StatusResponse"),
       });
       return error === null ? Exit.success : Exit.error;
     },
@@ -256,19 +263,19 @@ export const ENDPOINT_COMMANDS = [
     formats: ENDPOINT_FORMATS,
     async run(ctl) {
       const request = { revision: ctl.flags.rev };
-      const { found, error } = await callEach(ctl, "hash", (client) =>
+      const { results, error } = await callEach(ctl, "hash", (client) =>
         client.call(Maintenance.hashKv, request, "local"),
       );
-      const rows = found.map(([endpoint, { hash, hashRevision }]) => [
+      const rows = results.map(([endpoint, { hash, hashRevision }]) => [
         endpoint,
         String(hash),
         String(hashRevision),
       ]);
       ctl.show({
         simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
-        fields: () => found.map((each) => hashFields(...each, ctl.isHex)).join(""),
+        fields: () => results.map((each) => hashFields(...each, ctl.isHex)).join(""),
         table: [["endpoint", "hash", "hash_revision"], rows],
-        json: () => listJson(found, "HashKV", "HashKVResponse"),
+        json: () => listJson(results, "HashKV", "HashKVResponse"),
       });
       if (error !== null) throw new CtlError(Exit.error, error);
     },

@@ -1,4 +1,4 @@
-/** The commands of the group member. */
+/** `quorate ctl member add`, `remove`, `update`, `promote`, and `list`, with the output formats of etcdctl. */
 import type { Member, MemberListResponse } from "../../../src/api/gen/cluster.ts";
 import { Cluster } from "../../../src/api/gen/methods.ts";
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
@@ -13,18 +13,18 @@ import { CONSISTENCY, isSerializable } from "./kv-requests.ts";
 
 const PEER_URLS = { "peer-urls": flag.text("", "peer URLs of the member, comma-separated") };
 const NO_ID = "member ID is not provided";
-const HEADER = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
+const TABLE_HEADER = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
 
 /** Go's `%16x`: padded with spaces. */
 function wideHex(id: bigint): string {
   return id.toString(16).padStart(16);
 }
 
-function clusterOf(header: ResponseHeader | null): string {
+function clusterIdText(header: ResponseHeader | null): string {
   return wideHex(assertDefined(header, "an answer has a header").clusterId);
 }
 
-function memberId(text: string): bigint {
+function parseMemberId(text: string): bigint {
   try {
     return parseUint64(text, 16);
   } catch (thrown) {
@@ -83,7 +83,8 @@ function listFields(answer: MemberListResponse, isHex: boolean): string {
 
 /** Formats the member list as JSON for --hex. As in etcdctl, ids are hexadecimal strings, and `isLearner` is missing. */
 function hexJson(answer: MemberListResponse): string {
-  const hex = (json: string): string =>
+  // Turns `"member_id":255` into `"member_id":"ff"`, and does the same for `cluster_id`.
+  const withHexIds = (json: string): string =>
     json.replace(/(_id":)(\d+)/g, (_, name: string, id: string) => {
       return `${name}"${BigInt(id).toString(16)}"`;
     });
@@ -94,7 +95,7 @@ function hexJson(answer: MemberListResponse): string {
       `{"ID":"${id.toString(16)}","name":"${name}","peerURLs":${urls(peers)},"clientURLs":${urls(clientUrls)}}`,
   );
   const all = members.length === 0 ? "" : `,"members":[${members.join(",")}]`;
-  return `{"header":{${hex(headerJson(answer.header))}}${all}}`;
+  return `{"header":{${withHexIds(headerJson(answer.header))}}${all}}`;
 }
 
 export const MEMBER_COMMANDS = [
@@ -123,7 +124,7 @@ export const MEMBER_COMMANDS = [
         message: ["MemberAddResponse", answer],
         simple: () => {
           const how = member.isLearner ? " as learner " : " ";
-          const added = `Member ${wideHex(member.id)} added${how}to cluster ${clusterOf(answer.header)}\n`;
+          const added = `Member ${wideHex(member.id)} added${how}to cluster ${clusterIdText(answer.header)}\n`;
           return `${added}\n${startEnvironment(name, member, answer.members, ctl.flags["peer-urls"])}`;
         },
       });
@@ -136,11 +137,12 @@ export const MEMBER_COMMANDS = [
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = memberId(text);
+      const id = parseMemberId(text);
       const answer = await (await ctl.client()).call(Cluster.memberRemove, { id }, "write");
       ctl.show({
         message: ["MemberRemoveResponse", answer],
-        simple: () => `Member ${wideHex(id)} removed from cluster ${clusterOf(answer.header)}\n`,
+        simple: () =>
+          `Member ${wideHex(id)} removed from cluster ${clusterIdText(answer.header)}\n`,
       });
     },
   }),
@@ -152,12 +154,12 @@ export const MEMBER_COMMANDS = [
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = memberId(text);
+      const id = parseMemberId(text);
       const request = { id, peerUrls: peerUrls(ctl) };
       const answer = await (await ctl.client()).call(Cluster.memberUpdate, request, "write");
       ctl.show({
         message: ["MemberUpdateResponse", answer],
-        simple: () => `Member ${wideHex(id)} updated in cluster ${clusterOf(answer.header)}\n`,
+        simple: () => `Member ${wideHex(id)} updated in cluster ${clusterIdText(answer.header)}\n`,
       });
     },
   }),
@@ -168,11 +170,11 @@ export const MEMBER_COMMANDS = [
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = memberId(text);
+      const id = parseMemberId(text);
       const answer = await (await ctl.client()).call(Cluster.memberPromote, { id }, "write");
       ctl.show({
         message: ["MemberPromoteResponse", answer],
-        simple: () => `Member ${wideHex(id)} promoted in cluster ${clusterOf(answer.header)}\n`,
+        simple: () => `Member ${wideHex(id)} promoted in cluster ${clusterIdText(answer.header)}\n`,
       });
     },
   }),
@@ -190,7 +192,7 @@ export const MEMBER_COMMANDS = [
         message: ["MemberListResponse", answer],
         simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
         fields: () => listFields(answer, ctl.isHex),
-        table: [HEADER, rows],
+        table: [TABLE_HEADER, rows],
         ...(ctl.isHex ? { json: () => hexJson(answer) } : {}),
       });
     },

@@ -1,4 +1,4 @@
-/** docs/reference/metrics.md: every metric of a member. */
+/** Builds docs/reference/metrics.md, the list of every metric of a member, for `npm run generate`. */
 import { buildMetrics, type MetricsParts } from "../../metrics/build.ts";
 import type { Family } from "../../../src/process/metrics.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
@@ -6,6 +6,7 @@ import { code, GENERATED, page, prose, table } from "./markdown.ts";
 const INTRODUCTION = `A member serves them at \`/metrics\`. [Monitoring](../monitoring.md) says how to scrape them, and has the alerts and the
 dashboard. Labels are in braces. The label \`To\` is the id of another member.`;
 
+/** The sections of the page. A metric goes into the first one whose pattern matches its name. */
 const GROUPS: readonly (readonly [title: string, text: string, pattern: RegExp])[] = [
   ["Quorate's", "", /^quorate_/],
   [
@@ -48,7 +49,10 @@ function families(): readonly Family[] {
   return buildMetrics(anything() as MetricsParts).getMetricsAsArray() as unknown as Family[];
 }
 
-/** Returns an object that can stand for any part of a member: its properties and return values are the object itself. */
+/**
+ * Returns an object that can stand for any part of a member. Reading a property of it, or calling it, returns the object itself.
+ * Iterating over it yields nothing.
+ */
 function anything(): unknown {
   const self: unknown = new Proxy(() => {}, {
     get: (_target, name) => (name === Symbol.iterator ? () => [].values() : self),

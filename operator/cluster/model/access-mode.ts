@@ -1,6 +1,6 @@
 /**
- * Reads and sets the access mode of the members' volumes. The accepted spec always has the mode, whether the user or the
- * operator chose it.
+ * Reads and sets the access mode of the members' volume claims, such as ReadWriteOnce. A user may leave the mode out of the spec,
+ * and the operator then chooses one. Either way, the accepted spec in the journal has the mode.
  */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { ACCESS_MODES } from "../../api/schema/cluster-server.ts";
@@ -23,9 +23,13 @@ export function accessModeOf(claim: Claim | undefined): AccessMode | undefined {
 }
 
 /**
- * Returns the access mode that a cluster without a journal must use, or undefined if the operator is free to choose. The mode
- * comes from the spec, from a StatefulSet that has outlived a lost journal, or from volumes that have outlived a deleted cluster.
- * An unbound claim does not count, because its mode may be the reason why it is unbound.
+ * Returns the access mode that a cluster without a journal must use, or undefined if the operator is free to choose. The first of
+ * these that exists decides:
+ *
+ * 1. the mode in the spec
+ * 2. the claim template of the cluster's StatefulSet, which has outlived a lost journal
+ * 3. a bound claim that has outlived a deleted cluster. An unbound claim does not count, because its mode may be the reason why
+ *    it is unbound.
  */
 export function givenAccessMode({
   cluster,
@@ -33,11 +37,12 @@ export function givenAccessMode({
   claims,
 }: Pick<ObservedState, "cluster" | "statefulSet" | "claims">): AccessMode | undefined {
   const { accessMode, storageClassName } = cluster.spec.storage;
-  const own = statefulSet !== null && belongsTo(statefulSet, cluster) ? statefulSet : null;
-  // A bound claim counts if it has the spec's StorageClass, or if the spec names none.
-  const kept = [...claims.values()].find(
-    ({ spec, status }) =>
-      status?.phase === "Bound" && [undefined, spec?.storageClassName].includes(storageClassName),
+  const ownStatefulSet =
+    statefulSet !== null && belongsTo(statefulSet, cluster) ? statefulSet : null;
+  const fitsStorageClass = ({ spec }: Claim): boolean =>
+    storageClassName === undefined || spec?.storageClassName === storageClassName;
+  const boundClaim = [...claims.values()].find(
+    (claim) => claim.status?.phase === "Bound" && fitsStorageClass(claim),
   );
-  return accessMode ?? accessModeOf(own?.spec.volumeClaimTemplates?.[0] ?? kept);
+  return accessMode ?? accessModeOf(ownStatefulSet?.spec.volumeClaimTemplates?.[0] ?? boundClaim);
 }

@@ -1,4 +1,8 @@
-/** Deletes the volumes of a deleted cluster, if its spec says so. Kubernetes deletes the objects that it owns. */
+/**
+ * Plans what the operator does when a QuorateCluster is deleted. Kubernetes' garbage collector deletes the objects that the
+ * cluster owns, but not the members' volume claims. If the spec asks for those to be deleted too, a finalizer keeps the cluster
+ * until the operator has done so.
+ */
 import { type Action, wait } from "../model/action.ts";
 import { isOwned } from "../model/drift.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
@@ -7,8 +11,8 @@ import { isOverdue, isTerminating } from "../model/kube-types.ts";
 /** Set while `storage.retention.onDelete` is `Delete`. */
 export const FINALIZER = "quorate.io/volumes";
 
-/** After this time, the cluster no longer waits for a deleted claim that something else keeps. */
-const CLAIM_MS = 600_000;
+/** How long the finalizer waits for a deleted claim to disappear. Something else may keep the claim forever. */
+const CLAIM_WAIT_MS = 600_000;
 
 /** Adds or removes the finalizer when the spec has changed. */
 export function planFinalizer({ cluster }: ObservedState): Action | null {
@@ -28,33 +32,38 @@ function isOrphaning({ cluster, statefulSet, configMaps }: ObservedState): boole
   );
 }
 
+/**
+ * Returns the next step for a deleted cluster: delete the StatefulSet, wait for its pods, delete the claims, wait for them, and
+ * remove the finalizer.
+ */
 export function planDeletion(observed: ObservedState): Action {
   const { cluster, statefulSet, pods, claims } = observed;
   if (!(cluster.metadata.finalizers?.includes(FINALIZER) ?? false)) return { kind: "settled" };
-  const keep = specOf(cluster).storage.retention.onDelete === "Retain";
-  if (keep || isOrphaning(observed)) return { kind: "finalizer", present: false };
+  const keepsVolumes = specOf(cluster).storage.retention.onDelete === "Retain";
+  if (keepsVolumes || isOrphaning(observed)) return { kind: "finalizer", present: false };
   if (statefulSet !== null && !isTerminating(statefulSet))
     return { kind: "deleteStatefulSet", uid: statefulSet.metadata.uid ?? "" };
-  // Pods on machines that are off may stay forever, so they are not waited for. Kubernetes deletes their claims once they are
-  // gone.
-  const left = [...pods.values()].filter((pod) => !isOverdue(pod, observed.now));
-  // Also waits for the StatefulSet to disappear, unless a pod that may stay forever is left.
-  if (left.length > 0 || (statefulSet !== null && pods.size === 0))
-    return wait("AwaitPodsGone", `${left.length} pods have not stopped yet`);
+  // A pod is overdue if it should be gone by now. Its machine may be off, and the pod may then stay forever, so it is not waited
+  // for. Its claim is deleted below, and Kubernetes removes the claim once the pod is gone.
+  const stoppingPods = [...pods.values()].filter((pod) => !isOverdue(pod, observed.now));
+  // The StatefulSet is waited for too, but not while an overdue pod is left.
+  const awaitsStatefulSet = statefulSet !== null && pods.size === 0;
+  if (stoppingPods.length > 0 || awaitsStatefulSet)
+    return wait("AwaitPodsGone", `${stoppingPods.length} pods have not stopped yet`);
   for (const { metadata } of claims.values()) {
     if (metadata.deletionTimestamp === undefined)
       return { kind: "deleteClaim", name: metadata.name, uid: metadata.uid ?? "", vacated: null };
   }
-  // A Job that has done its work may still have a pod, which would keep a claim from being deleted.
+  // A Job that has finished transferring a snapshot may still have a pod, which would keep a claim from being deleted.
   const [job] = observed.heldJobs;
   if (job !== undefined) return { kind: "deleteHeldJob", job };
-  // Waits for the deleted claims that no pod uses. The claim of a pod is named `data-POD`.
-  const ending = [...claims.values()].filter(
+  // All claims are being deleted by now. Wait for them, except for those of overdue pods. The claim of a pod is named `data-POD`.
+  const awaitedClaims = [...claims.values()].filter(
     ({ metadata }) =>
       !pods.has(metadata.name.slice("data-".length)) &&
-      observed.now < Date.parse(metadata.deletionTimestamp ?? "") + CLAIM_MS,
+      observed.now < Date.parse(metadata.deletionTimestamp ?? "") + CLAIM_WAIT_MS,
   );
-  if (ending.length > 0)
-    return wait("AwaitDiskGone", `${ending.length} claims are still being deleted`);
+  if (awaitedClaims.length > 0)
+    return wait("AwaitDiskGone", `${awaitedClaims.length} claims are still being deleted`);
   return { kind: "finalizer", present: false };
 }

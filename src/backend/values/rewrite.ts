@@ -1,6 +1,10 @@
 /**
- * Moves records between value files and LevelDB, while both are in use. Each function can be interrupted at any point. LevelDB
- * holds a large record either whole, or as a short summary if the record is in a value file.
+ * Moves records between value files and LevelDB while the store is in use. `tidy.ts` calls these functions to free the space of
+ * deleted records, and to convert the store between format 1, which has no value files, and format 2. Each function can be
+ * interrupted at any point.
+ *
+ * LevelDB holds a large record either whole, or as a short summary if the record is in a value file. A record in a value file is
+ * dead once its summary is deleted.
  */
 import { rm } from "node:fs/promises";
 
@@ -34,11 +38,13 @@ export interface KeyRange {
   readonly end: Uint8Array;
 }
 
+/** The range of all records in the bucket `keys`, which holds the revisions of the users' keys. */
 export const KEYS: KeyRange = {
   from: Uint8Array.of(Bucket.keys),
   end: Uint8Array.of(Bucket.keys + 1),
 };
 
+/** Returns the smallest record key that sorts after `recordKey`. */
 export function keyAfter(recordKey: Uint8Array): Uint8Array {
   return Buffer.concat([recordKey, Uint8Array.of(0)]);
 }
@@ -88,7 +94,8 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
         if (!isLive) deadBytes += index.bytesOf(from + at);
       }
     }
-    // Commits have added their deletes since the view was taken. Those are kept, and only the earlier count is replaced.
+    // Commits keep adding to `file.deadBytes` during the count, and their additions must stay. If it was 10 when the view was
+    // taken and is 15 now, and the view has 100 dead bytes, the result is 105.
     file.deadBytes += deadBytes - deadBytesAtView;
     file.isCounted = true;
   } finally {
@@ -97,8 +104,8 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
 }
 
 /**
- * Writes all large records of `range` to one new file, which replaces `old`, the files in that range. Then replaces the records
- * that LevelDB held whole with summaries, and returns the size of those records.
+ * Copies the live large records of `range` to one new value file, which replaces `old`, the value files in that range. Some of
+ * those records may come from LevelDB, which held them whole. Replaces these with summaries, and returns their total size.
  */
 export async function rewrite(
   parts: Parts,
@@ -126,7 +133,8 @@ export async function rewrite(
     }
     await draft?.seal();
     await draft?.sync();
-    // The deletes are flushed first, so that a crash cannot bring back a summary whose record the new file leaves out.
+    // The new file leaves out the dead records, but the deletes of their summaries may not be durable yet. Flush LevelDB before
+    // the old files go away, or a crash could bring back a summary that has no record.
     if (old.length > 0) await writer.flushing(async () => records.flush());
   } catch (error) {
     await draft?.release();
@@ -143,7 +151,7 @@ export async function rewrite(
 /** Writes the records of a file whole to LevelDB, for a conversion back to format 1, which has no value files. */
 export async function copyBack(parts: Parts, file: ValueFile): Promise<void> {
   const { writer } = parts;
-  // Any change of this count makes a later conversion to value files search LevelDB again.
+  // `tidy.ts` searches LevelDB for whole records again only if this count has changed. The amount does not matter.
   writer.wholeRecords++;
   for await (const slice of slicesOf(parts, rangeOf([file]), WHOLE_RECORDS)) {
     const large = checkedLarge(slice);
@@ -157,8 +165,9 @@ export async function dropCopied(
   file: ValueFile,
   pause: () => Promise<void>,
 ): Promise<void> {
-  // LevelDB is compacted before the last file is deleted, to remove all overwritten summaries. Earlier releases could return one,
-  // because they read a revision from any table that has it (`level/lookup.ts`).
+  // The copies must be durable before the file is deleted, so LevelDB is flushed. For the last file it is compacted instead,
+  // which also removes the overwritten summaries from its tables. An earlier release could mistake such a summary for the record,
+  // because it reads a revision from any table that has it (`level/lookup.ts`).
   const isLast = files.all.length === 1;
   await writer.flushing(async () =>
     isLast ? records.compact(KEYS.from, KEYS.end, pause) : records.flush(),

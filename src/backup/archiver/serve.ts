@@ -1,4 +1,8 @@
-/** Implements `quorate archive run`, which runs the archiver and serves its probes and metrics. */
+/**
+ * Implements `quorate archive run`, which runs the archiver and serves its probes and metrics. The archiver has three parts:
+ * `ArchiveAgent` copies the cluster's log to the archive, `Bases` stores the snapshots from which restores begin, and `Upkeep`
+ * runs the periodic chores, such as taking those snapshots.
+ */
 import { Registry, collectDefaultMetrics } from "prom-client";
 import type { Logger } from "../../base/ports.ts";
 import type { FlagValues } from "../../process/flag.ts";
@@ -44,6 +48,7 @@ export async function openAgent(
 }> {
   const { time, logger, signal } = context;
   const state = new ArchiveState(time);
+  // `progress` tracks the requests to the object store, so that the liveness probe fails if one is stuck.
   const archive = archiveIn(state.progress.watch(await openStore(options)), options);
   const cluster = required(options, "cluster");
   const source = sourceOf(options);
@@ -76,7 +81,7 @@ async function serveState(state: ArchiveState, host: string | null, port: number
     host,
     port,
     live: () => state.progress.stuck(),
-    ready: () => [],
+    ready: () => [], // a probe returns its problems, so the archiver is always ready
     registry: metricsOf(state),
     pages: { "/status": () => state.status() },
   });
