@@ -10,7 +10,7 @@ import { onEndSignal } from "./runtime/end-signals.ts";
 import { greetingText } from "./cli/base/greeting.ts";
 import { printHelp } from "./cli/base/command-io.ts";
 import { helpText } from "./cli/help.ts";
-import { describeFinding, findingOf, restartToRebuild } from "./integrity/damage.ts";
+import { describeFinding, findDamageIn, restartToRebuild } from "./integrity/damage.ts";
 import type { Finding } from "./storage/rebuild-request.ts";
 import { openLogger, type MemberLogger } from "./runtime/logger.ts";
 import { programOf } from "./runtime/program.ts";
@@ -63,7 +63,7 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
   let stopping = false;
   const onFatal = (error: unknown): never => {
     // A finding describes damage to this member's data. It is null for any other error.
-    const finding = findingOf(error);
+    const finding = findDamageIn(error);
     // `restartToRebuild` restarts the process, and returns only if the member cannot be rebuilt from its peers. A member that is
     // being stopped is not rebuilt: its next start finds the damage again.
     if (finding !== null && !stopping) restartToRebuild(config, logger, finding);
@@ -96,7 +96,7 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
 
 /** Restarts the process to rebuild damaged data, if that is possible. Otherwise reports the error and ends the process. */
 function onStartFailed(config: Config, logger: MemberLogger, error: unknown): void {
-  const finding = findingOf(error);
+  const finding = findDamageIn(error);
   if (finding !== null) restartToRebuild(config, logger, finding);
   const failure =
     finding === null
@@ -124,7 +124,7 @@ function greet(config: Config, logger: MemberLogger): void {
     // A client needs no flags for plain HTTP. For other URLs, its flags are unknown (null), so the greeting shows no example.
     clientFlags: clientUrls[0]?.startsWith("http:") === true ? [] : null,
     dataDir: config.dataDir,
-    stop: `Ctrl-C stops the member, and so does: kill ${process.pid}`,
+    howToStop: `Ctrl-C stops the member, and so does: kill ${process.pid}`,
   });
   process.stderr.write(`\n${text}\n`);
 }

@@ -24,7 +24,7 @@ import { CallStats } from "./stats/grpc-calls.ts";
 import type { Config } from "./config/config.ts";
 import { transferLeadershipAway } from "./consensus/leadership-transfer.ts";
 import { type Diagnostics, openDiagnostics } from "./diagnostics.ts";
-import { findingOf } from "./integrity/damage.ts";
+import { findDamageIn } from "./integrity/damage.ts";
 import { Access } from "./http/gateway/access.ts";
 import { Gateway } from "./http/gateway/gateway.ts";
 import { buildHttp, buildHttpStreams } from "./http/http-routes.ts";
@@ -33,7 +33,7 @@ import type { MemberLogger } from "./runtime/logger.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { Member } from "./member/member.ts";
 import { Stalls } from "./member/stalls.ts";
-import { connectionsFor, descriptorsFor, limitOf } from "./runtime/process-limits.ts";
+import { connectionsFor, descriptorsFor, readSoftLimit } from "./runtime/process-limits.ts";
 import { RECLAIMER_TICK_MS, MemoryReclaimer, processMemory } from "./runtime/memory-reclaimer.ts";
 import { MemberStats } from "./stats/stats.ts";
 import { DataDir } from "./storage/data-dir.ts";
@@ -290,7 +290,7 @@ async function startServing(
     }
     const drainMs = graceful ? DRAIN_MS : 0;
     await Promise.all([clients.drain(drainMs), member.forwarder.drain(drainMs), httpOnly.close()]);
-    parts.status.freeze("the process ends");
+    parts.status.keepLastState("the process ends");
     probes.use(null);
     await Promise.all([member.stop(), diagnostics.spans?.close()]);
     await peers.close();
@@ -399,7 +399,7 @@ function buildListeners(
 }
 
 function warnOfFewDescriptors({ config, logger }: ServeOptions): void {
-  const [limit, needed] = [limitOf("Max open files"), descriptorsFor(config.quotaBytes)];
+  const [limit, needed] = [readSoftLimit("Max open files"), descriptorsFor(config.quotaBytes)];
   // `limit` is 0 on a system that does not report it.
   if (limit === 0 || limit >= needed || needed === Infinity) return;
   logger.warn(
@@ -413,7 +413,7 @@ function clientLimits(config: Config): Limits {
     ...defaultLimits,
     connectionsMax: connectionsFor(
       defaultLimits.connectionsMax,
-      limitOf("Max open files"),
+      readSoftLimit("Max open files"),
       config.quotaBytes,
     ),
     messageBytesMax: config.maxRequestBytes + REQUEST_OVERHEAD_BYTES,
@@ -429,7 +429,7 @@ function clientLimits(config: Config): Limits {
 /** A broken invariant or damaged data ends the process. Other errors are logged, and only their call fails. */
 function errorHandler(options: ServeOptions): (error: unknown, where: string) => void {
   return (error, where) => {
-    if (error instanceof AssertionError || findingOf(error) !== null) options.onFatal(error);
+    if (error instanceof AssertionError || findDamageIn(error) !== null) options.onFatal(error);
     else options.logger.error({ where, reason: String(error) }, "a request failed unexpectedly");
   };
 }

@@ -27,10 +27,17 @@ import {
   hasMetPeers,
   stepAdmission,
 } from "./admission-rules.ts";
-import { duplicate, hasForgotten, isAccused, judge, runIdOf, type Verdict } from "./forgotten.ts";
+import {
+  duplicateMemberError,
+  hasForgotten,
+  isAccused,
+  judge,
+  runIdOf,
+  type Verdict,
+} from "./forgotten.ts";
 import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
 import { OwnStanding, type StandingContext } from "./own-standing.ts";
-import { type Recalled, Recollection, type RecollectionContext } from "./recollection.ts";
+import { type DiskAtStart, Recollection, type RecollectionContext } from "./recollection.ts";
 
 /**
  * A member's ID is contested while a peer hears another process with that ID. The member exits if that lasts this long. Late
@@ -56,7 +63,7 @@ export class Admission {
 
   constructor(
     context: AdmissionContext,
-    recalled: Recalled,
+    recalled: DiskAtStart,
     dial: PeerDialer,
     onFatal: (error: unknown) => void,
   ) {
@@ -91,7 +98,7 @@ export class Admission {
 
   /** Whether the peer has another history, or may have. */
   isApart(id: bigint): boolean {
-    return this.#peer(id).apart !== null;
+    return this.#peer(id).conflictingHandshake !== null;
   }
 
   /**
@@ -157,7 +164,7 @@ export class Admission {
   /** Whether the messages that follow the handshake `theirs` on `stream` may be passed to Raft. */
   hears(theirs: Handshake, stream: object): boolean {
     if (!this.accepts(theirs)) return false;
-    if (this.#peer(theirs.from).heard === theirs) return true;
+    if (this.#peer(theirs.from).acceptedHandshake === theirs) return true;
     // The peer was admitted after its handshake, or another stream has taken the place of this one.
     if (this.#refusalOf(theirs) !== "") return false;
     this.#hear(theirs, stream);
@@ -166,7 +173,7 @@ export class Admission {
 
   /** Whether this member may take messages or a snapshot from that peer now. */
   accepts({ from, protocolMax }: Handshake): boolean {
-    const { apart, asked } = this.#peer(from);
+    const { conflictingHandshake: apart, memberListRequest: asked } = this.#peer(from);
     // A blank member waits for the peer's member list, which may show that the member must be suspended.
     const awaitsMemberList = this.#isBlank && asked === "pending";
     if (!this.isAdmitted || apart !== null || awaitsMemberList) return false;
@@ -214,8 +221,9 @@ export class Admission {
       // This member's ID is no longer contested once the peer has stopped reporting another process with that ID.
       const msSinceContested = nowMs - (peer.contested?.lastMs ?? nowMs);
       if (msSinceContested > RUNNING_MS) peer.contested = null;
-      // `peer.apart` is the handshake that set the peer apart. It is judged again, against this member's current standing.
-      if (peer.apart !== null) this.#setApart(peer.apart, this.#judge(peer.apart));
+      // `peer.conflictingHandshake` is the handshake that set the peer apart. It is judged again, against this member's current standing.
+      if (peer.conflictingHandshake !== null)
+        this.#setApart(peer.conflictingHandshake, this.#judge(peer.conflictingHandshake));
       this.#maybeAnnounceReinstatement(id, peer);
     }
     this.#maybeAdmit();
@@ -227,9 +235,9 @@ export class Admission {
   /** If this member leads and the peer's suspension may end, sends handshakes that say so, once for each suspension. */
   #maybeAnnounceReinstatement(id: bigint, peer: KnownPeer): void {
     const { links, loop } = this.#context;
-    const isAnnounced = peer.reinstated === peer.suspension;
+    const isAnnounced = peer.lastEndedSuspension === peer.suspension;
     if (isAnnounced || loop.reinstatementOf(id as MemberId) === null) return;
-    peer.reinstated = peer.suspension;
+    peer.lastEndedSuspension = peer.suspension;
     links.announce();
   }
 
@@ -240,7 +248,7 @@ export class Admission {
   }
 
   #updateOwnStanding(): void {
-    this.#own.update((id) => this.#peers.get(id)?.heard?.standing?.history ?? []);
+    this.#own.update((id) => this.#peers.get(id)?.acceptedHandshake?.standing?.history ?? []);
   }
 
   #standing(): Standing {
@@ -271,7 +279,7 @@ export class Admission {
       case "suspend":
         return this.#suspend(effect.seen);
       case "settle":
-        return this.#recollection.settle(effect.runId);
+        return this.#recollection.settleRun(effect.runId);
     }
   }
 
@@ -290,12 +298,12 @@ export class Admission {
   /** Records whether the peer must stay apart. If it must, or had to until now, checks again whether this member is kept out. */
   #setApart(theirs: Handshake, verdict: Verdict | null): void {
     const peer = this.#peer(theirs.from);
-    if (verdict?.areApart !== true && peer.apart === null) return;
-    peer.apart = verdict?.areApart === true ? theirs : null;
+    if (verdict?.areApart !== true && peer.conflictingHandshake === null) return;
+    peer.conflictingHandshake = verdict?.areApart === true ? theirs : null;
     this.#step({
       kind: "histories",
       own: this.#standing(),
-      apart: [...this.#peers.values()].flatMap(({ apart }) => apart ?? []),
+      apart: [...this.#peers.values()].flatMap(({ conflictingHandshake: apart }) => apart ?? []),
       isRemoved: (id) => this.#context.machine.members.isRemoved(id),
     });
   }
@@ -308,7 +316,7 @@ export class Admission {
     const firstMs = peer.contested?.firstMs ?? lastMs;
     peer.contested = isSightedRunAlive && !isThisRun ? { firstMs, lastMs } : null;
     if (peer.contested !== null && lastMs - firstMs > CONTESTED_MS_MAX)
-      this.#onFatal(duplicate(this.#context.identity.memberId));
+      this.#onFatal(duplicateMemberError(this.#context.identity.memberId));
   }
 
   /** Returns why this member rejects the handshake, or an empty string if it accepts the handshake. */
@@ -316,13 +324,13 @@ export class Admission {
     if (standing === null) return "";
     const peer = this.#peer(from);
     const name = `member ${from.toString(16)}`;
-    if (peer.isDuplicatedBy(standing)) return duplicate(from).message;
-    if (peer.apart !== null)
+    if (peer.isDuplicatedBy(standing)) return duplicateMemberError(from).message;
+    if (peer.conflictingHandshake !== null)
       return `${name} has another history than member ${this.#context.identity.memberId.toString(16)}`;
     const seen = this.#recollection.sightingOf(from);
     // A peer that has forgotten data is accepted only once it reports its suspension. A delayed handshake from before a known
     // suspension is rejected for the same reason.
-    const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedSince(standing);
+    const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedInRunOf(standing);
     const reportsSuspension = standing.suspension !== 0n;
     return mustBeSuspended && !reportsSuspension
       ? `${name} has run with data that its disk lacks, or the network has delayed this connection`
@@ -338,10 +346,10 @@ export class Admission {
     const from = theirs.from as MemberId;
     const peer = this.#peer(from);
     const { suspension: previousSuspension, runId: previousRunId } = peer;
-    // `peer.suspension` and `peer.runId` are read from `peer.heard`, so they change with it.
-    peer.heard = theirs;
+    // `peer.suspension` and `peer.runId` are read from `peer.acceptedHandshake`, so they change with it.
+    peer.acceptedHandshake = theirs;
     peer.stream = stream;
-    peer.heardAtMs = performance.now();
+    peer.acceptedAtMs = performance.now();
     const isSuspended = peer.suspension !== 0n;
     if (peer.suspension !== previousSuspension) {
       // Marking a peer as suspended makes the leader forget the peer's progress. If a suspension ends with a new run, that run
@@ -361,7 +369,7 @@ export class Admission {
     const seen = this.#recollection.sightingOf(from);
     // The sighting keeps the highest applied index, unless the earlier sighting shows data that the peer's disk no longer has.
     const index = Math.max(appliedIndex, hasForgotten(standing, seen) ? 0 : (seen?.index ?? 0));
-    this.#recollection.note(from, { run, runId: runIdOf(standing), term, index });
+    this.#recollection.recordSighting(from, { run, runId: runIdOf(standing), term, index });
   }
 
   /**
@@ -374,7 +382,8 @@ export class Admission {
     const { config, links } = this.#context;
     const peers = links.all().map(({ peer }) => this.#peer(peer));
     const hasWaitedLongEnough = performance.now() - this.#startedAtMs >= config.electionMs;
-    const isAwaited = ({ isTried, asked }: KnownPeer): boolean => !isTried || asked === "pending";
+    const isAwaited = ({ isTried, memberListRequest: asked }: KnownPeer): boolean =>
+      !isTried || asked === "pending";
     if (!hasWaitedLongEnough && peers.some(isAwaited)) return;
     this.#step({ kind: "peersMet" });
   }
@@ -384,9 +393,9 @@ export class Admission {
    * sightings, but its list has the client URLs of each member that has run.
    */
   #maybeAskForMembers(peer: KnownPeer, [url]: readonly string[]): void {
-    if (!this.#isBlank || peer.asked !== "no" || url === undefined) return;
+    if (!this.#isBlank || peer.memberListRequest !== "no" || url === undefined) return;
     const { memberId } = this.#context.identity;
-    peer.asked = "pending";
+    peer.memberListRequest = "pending";
     const askingPeer = describePeer(this.#dial, url, DESCRIBE_MS).then(
       ({ members }) =>
         members.some(({ id, clientUrls }) => id === memberId && clientUrls.length > 0),
@@ -394,7 +403,7 @@ export class Admission {
     );
     void askingPeer.then((hasRunBefore) => {
       if (hasRunBefore && this.#isBlank) this.#suspend(null);
-      peer.asked = "done";
+      peer.memberListRequest = "done";
       this.#maybeAdmit();
     });
   }

@@ -90,7 +90,7 @@ function mayHaveBranched(party: Party): boolean {
 }
 
 /** Returns the error for a disk that lacks data of its member. The message begins like etcd's. */
-export function forgotten(member: bigint): QuorateError {
+export function forgottenDataError(member: bigint): QuorateError {
   return new QuorateError(
     "configuration",
     `member ${member.toString(16)} has already been bootstrapped, and has run with data that this disk lacks. Start it on the disk that it used last (check the mounts, --data-dir and --wal-dir). If that is lost, run 'member remove ${member.toString(16)}' and 'member add', and start with an empty data directory and --initial-cluster-state=existing`,
@@ -98,7 +98,7 @@ export function forgotten(member: bigint): QuorateError {
 }
 
 /** Returns the error for a process that runs on a copy of a running member's disk. */
-export function duplicate(member: bigint): QuorateError {
+export function duplicateMemberError(member: bigint): QuorateError {
   return new QuorateError(
     "configuration",
     `another process already runs as member ${member.toString(16)}, and this disk is a copy of its disk: to add another member, run 'member add', and start with an empty data directory and --initial-cluster-state=existing`,

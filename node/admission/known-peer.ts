@@ -11,23 +11,23 @@ export const RUNNING_MS = 3_000;
 
 export class KnownPeer {
   /** The last accepted handshake. The messages that follow it are passed to Raft. */
-  heard: Handshake | null = null;
+  acceptedHandshake: Handshake | null = null;
   /** The stream on which that handshake arrived, while it is open. It is only compared with other streams. */
   stream: object | null = null;
   /** When that handshake was accepted, by `performance.now()`. */
-  heardAtMs = 0;
+  acceptedAtMs = 0;
   /**
    * The peer's last handshake, if it showed that the two logs may have different entries under the same term and index. While
    * this is set, no Raft messages of the peer are accepted.
    */
-  apart: Handshake | null = null;
+  conflictingHandshake: Handshake | null = null;
   /** Whether the peer has answered this member's handshake, or could not be reached. A starting member waits for either. */
   isTried = false;
   /**
    * Whether this member has asked the peer for its member list, which shows whether this member has run before. Only a member
    * that has never heard of a leader asks, because it is either new or has lost its whole disk.
    */
-  asked: "no" | "pending" | "done" = "no";
+  memberListRequest: "no" | "pending" | "done" = "no";
   /**
    * Whether the peer has reported a sighting of this member's current run. If it later reports a sighting of another run, that
    * run came after this one, so this member's disk is outdated.
@@ -39,20 +39,22 @@ export class KnownPeer {
    */
   contested: { readonly firstMs: number; readonly lastMs: number } | null = null;
   /** The last `suspension` of the peer whose end this member has announced as the leader. Each end is announced only once. */
-  reinstated = 0n;
+  lastEndedSuspension = 0n;
 
   /** Whether the peer has an open stream and has recently sent a handshake. */
   get isRunning(): boolean {
-    return this.stream !== null && performance.now() - this.heardAtMs < RUNNING_MS;
+    return this.stream !== null && performance.now() - this.acceptedAtMs < RUNNING_MS;
   }
 
   get runId(): bigint | null {
-    return this.heard?.standing == null ? null : runIdOf(this.heard.standing);
+    return this.acceptedHandshake?.standing == null
+      ? null
+      : runIdOf(this.acceptedHandshake.standing);
   }
 
   /** A random ID while the peer's vote is suspended because the peer has forgotten data, and 0 otherwise. */
   get suspension(): bigint {
-    return this.heard?.standing?.suspension ?? 0n;
+    return this.acceptedHandshake?.standing?.suspension ?? 0n;
   }
 
   /** Whether `standing` is that of a second process with the peer's id. */
@@ -67,9 +69,9 @@ export class KnownPeer {
    * A member raises its run number when its suspension ends. So if such a standing reports no suspension, the suspension is not
    * over: the standing was sent before it began, and has arrived late.
    */
-  isSuspendedSince(standing: Standing): boolean {
+  isSuspendedInRunOf(standing: Standing): boolean {
     const isSameRun =
-      standing.run === this.heard?.standing?.run && runIdOf(standing) === this.runId;
+      standing.run === this.acceptedHandshake?.standing?.run && runIdOf(standing) === this.runId;
     return isSameRun && this.suspension !== 0n;
   }
 }

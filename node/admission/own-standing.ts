@@ -17,7 +17,7 @@ import type { Replica } from "../consensus/replica.ts";
 import type { Links } from "../peer/links.ts";
 import { randomId } from "../runtime/random.ts";
 import { buildHistory, completeHistory, type History } from "./history.ts";
-import type { Recalled, Recollection } from "./recollection.ts";
+import type { DiskAtStart, Recollection } from "./recollection.ts";
 
 export interface StandingContext extends Replica {
   readonly links: Links;
@@ -47,7 +47,7 @@ export class OwnStanding {
   #hasServed = false;
 
   /** `onDisk` is what the member read from its disk when it started. */
-  constructor(context: StandingContext, recollection: Recollection, onDisk: Recalled) {
+  constructor(context: StandingContext, recollection: Recollection, onDisk: DiskAtStart) {
     this.#context = context;
     this.#recollection = recollection;
     this.#history = onDisk.seen.history;
@@ -112,7 +112,7 @@ export class OwnStanding {
     const withCurrentTerm = [this.#history, historyOf(leader)].find(
       (history) => history.at(-1)?.term === term,
     );
-    this.#recollection.follow(withCurrentTerm ?? this.#history);
+    this.#recollection.saveLeaderHistory(withCurrentTerm ?? this.#history);
   }
 
   /** Brings the history up to the end of the log. */
@@ -178,7 +178,7 @@ export class OwnStanding {
     if (index === null || Math.min(loop.applied, this.#context.wal.lastIndex()) < index) return;
     const isSaved = this.#recollection.reinstate();
     if (!isSaved) return; // the disk is full, and the next tick tries again
-    for (const runId of this.#forgottenRuns) this.#recollection.settle(runId);
+    for (const runId of this.#forgottenRuns) this.#recollection.settleRun(runId);
     this.#forgottenRuns.clear();
     this.#suspensionId = 0n;
     this.#reinstatementIndex = null;

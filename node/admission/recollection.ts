@@ -26,11 +26,11 @@ const SAVE_INTERVAL_MS = 5_000;
 const SKIPPED_RUNS = 2 ** 16;
 /** The run ID in the sighting that stands for a suspension, which names no real run. */
 const NO_RUN_ID = 0n;
-/** How many settled runs are kept. See `settle`. */
+/** How many settled runs are kept. See `settleRun`. */
 const SETTLED_RUNS_MAX = 16;
 
 /** What the disk knew when the member started. */
-export interface Recalled {
+export interface DiskAtStart {
   readonly runs: Runs;
   readonly seen: Seen;
   readonly term: number;
@@ -57,7 +57,7 @@ export class Recollection {
   #saveDue: "never" | "later" | "now" = "never";
   #saving: Promise<void> | null = null;
 
-  constructor(context: RecollectionContext, { runs, seen, term, lastIndex }: Recalled) {
+  constructor(context: RecollectionContext, { runs, seen, term, lastIndex }: DiskAtStart) {
     this.#context = context;
     this.#runs = runs;
     this.#seen = seen;
@@ -71,7 +71,7 @@ export class Recollection {
     return this.#runs;
   }
 
-  /** The IDs of this member's settled runs. See `settle`. */
+  /** The IDs of this member's settled runs. See `settleRun`. */
   get settled(): readonly bigint[] {
     return this.#seen.settled;
   }
@@ -103,7 +103,7 @@ export class Recollection {
   }
 
   /** Records a sighting. It is saved at once, unless only its applied index has changed. */
-  note(member: bigint, sighting: Sighting): void {
+  recordSighting(member: bigint, sighting: Sighting): void {
     const previous = this.sightingOf(member);
     this.#seen.sightings.set(member, sighting);
     const { run, runId, term, index } = sighting;
@@ -121,7 +121,12 @@ export class Recollection {
     if (isStoredEnough) return;
     const run = Math.max(highestUsedRun, stored?.run ?? 0) + SKIPPED_RUNS;
     this.#isSuspensionSaved = false;
-    this.note(this.#context.identity.memberId, { run, runId: NO_RUN_ID, term: 0, index: 0 });
+    this.recordSighting(this.#context.identity.memberId, {
+      run,
+      runId: NO_RUN_ID,
+      term: 0,
+      index: 0,
+    });
   }
 
   /**
@@ -145,14 +150,14 @@ export class Recollection {
    * Settles a run whose data this disk lacks, after the loss has been dealt with, for example by catching up. A peer may still
    * report a sighting of that run, but that no longer suspends this member. The current run is never settled.
    */
-  settle(runId: bigint): void {
+  settleRun(runId: bigint): void {
     if (this.settled.includes(runId) || runId === this.#runs.ids.at(-1)) return;
     this.#seen = { ...this.#seen, settled: [...this.settled, runId].slice(-SETTLED_RUNS_MAX) };
     this.#saveNow();
   }
 
   /** Saves the history of the current leader. */
-  follow(history: History): void {
+  saveLeaderHistory(history: History): void {
     if (isDeepStrictEqual(history, this.#seen.history)) return;
     this.#seen = { ...this.#seen, history };
     this.#isSuspensionSaved = false;

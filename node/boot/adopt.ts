@@ -46,8 +46,8 @@ import {
   needsAdoption,
   raiseFence,
   removeFence,
-  snapOf,
-  twoStores,
+  etcdSnapPath,
+  twoStoresError,
 } from "./etcd-data.ts";
 import { moveFiles } from "./move-files.ts";
 import {
@@ -154,7 +154,7 @@ async function buildAndLockOut<T>(
     throwAdoptionError,
   );
   raiseFence(wal);
-  renameSync(snapOf(dataDir), join(member, keptName));
+  renameSync(etcdSnapPath(dataDir), join(member, keptName));
   return checkResult;
 }
 
@@ -205,7 +205,7 @@ async function copyDatabase(
         store.add(recordKey, payload);
         hash.update(recordKey).update(payload);
       }
-      await store.drain();
+      await store.writeBatchIfFull();
     }
     const removed = Array.from(members.removed, (id) => storedMember({ id, removed: true }));
     for (const member of [...members.list(), ...removed]) {
@@ -275,12 +275,12 @@ async function finish(dataDir: DataDir, keptName: string): Promise<void> {
   // `snap` was renamed in step 2, so a database there comes from an etcd that has started since. If that etcd has used the
   // database, or if that cannot be determined, the user must choose which data to keep.
   if (existsSync(database) && (await isUsedDatabase(database).catch(() => true)))
-    throw twoStores(dataDir);
+    throw twoStoresError(dataDir);
   // If `snap` is a directory, an etcd that failed at the fence has left an empty database in it, which is deleted. If it is a
   // file, it is the note of an earlier attempt, and is not deleted: the fence may be gone, so that only the note stops etcd.
-  if (statSync(snapOf(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
-    rmSync(snapOf(dataDir), { recursive: true });
-  replaceFileNow(snapOf(dataDir), SNAP_NOTE);
+  if (statSync(etcdSnapPath(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
+    rmSync(etcdSnapPath(dataDir), { recursive: true });
+  replaceFileNow(etcdSnapPath(dataDir), SNAP_NOTE);
   moveFiles(wal, join(wal, keptName), (name) => ETCD_WAL_ENTRY.test(name));
   moveFiles(join(wal, NEW_LOG), wal, () => true);
   for (const path of [join(wal, NEW_LOG), join(member, ETCD_LOCK)])

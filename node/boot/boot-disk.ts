@@ -6,7 +6,7 @@ import { readPeers } from "../storage/peers-file.ts";
 import { ReadOnlyDevice, recoverReadOnly } from "../storage/read-only-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import type { Progress } from "../http/boot-status.ts";
-import { type Surroundings, findOriginal } from "./copied-disk.ts";
+import { type Surroundings, findOriginalNamespace } from "./copied-disk.ts";
 import type { BootDisk } from "./decide.ts";
 import { readForceRequest } from "./force-request.ts";
 
@@ -19,7 +19,7 @@ export function readBootDisk(dataDir: DataDir, pod: Omit<Surroundings, "peers">)
   const peers = dataDir.hasMember && forceRequest === null ? readPeers(dataDir) : [];
   return {
     identity: dataDir.hasMember ? (forceRequest?.identity ?? dataDir.readIdentity()) : null,
-    copyOf: findOriginal({ ...pod, peers }),
+    copyOf: findOriginalNamespace({ ...pod, peers }),
     removed: dataDir.isRemoved,
     foreign: dataDir.hasMember ? null : foreignReason(dataDir),
   };

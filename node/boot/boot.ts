@@ -246,7 +246,7 @@ export class Boot {
     const { status, probes, logger } = this.#options;
     logger.warn({ phase, reason }, "member is no longer serving");
     // Make the status keep the member's last state, to show it after the member has stopped. The next line sets the reason.
-    status.freeze("");
+    status.keepLastState("");
     status.set(phase, reason);
     probes.use(null); // the boot status answers the probes again
     await this.#stopRunningMember?.(graceful);

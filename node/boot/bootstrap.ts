@@ -13,7 +13,7 @@ import type { Config } from "../config/config.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { type Identity, NO_FENCE } from "../storage/data-dir.ts";
 import { clusterId, memberId } from "../storage/member-ids.ts";
-import { forgotten } from "../admission/forgotten.ts";
+import { forgottenDataError } from "../admission/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import { compareLists, comparePlaces } from "../discovery/same-place.ts";
@@ -147,7 +147,7 @@ export async function bootstrapExisting(
   }
   const search = { urls: others, own, clusterId: null };
   const found = await awaitMembership(search, JOIN_ATTEMPTS, dial, logger);
-  if (found.started) throw forgotten(found.bootstrap.identity.memberId);
+  if (found.started) throw forgottenDataError(found.bootstrap.identity.memberId);
   return found.bootstrap;
 }
 

@@ -17,7 +17,7 @@ export interface Surroundings {
 }
 
 /** Returns the namespace from which the pod or the volume was copied, or null if nothing shows that it is a copy. */
-export function findOriginal({ advertised, peers, hosts }: Surroundings): string | null {
+export function findOriginalNamespace({ advertised, peers, hosts }: Surroundings): string | null {
   const own = parsePodUrl(advertised);
   if (own === null) return null;
   // Returns the namespaces of those URLs that name this member's Service and the pod `pod`. Null matches any pod.

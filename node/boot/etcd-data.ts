@@ -33,13 +33,13 @@ const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
 export const ETCD_LOCK = "ETCD-LOCK";
 
 /** Returns the path of etcd's directory `snap`. */
-export function snapOf({ member }: DataDir): string {
+export function etcdSnapPath({ member }: DataDir): string {
   return join(member, "snap");
 }
 
 /** Returns the path of etcd's database. */
 export function databaseOf(dataDir: DataDir): string {
-  return join(snapOf(dataDir), "db");
+  return join(etcdSnapPath(dataDir), "db");
 }
 
 /**
@@ -94,13 +94,13 @@ export function refuseTwoStores(dataDir: DataDir): void {
   const { member, wal } = dataDir;
   // An etcd that fails on Quorate's directory leaves an empty database, but no WAL.
   if (existsSync(databaseOf(dataDir)) && [wal, join(member, "wal")].some(hasEtcdWal))
-    throw twoStores(dataDir);
+    throw twoStoresError(dataDir);
 }
 
 /** Returns the error for a directory that has the data of both etcd and Quorate. */
-export function twoStores(dataDir: DataDir): QuorateError {
+export function twoStoresError(dataDir: DataDir): QuorateError {
   return refusal(
-    `${dataDir.root} holds data of both etcd and Quorate, which may differ. To serve Quorate's, move ${snapOf(dataDir)} elsewhere. To serve etcd's, move only that directory and etcd's WAL files (*-*.wal) into a new data directory`,
+    `${dataDir.root} holds data of both etcd and Quorate, which may differ. To serve Quorate's, move ${etcdSnapPath(dataDir)} elsewhere. To serve etcd's, move only that directory and etcd's WAL files (*-*.wal) into a new data directory`,
   );
 }
 

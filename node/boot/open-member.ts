@@ -35,7 +35,7 @@ import {
   type RebuildRequest,
   REPLACE_HINT,
 } from "../storage/rebuild-request.ts";
-import type { Recalled } from "../admission/recollection.ts";
+import type { DiskAtStart } from "../admission/recollection.ts";
 import { beginRun, readRuns, readSeen } from "../admission/runs.ts";
 import { repair } from "../integrity/repair.ts";
 import { openCheckpoint } from "../storage/index-checkpoint.ts";
@@ -76,7 +76,7 @@ export interface Opened {
   /** The data was damaged, and was replaced by a snapshot of a peer. */
   readonly rebuilt: boolean;
   /** What the disk recorded about earlier runs and about the peers. It reveals a disk that is empty, or is an older copy. */
-  readonly recollection: Recalled;
+  readonly recollection: DiskAtStart;
   readonly logTimes: LogTimes;
   readonly authors: Authors;
   readonly lastRun: LastRun;
@@ -326,7 +326,7 @@ async function openLogAndStore(
 function beginRunAndReadRecollection(
   dataDir: DataDir,
   { identity, hardState: { term }, wal }: OpenedCore,
-): Recalled {
+): DiskAtStart {
   const runs = beginRun(dataDir, readRuns(dataDir));
   const seen = readSeen(dataDir, identity);
   // Blank means that the member has never heard of a leader. The term shows that, because every election raises it.

@@ -39,7 +39,7 @@ import {
   raiseFence,
   refuseTwoStores,
   removeFence,
-  snapOf,
+  etcdSnapPath,
 } from "./etcd-data.ts";
 import { moveFiles } from "./move-files.ts";
 import { type Opened, openMember, takeLock } from "./open-member.ts";
@@ -130,10 +130,10 @@ function finish(dataDir: DataDir, keptName: string): void {
     raiseFence(wal);
     // etcd keeps its database in `member/snap`. Whatever has that name now is either the file that Quorate left when it took over
     // etcd's data, or the remains of an etcd that failed to start.
-    rmSync(snapOf(dataDir), { recursive: true, force: true });
+    rmSync(etcdSnapPath(dataDir), { recursive: true, force: true });
     // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside.
     moveFiles(wal, join(wal, keptName), (name) => ETCD_WAL_ENTRY.test(name));
-    renameSync(newSnap, snapOf(dataDir));
+    renameSync(newSnap, etcdSnapPath(dataDir));
     syncDirectoryNow(member);
   }
   moveFiles(newWal, wal, () => true);

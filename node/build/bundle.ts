@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { bundlePage } from "../console/bundle-page.ts";
-import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "./bundling.ts";
+import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "./bundling.ts";
 import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
@@ -17,7 +17,7 @@ const SCRIPTS = {
 // The names of the shared files change with their contents, so old ones would pile up and be packed.
 rmSync(OUTPUT, { recursive: true, force: true });
 const { metafile } = await build({
-  ...MODULES,
+  ...ESBUILD_OPTIONS,
   entryPoints: Object.entries(SCRIPTS).map(([out, path]) => ({ in: `dist/${path}.js`, out })),
   // Other packages become part of the build: see "Dependencies" in CONTRIBUTING.md.
   external: [...Object.keys(MANIFEST.dependencies), "*/bundle-page.js"],

@@ -20,7 +20,7 @@ export const MANIFEST = JSON.parse(readFileSync("package.json", "utf8")) as Read
 >;
 
 /** The options with which esbuild bundles the sources into ES modules for Node. */
-export const MODULES = {
+export const ESBUILD_OPTIONS = {
   bundle: true,
   splitting: true,
   platform: "node",

@@ -3,7 +3,12 @@
  * demand, which keeps the start of a member fast.
  */
 import { QuorateError } from "../../src/base/errors.ts";
-import { type Command, commandLines, nextWords, within } from "../../src/process/command.ts";
+import {
+  type Command,
+  commandLines,
+  nextWords,
+  commandsInGroup,
+} from "../../src/process/command.ts";
 import {
   CLEAR_LINE,
   type CommandIo,
@@ -156,14 +161,14 @@ async function runNamed(words: string, args: readonly string[], io: CommandIo): 
   if (word !== undefined)
     return await runNamed(`${words} ${word}`, args.toSpliced(args.indexOf(word), 1), io);
   if (first === "help" || args.includes("--help") || args.includes("-h")) {
-    const lines = commandLines(within(COMMANDS, words));
+    const lines = commandLines(commandsInGroup(COMMANDS, words));
     printHelp(
       io,
       `Usage: ${programOf()} ${words} ${subcommands.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
     );
     return 0;
   }
-  const { hint, similar } = await import("./base/hints.ts");
+  const { hint, similarName: similar } = await import("./base/hints.ts");
   throw usageError(
     `unknown command '${first}': ${hint(similar(first, subcommands), `${programOf()} ${words}`)}`,
   );
@@ -178,7 +183,12 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 
 /** Returns advice for an unknown command. If the user probably means a command that only `ctl` has, suggests it with `ctl`. */
 async function hintFor(name: string): Promise<string> {
-  const { absence, hint, meantBy, similar } = await import("./base/hints.ts");
+  const {
+    missingCommandAdvice: absence,
+    hint,
+    meantBy,
+    similarName: similar,
+  } = await import("./base/hints.ts");
   const topNames = nextWords(COMMANDS, "");
   const ctlNames = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
   const guess = ctlNames.includes(name)

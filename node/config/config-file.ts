@@ -29,7 +29,7 @@ export interface FileSettings {
    * The entries that name a trusted CA with a key of an older etcd, such as `ca-file`, and are therefore ignored. `key` includes
    * the place in the file, and `flag` is the flag to use instead.
    */
-  readonly outdated: readonly { readonly key: string; readonly flag: string }[];
+  readonly outdatedCaKeys: readonly { readonly key: string; readonly flag: string }[];
 }
 
 /** The limit for nested sections. etcd has four levels. Without a limit, a section that contains itself would be read forever. */
@@ -104,11 +104,11 @@ export function readYaml(file: string, text: string): FileSettings {
   }
   for (const entry of unread) warnings.push(explainUnread(file, entry, values));
   if (values.size === 0) warnings.push(`${file} sets no flags: all flags have their defaults`);
-  return { values, places, warnings, outdated: outdatedCaKeys(file, unread) };
+  return { values, places, warnings, outdatedCaKeys: outdatedCaKeys(file, unread) };
 }
 
 /** Finds the entries that name a trusted CA with the key of an older etcd. */
-function outdatedCaKeys(file: string, unread: readonly Entry[]): FileSettings["outdated"] {
+function outdatedCaKeys(file: string, unread: readonly Entry[]): FileSettings["outdatedCaKeys"] {
   return unread
     .filter(
       ({ path, value }) =>

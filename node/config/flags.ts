@@ -6,10 +6,10 @@
  * the `free` ones in `server.extraArgs`. The optional second argument names the field of `Config` that gets the flag's value.
  *
  * 0 and negative values mean what they mean to etcd. The options `zero` and `negative` give the values that replace them.
- * A flag for URLs yields parsed URLs. Wrapped in `plain`, it yields normalized strings, and in `written`, the user's spelling.
+ * A flag for URLs yields parsed URLs. Wrapped in `asPlainUrls`, it yields normalized strings, and in `asWrittenUrls`, the user's spelling.
  */
 import { nearest } from "../../src/base/nearest.ts";
-import { type Flags, namesOf } from "../../src/process/flag-parser.ts";
+import { type Flags, flagsByName } from "../../src/process/flag-parser.ts";
 import {
   boolean,
   choice,
@@ -28,7 +28,7 @@ import { free, type MemberFlag, owned } from "./flag.ts";
 import { logLevel, logOutputs, networkThreads } from "./flag-values.ts";
 import { GATE_FLAGS } from "./gate-flags.ts";
 import { prefixLimits } from "./prefix-limits.ts";
-import { peerUrls, plain, urls, written } from "./urls.ts";
+import { peerUrls, asPlainUrls, urls, asWrittenUrls } from "./urls.ts";
 
 export const DEFAULT_PEER_URL = "http://localhost:2380";
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
@@ -100,7 +100,7 @@ const MEMBER = {
 
 const CLUSTER = {
   "initial-advertise-peer-urls": owned(
-    plain(peerUrls(DEFAULT_PEER_URL, "peer URLs advertised to the other members")),
+    asPlainUrls(peerUrls(DEFAULT_PEER_URL, "peer URLs advertised to the other members")),
     "advertisePeerUrls",
   ),
   "initial-cluster": owned(text("", "members of a new cluster: name=peer-url,name=peer-url")),
@@ -109,7 +109,10 @@ const CLUSTER = {
     "initialClusterState",
   ),
   "initial-cluster-token": owned(text("etcd-cluster", "distinguishes clusters that use the same URLs"), "initialClusterToken"),
-  "advertise-client-urls": owned(written(urls(DEFAULT_CLIENT_URL, "client URLs advertised to clients")), "advertiseClientUrls"),
+  "advertise-client-urls": owned(
+    asWrittenUrls(urls(DEFAULT_CLIENT_URL, "client URLs advertised to clients")),
+    "advertiseClientUrls",
+  ),
   "boot-dir": owned(
     directory("directory in which the operator provides <name>.json, which replaces --initial-cluster"),
     "bootDir",
@@ -317,7 +320,7 @@ const INTEGRITY = {
 
 /** These flags have an effect only in a cluster that follows another cluster. */
 const FOLLOW = {
-  "follow-endpoints": owned(plain(urls("", "client URLs of the source cluster that this cluster follows"))),
+  "follow-endpoints": owned(asPlainUrls(urls("", "client URLs of the source cluster that this cluster follows"))),
   "follow-trusted-ca-file": owned(text("", "certificate authorities of the source cluster (PEM)")),
   "follow-cert-file": owned(text("", "client certificate for the source cluster (PEM)")),
   "follow-key-file": owned(text("", "key of --follow-cert-file")),
@@ -444,7 +447,7 @@ export type FlagFields = { readonly [Name in FlagName as NonNullable<Table[Name]
 /** All flags that a member accepts, including those that exist only for compatibility with etcd. */
 export const ACCEPTED_FLAGS: FlagTable = { ...FLAGS, ...GATE_FLAGS, ...UNUSED_FLAGS };
 /** The accepted flags by their current and their former names. */
-export const FLAG_NAMES = namesOf(ACCEPTED_FLAGS);
+export const FLAG_NAMES = flagsByName(ACCEPTED_FLAGS);
 
 /** The flag with the most similar name, for errors about unknown flags. */
 export function nearestFlag(name: string): string {

@@ -116,7 +116,7 @@ function fromFile(
   text: string,
   flags: ReadonlyMap<string, string>,
 ): SettingsWithUnread {
-  const { values: given, places, warnings, outdated: outdatedCaKeys } = readYaml(path, text);
+  const { values: given, places, warnings, outdatedCaKeys } = readYaml(path, text);
   const values = byCurrentName(ACCEPTED_FLAGS, given);
   const ignored = [...flags.keys()].filter((name) => name !== "config-file");
   const notes = ignored.map((name) => `--${name} is ignored: ${path} is the only source of flags`);

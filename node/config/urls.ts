@@ -17,14 +17,14 @@ export function peerUrls(initial: string, help: string): Flag<readonly HostUrl[]
 }
 
 /** Makes a flag return its URLs as texts in a normalized spelling. See `toPlainUrl`. */
-export function plain(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
+export function asPlainUrls(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
   return map(flag, (all) => all.map(toPlainUrl));
 }
 
 /**
  * Makes a flag return its URLs as the user wrote them. Use it only for URLs that clients read, and that no ID is computed from.
  */
-export function written(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
+export function asWrittenUrls(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
   return map(flag, (all) => [...new Set(all.map(toWrittenUrl))]);
 }
 

@@ -284,8 +284,8 @@ export class HealthMonitor {
   #canSkipComparison(own: Delays, otherVoters: readonly Link[]): boolean {
     if (
       this.#wantsSuccessor ||
-      !this.#healthJudge.isAtEase(own) ||
-      !this.#distanceJudge.isAtEase(own)
+      !this.#healthJudge.canSkipComparison(own) ||
+      !this.#distanceJudge.canSkipComparison(own)
     )
       return false;
     const { harmlessMs } = this.#healthJudge;

@@ -69,7 +69,7 @@ export class ImpairmentJudge {
   }
 
   /** Whether a comparison with the peers is needless: there is no evidence, and the member's delays are too short to add any. */
-  isAtEase(own: Delays): boolean {
+  canSkipComparison(own: Delays): boolean {
     const thresholds = this.#thresholds;
     return (
       this.#evidenceMs === 0 &&

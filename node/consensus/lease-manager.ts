@@ -209,7 +209,7 @@ export class LeaseManager {
   #revokeExpired(): void {
     const { machine } = this.#context;
     if (this.#stallConfirmation !== null) return;
-    for (const id of machine.lessor.expired(this.#clock.now())) this.#revoke(id);
+    for (const id of machine.lessor.takeDueRevokes(this.#clock.now())) this.#revoke(id);
   }
 
   /**

@@ -70,7 +70,7 @@ export class RaftLoop {
   readonly leaderWatchers: Set<() => void> = new Set();
   turns = 0;
   /** Counts how often an entry was applied only in part, and had to be continued in a later turn. */
-  slices = 0;
+  partialApplyCount = 0;
   /** The latest term whose election was started by a leadership transfer, as far as this member knows; 0 if there was none. */
   transferTerm = 0;
   /** Counts the received messages that only a leader sends: appends and heartbeats. */
@@ -567,7 +567,7 @@ export class RaftLoop {
       const operations = stats.applies.pendingOps();
       logger.warn({ ...entries, operations, ms: Math.round(tookMs) }, "apply took too long");
     }
-    stats.applies.onClock(tookMs / 1000);
+    stats.applies.endGroup(tookMs / 1000);
     this.#startApplyTimer(now);
   }
 
@@ -577,7 +577,7 @@ export class RaftLoop {
     const done = this.#isPartlyApplied ? machine.resume() : machine.apply(entry);
     this.#isPartlyApplied = !done;
     if (!done) {
-      this.slices++;
+      this.partialApplyCount++;
       return false;
     }
     this.#applied = entry.index;

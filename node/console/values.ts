@@ -8,7 +8,7 @@ import { hex16 } from "../../src/base/hex.ts";
 import { TaskQueue } from "../../src/base/task-queue.ts";
 import { threadScript } from "../../src/base/thread-script.ts";
 import type { Client, KeyValue } from "../../src/client/client.ts";
-import { readStored } from "../../src/reports/key-changes.ts";
+import { readStoredChanges } from "../../src/reports/key-changes.ts";
 import type { OpenedVersion, StoredValue } from "./api.ts";
 import type { ValueTask } from "./value-thread.ts";
 
@@ -66,7 +66,7 @@ export class Values implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<OpenedVersion | null> {
     const lastChangeBefore = async (before: number) =>
-      (await readStored(this.#client, { key, before, count: 1, signal })).changes[0]?.kv;
+      (await readStoredChanges(this.#client, { key, before, count: 1, signal })).changes[0]?.kv;
     const row = await lastChangeBefore(revision + 1);
     // Version 0 is a deletion, and version 1 has no previous value.
     if (row?.modRevision !== revision || row.version === 0) return null;

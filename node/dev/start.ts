@@ -213,7 +213,7 @@ async function main(): Promise<void> {
     clientUrls: members.map(({ client }) => (tls ? client : withoutScheme(client))),
     clientFlags: pki?.clientFlags ?? [],
     dataDir: directory,
-    stop: `Ctrl-C stops ${pronoun}, and the data stays.`,
+    howToStop: `Ctrl-C stops ${pronoun}, and the data stays.`,
   });
   const consoleLine = await webConsole.firstOutput;
   if (!stopping) process.stdout.write(`\n${consoleLine}${greeting}`);

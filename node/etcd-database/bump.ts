@@ -18,7 +18,7 @@ const SCHEDULED_COMPACTION_KEY = toRecordKey(Bucket.meta, Buffer.from(MetaKey.sc
  * - A record that schedules a compaction at the new revision, in place of the one that the database had scheduled. Watches that
  *   continue from the old cluster then fail as compacted.
  */
-export async function* bumped(
+export async function* withBumpedRevision(
   reading: EtcdReading,
   increment: number,
 ): AsyncGenerator<readonly ImportedRecord[]> {
@@ -33,7 +33,7 @@ export async function* bumped(
 }
 
 /**
- * Writes the two records of `bumped` into a store whose last revision is `revision`. The caller must then seal the store's write
+ * Writes the two records of `withBumpedRevision` into a store whose last revision is `revision`. The caller must then seal the store's write
  * buffer, which marks the records as ready to be written to disk.
  */
 export function bump(writer: BucketWriter, revision: number, increment: number): void {

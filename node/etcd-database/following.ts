@@ -17,7 +17,7 @@ import type { EtcdReading, ImportedRecord } from "./import.ts";
  * source. `sourceKind` is a `FollowSource`, which says whether the source is etcd or Quorate. For Quorate, the last record also
  * has the snapshot's position in the source's log, and the source's alarms.
  */
-export async function* following(
+export async function* recordsForFollowing(
   reading: EtcdReading,
   sourceKind: number,
 ): AsyncGenerator<readonly ImportedRecord[]> {

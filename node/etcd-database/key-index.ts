@@ -7,7 +7,7 @@ import { TreeIndex } from "../../src/mvcc/tree-index.ts";
 import type { EtcdReading } from "./import.ts";
 
 /** Reads `reading` to its end, and returns the index of its keys. Rejects with "corruption" if the database is damaged. */
-export async function indexOf(reading: EtcdReading): Promise<TreeIndex> {
+export async function readKeyIndex(reading: EtcdReading): Promise<TreeIndex> {
   const index = new TreeIndex(0);
   const reader = new RecordReader();
   for await (const records of reading.records()) {
@@ -22,7 +22,7 @@ export async function indexOf(reading: EtcdReading): Promise<TreeIndex> {
         const text = `the database is damaged: revision ${main} deletes a deleted key`;
         throw new QuorateError("corruption", text);
       }
-      index.sizeLast(payload.length);
+      index.noteSizeOfLastChange(payload.length);
     }
   }
   return index;

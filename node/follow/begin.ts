@@ -16,7 +16,7 @@ import { type Client, LogGoneError } from "../../src/client/client.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
 import { linearize } from "../consensus/propose.ts";
-import { openOther } from "./connection.ts";
+import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
@@ -39,7 +39,7 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     throw preconditionError(
       `upgrade ${unsupportedMembers.join(", ")} first, or start any of them that are not running`,
     );
-  const client = await openOther(context.config.follow);
+  const client = await connectToOtherCluster(context.config.follow);
   try {
     const status = await statusOfOther(client);
     if (status === null)

@@ -61,7 +61,7 @@ export class Connection {
   static async open(options: ConnectionOptions, signal: AbortSignal): Promise<Connection> {
     const { context } = options;
     await unlessAborted(signal, linearize(context)); // an earlier leader may have proposed what is not applied here yet
-    const client = await openOther(context.config.follow, signal);
+    const client = await connectToOtherCluster(context.config.follow, signal);
     try {
       await verifySource(context, client, signal);
       await clearAbandonedFreeze(context, client, signal);
@@ -117,7 +117,7 @@ export class Connection {
   }
 
   /**
-   * Like `reach`, but also checks whether another cluster has frozen the source. Returns false if so, because that cluster may
+   * Like `awaitSourcePosition`, but also checks whether another cluster has frozen the source. Returns false if so, because that cluster may
    * have newer data.
    */
   async catchUp(signal: AbortSignal): Promise<boolean> {
@@ -125,15 +125,15 @@ export class Connection {
     // Only etcd must be asked for its alarms. The alarms of a Quorate cluster arrive with its log.
     const { followsEtcd } = context.machine.following;
     const askingEtcd = followsEtcd ? unlessAborted(signal, this.#freezeRequests.get()) : null;
-    const [freezeInEtcd] = await Promise.all([askingEtcd, this.reach(signal)]);
+    const [freezeInEtcd] = await Promise.all([askingEtcd, this.awaitSourcePosition(signal)]);
     // The ID of the alarm with which another cluster has frozen the source, or null if there is none.
-    const rival = freezeInEtcd ?? context.machine.following.rivalFreeze;
+    const rival = freezeInEtcd ?? context.machine.following.rivalFreezeId;
     onFreeze(rival);
     return rival === null;
   }
 
   /** Resolves once everything is applied here that the source had acknowledged when this was called. */
-  async reach(signal: AbortSignal): Promise<void> {
+  async awaitSourcePosition(signal: AbortSignal): Promise<void> {
     const position = await unlessAborted(signal, this.#positionRequests.get());
     await unlessAborted(
       signal,
@@ -178,7 +178,7 @@ export class Connection {
    */
   async #findMissingRevisions(signal: AbortSignal): Promise<Comparison | null> {
     const sourceRevision = this.source.revision;
-    await this.reach(signal);
+    await this.awaitSourcePosition(signal);
     const ownRevision = this.#options.context.machine.store.revision;
     return ownRevision < sourceRevision ? differentRevisions(ownRevision, sourceRevision) : null;
   }
@@ -225,7 +225,7 @@ async function verifySource(context: Replica, client: Client, signal: AbortSigna
 }
 
 /** Returns a client of the cluster at --follow-endpoints. Rejects with "configuration" if that flag is not set. */
-export async function openOther(
+export async function connectToOtherCluster(
   { endpoints, tls, user }: FollowConfig,
   signal?: AbortSignal,
 ): Promise<Client> {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Client } from "../../src/client/client.ts";
-import { openOther } from "./connection.ts";
+import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 
 const CHECK_EVERY_MS = 250;
@@ -25,7 +25,7 @@ export async function keepInheritedLeases(
 ): Promise<void> {
   for (let failures = 1; !signal.aborted; failures++) {
     try {
-      await using client = await openOther(context.config.follow, signal);
+      await using client = await connectToOtherCluster(context.config.follow, signal);
       await renewWhileLeasesRemain(context, client, signal);
       return;
     } catch {

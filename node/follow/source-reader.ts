@@ -64,11 +64,11 @@ export class SourceReader {
    * When the data of both clusters was last found equal; null if this leader has not found it equal, or has since found a
    * difference.
    */
-  equal: { readonly revision: number; readonly unixMs: number } | null = null;
+  lastEqualComparison: { readonly revision: number; readonly unixMs: number } | null = null;
   /** The source's revision, as the last closed connection knew it. */
   #lastSourceRevision = 0;
   /** Counts how often reading the source has failed. */
-  failures = 0;
+  failureCount = 0;
 
   constructor(context: StandbyContext) {
     this.#context = context;
@@ -103,7 +103,7 @@ export class SourceReader {
       this.#failure = null;
       this.#reportedRivalFreeze = null;
       this.#comparison = null;
-      this.equal = null;
+      this.lastEqualComparison = null;
       const { signal } = this.#readingController;
       this.#readingStopped = this.#readingStopped.then(() => this.#follow(signal));
     }
@@ -160,8 +160,8 @@ export class SourceReader {
       problem: this.#describeProblem(),
       sourceRevision: this.sourceRevision,
       lagMs: Math.round(this.lagMs ?? -1),
-      hashEqualUnixMs: this.equal?.unixMs ?? 0,
-      hashEqualRevision: this.equal?.revision ?? 0,
+      hashEqualUnixMs: this.lastEqualComparison?.unixMs ?? 0,
+      hashEqualRevision: this.lastEqualComparison?.revision ?? 0,
       needsSeed: follow.state === FollowState.diverged || this.#failure instanceof SourceGoneError,
     });
   }
@@ -173,7 +173,7 @@ export class SourceReader {
     const { switchOver } = await import("./switch.ts");
     // Check again, because another switch may have started, or the following may have ended, during the waits.
     this.#assertMayTakeOver();
-    this.#switching = switchOver(this.#context, connection, this.equal, maxFreezeMs);
+    this.#switching = switchOver(this.#context, connection, this.lastEqualComparison, maxFreezeMs);
     try {
       return await this.#switching;
     } finally {
@@ -221,7 +221,7 @@ export class SourceReader {
 
   /** The ID of another cluster's freeze of the source, as found by asking the source or in its log; null if none is known. */
   get #rivalFreeze(): bigint | null {
-    return this.#reportedRivalFreeze ?? this.#context.machine.following.rivalFreeze;
+    return this.#reportedRivalFreeze ?? this.#context.machine.following.rivalFreezeId;
   }
 
   /** Reverses the roles after a switch: makes this cluster, the former primary, follow the one that has taken over from it. */
@@ -304,7 +304,7 @@ export class SourceReader {
 
   #onFailure(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : QuorateError.from(thrown);
-    this.failures++;
+    this.failureCount++;
     if (error.message !== this.#failure?.message)
       this.#context.logger.warn({ reason: error.message }, "cannot read the followed cluster");
     this.#failure = error;
@@ -314,10 +314,10 @@ export class SourceReader {
     const { logger } = this.#context;
     this.#comparison = comparison;
     if (comparison.kind === "equal") {
-      this.equal = { revision: comparison.revision, unixMs: Date.now() };
+      this.lastEqualComparison = { revision: comparison.revision, unixMs: Date.now() };
       logger.info({ revision: comparison.revision }, "data matches the followed cluster");
     } else if (comparison.kind === "different") {
-      this.equal = null;
+      this.lastEqualComparison = null;
       logger.error({ reason: comparison.reason }, "data differs from the followed cluster");
     } else {
       logger.info(

@@ -9,7 +9,7 @@ import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
 import { type Client, ClientError } from "../../src/client/client.ts";
 import { isFreeze } from "../../src/state-machine/alarms.ts";
 import type { FollowConfig } from "../config/follow.ts";
-import { openOther } from "./connection.ts";
+import { connectToOtherCluster } from "./connection.ts";
 import { roleOf } from "./role.ts";
 
 /** Returns the role of the other cluster. Rejects if that cluster does not answer, or rejects the request. */
@@ -17,11 +17,11 @@ export async function askRole(
   config: FollowConfig,
   signal: AbortSignal,
 ): Promise<FollowRoleResponse> {
-  await using anonymous = await openOther({ ...config, user: null });
+  await using anonymous = await connectToOtherCluster({ ...config, user: null });
   const role = await anonymous.call(Follow.role, {}, "read", { signal }).catch(nullIfUnimplemented);
   if (role !== null) return role;
   // etcd and older Quorate releases lack Follow.role. Other calls give the same facts, but only to an authenticated user.
-  await using client = await openOther(config, signal);
+  await using client = await connectToOtherCluster(config, signal);
   const { alarms, header } = await client.call(Maintenance.alarm, alarmRequest(), "read", {
     signal,
   });

@@ -97,7 +97,7 @@ async function takeOver(
     awaitOnlyFreeze(context, connection, id, limit),
     assertSourceFollowsNoCluster(context, connection, limit),
     // Waits until this cluster has applied every write that the source has acknowledged.
-    connection.reach(limit),
+    connection.awaitSourcePosition(limit),
   ]);
   // Add the changes that the source's stream does not report: the last changes to etcd's leases.
   await log.add(await source.remainder(limit));

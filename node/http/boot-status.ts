@@ -115,7 +115,7 @@ export class BootStatus {
    * Keeps the member's last state for the report, with the `reason` why the member stopped. Call this before the member stops. It
    * is unrelated to the freeze of a cluster in a switch.
    */
-  freeze(reason: string): void {
+  keepLastState(reason: string): void {
     if (this.#member === null) return;
     this.#reason = reason;
     this.identify(this.#member.identity, progressOf(this.#member));

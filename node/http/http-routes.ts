@@ -35,7 +35,7 @@ export function buildHttp(
   registry: () => Promise<Registry>,
 ): HttpHandler {
   return (request, respond) => {
-    const rejection = access.findError(request);
+    const rejection = access.findEarlyResponse(request);
     if (rejection !== null) {
       respond(rejection);
       return;
@@ -63,12 +63,13 @@ export function buildHttpStreams(
   return {
     open: (head, stream) => {
       // Null leaves the request to the handler of `buildHttp`, which also sends the rejections.
-      if (!isGatewayPath(head.target) || access.findError(head) !== null) return null;
+      if (!isGatewayPath(head.target) || access.findEarlyResponse(head) !== null) return null;
       return gateway.open(head, stream, access.headers(head));
     },
     // Returns true also after a rejection, because it has taken over the socket to send it.
     upgrade: (head, upgrade) => {
-      const rejection = access.findError(head) ?? (isGatewayPath(head.target) ? null : NOT_FOUND);
+      const rejection =
+        access.findEarlyResponse(head) ?? (isGatewayPath(head.target) ? null : NOT_FOUND);
       if (rejection !== null) {
         rejectUpgrade(upgrade.socket, rejection);
         return true;

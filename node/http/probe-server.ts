@@ -65,7 +65,7 @@ function bootHandler(config: Config, status: BootStatus): HttpHandler {
   const usesCertificates = (): boolean => false;
   const access = new Access(config, usesCertificates);
   return (request, respond) => {
-    const rejection = access.findError(request);
+    const rejection = access.findEarlyResponse(request);
     if (rejection !== null) respond(rejection);
     else {
       const response = answer(status, request);

@@ -33,7 +33,7 @@ export class Profiles {
     return (request, respond) => {
       const isProfilePath = /^\/debug\/pprof($|[/?])/.test(request.target);
       // If `access` objects to the request, `next` makes the same check and sends the response.
-      if (!isProfilePath || access.findError(request) !== null) next(request, respond);
+      if (!isProfilePath || access.findEarlyResponse(request) !== null) next(request, respond);
       else {
         this.#answer(request).then(respond, (error: unknown) => {
           this.#context.logger.error({ reason: String(error) }, "a profile failed");

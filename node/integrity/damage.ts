@@ -28,7 +28,7 @@ const RESTARTS_MAX = 8;
  * Returns the damage to this member's data that `error` reports, or null if it is any other error. In a `Finding`, `log` says
  * whether the log is lost too, and `avoid` lists the members that must not be the source of the rebuild.
  */
-export function findingOf(error: unknown): Finding | null {
+export function findDamageIn(error: unknown): Finding | null {
   if (!(error instanceof QuorateError)) return null;
   if (error.code !== "corruption" && error.code !== "logCorruption") return null;
   return { reason: error.message, log: error.code === "logCorruption", avoid: [] };

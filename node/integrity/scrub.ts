@@ -17,7 +17,7 @@ import { areVotesValid } from "../../src/wal/vote.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { MemberStats } from "../stats/stats.ts";
 import type { DataDir } from "../storage/data-dir.ts";
-import { findingOf } from "./damage.ts";
+import { findDamageIn } from "./damage.ts";
 
 export interface ScrubContext {
   readonly logger: Logger;
@@ -131,7 +131,7 @@ export class Scrub {
         if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
         if (error === null) continue;
         errors.push(error);
-        const isDamage = findingOf(error) !== null;
+        const isDamage = findDamageIn(error) !== null;
         if (isDamage) await this.#onDamage(error);
         else logger.warn({ reason: error.message }, "scrub failed");
       }
@@ -139,7 +139,7 @@ export class Scrub {
       this.isRunning = false;
       this.#hasUnconfirmedReadError = false;
     }
-    this.hasDamage = errors.some((error) => findingOf(error) !== null);
+    this.hasDamage = errors.some((error) => findDamageIn(error) !== null);
     if (errors.length > 0) return;
     this.completed++;
     this.lastSeconds = (performance.now() - began) / 1000;

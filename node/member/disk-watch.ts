@@ -1,7 +1,7 @@
 /**
  * Watches the free space on a member's disks. A shortage has two stages:
  * - The disk counts as full (`lacksDiskSpace`). The member rejects writes that need space, but can still delete and compact.
- * - The log or the store has to wait for space (`isOutOfSpace`). A leader then transfers its leadership to another member.
+ * - The log or the store has to wait for space (`isWaitingForDiskSpace`). A leader then transfers its leadership to another member.
  */
 import type { Wal } from "../../src/wal/wal.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
@@ -27,7 +27,7 @@ export function lacksDiskSpace({ dataDir, wal }: DiskContext): boolean {
 }
 
 /** Whether the log or the store is waiting for disk space. A restart would not help. */
-export function isOutOfSpace({ dataDir, wal }: DiskContext): boolean {
+export function isWaitingForDiskSpace({ dataDir, wal }: DiskContext): boolean {
   return dataDir.space.isExhausted || wal.isStalled;
 }
 
@@ -73,7 +73,7 @@ export class DiskWatch {
   #maybeTransferLeadership(nowMs: number): void {
     const context = this.#context;
     const { config } = context;
-    if (!context.isLeader() || !isOutOfSpace(context)) this.#stuckAsLeaderSinceMs = nowMs;
+    if (!context.isLeader() || !isWaitingForDiskSpace(context)) this.#stuckAsLeaderSinceMs = nowMs;
     if (nowMs - this.#stuckAsLeaderSinceMs < TRANSFER_PAUSE_ELECTIONS * config.electionMs) return;
     this.#stuckAsLeaderSinceMs = nowMs;
     void transferLeadershipAway(context);

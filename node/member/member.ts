@@ -401,7 +401,7 @@ export class Member implements Replica {
         onAnswer: (peer, answer) => this.admission.onAnswer(peer, answer),
         reportFor: (peer) => this.health.reportFor(peer),
         evidenceFor: (peer) => this.admission.evidenceFor(peer),
-        onRemoved: (peer) => this.#selfRemoval.onRefused(peer),
+        onRemoved: (peer) => this.#selfRemoval.onRemovalReported(peer),
         onSnapshot: (message) => this.snapshots.send(message),
       },
       logger,

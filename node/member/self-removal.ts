@@ -43,7 +43,7 @@ export class SelfRemoval {
   }
 
   /** Called when `peer` rejected a handshake because it has applied this member's removal. */
-  onRefused(peer: MemberId): void {
+  onRemovalReported(peer: MemberId): void {
     this.#logRemovalOnce();
     this.#refusedBy.add(peer);
     this.#endOnceQuorumKnows();

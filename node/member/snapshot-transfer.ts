@@ -49,7 +49,7 @@ export interface SnapshotTransferContext {
   readonly peers: PeerCalls;
   readonly links: Links;
   readonly admission: Pick<Admission, "accepts" | "isApart">;
-  readonly storeFormat: Pick<FormatKeeper, "isSettled" | "onSettledLeader">;
+  readonly storeFormat: Pick<FormatKeeper, "hasChosenFormat2" | "onLeaderChoseFormat2">;
   openMachine(backend: Backend): Promise<StateMachine>;
   raftStatus(): RaftStatus;
 }
@@ -167,12 +167,12 @@ export class SnapshotTransfer implements SnapshotTarget {
     header: SnapshotHeader,
   ): Promise<{ readonly backend: Backend; readonly path: string }> {
     const from = (header.handshake?.from ?? 0n) as MemberId;
-    this.#onReceiveEnd = this.#context.stats.received.begin(from, performance.now());
+    this.#onReceiveEnd = this.#context.stats.snapshotsReceived.begin(from, performance.now());
     try {
       const { config, dataDir, machine, storeFormat } = this.#context;
       // If the leader has switched to value files by itself, a new member does so now, so that it need not convert the snapshot
       // afterward. That can change `usesValueFiles`, which is therefore read next.
-      if (header.isFormatSettled) storeFormat.onSettledLeader();
+      if (header.isFormatSettled) storeFormat.onLeaderChoseFormat2();
       const { usesValueFiles } = machine.backend.values;
       const path = dataDir.createIncomingStore();
       return { path, backend: await openStore(path, { ...config, usesValueFiles }) };
@@ -252,7 +252,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     const { identity, logger, loop, machine, peers, stats } = this.#context;
     const { to } = message;
     const began = performance.now();
-    const onEnd = stats.sent.begin(to, began);
+    const onEnd = stats.snapshotsSent.begin(to, began);
     this.#catchingUp.set(to, { index: message.mark.index, heardAtMs: began });
     try {
       // A view of the store that ends with a whole entry.
@@ -272,7 +272,7 @@ export class SnapshotTransfer implements SnapshotTarget {
           mark: { index: sealed.appliedIndex, term: sealed.term, membership: null },
           format: SNAPSHOT_FORMAT,
           streamId: randomBytes(8).readBigUInt64BE(),
-          isFormatSettled: this.#context.storeFormat.isSettled,
+          isFormatSettled: this.#context.storeFormat.hasChosenFormat2,
         });
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
         const size = await sendSnapshot(connect, header, sealed.view, signal);

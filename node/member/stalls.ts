@@ -2,7 +2,7 @@
  * Finds work of this member that is stuck, for /livez. It looks only at work that needs no other member and no disk space, so
  * that a restart can help. Work that is slow still advances, and does not count.
  */
-import { isOutOfSpace, type DiskContext } from "./disk-watch.ts";
+import { isWaitingForDiskSpace, type DiskContext } from "./disk-watch.ts";
 
 /**
  * Work is stuck after this many polls without progress. There is one poll in each election timeout, so this is a minute by
@@ -32,7 +32,7 @@ export class Stalls {
   constructor(context: DiskContext) {
     this.#context = context;
     const unlessOutOfSpace = (position: Work["position"]) => (): number | null =>
-      isOutOfSpace(context) ? null : position();
+      isWaitingForDiskSpace(context) ? null : position();
     const positions: Readonly<Record<string, Work["position"]>> = {
       "the Raft loop": () => context.loop.turns,
       "a write of the log": unlessOutOfSpace(() => this.#logPosition()),
@@ -88,13 +88,17 @@ export class Stalls {
    */
   #storePosition(): number | null {
     const { machine, stats, loop } = this.#context;
-    return machine.buffer.pendingBytes === 0 ? null : stats.storeCommits.count + loop.slices;
+    return machine.buffer.pendingBytes === 0
+      ? null
+      : stats.storeCommits.count + loop.partialApplyCount;
   }
 
   /** Returns a number that grows with each applied entry or slice, or null if all committed and persisted entries are applied. */
   #applyPosition(): number | null {
     const { loop } = this.#context;
     const { commit, persisted } = this.#context.raftStatus();
-    return loop.applied >= Math.min(commit, persisted) ? null : loop.applied + loop.slices;
+    return loop.applied >= Math.min(commit, persisted)
+      ? null
+      : loop.applied + loop.partialApplyCount;
   }
 }

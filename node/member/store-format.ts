@@ -85,16 +85,16 @@ export class FormatKeeper {
    * Whether this member has chosen format 2 by itself, so that new members may do the same. A choice forced by --store-format
    * does not count, because it says nothing about the other members.
    */
-  get isSettled(): boolean {
+  get hasChosenFormat2(): boolean {
     const { config, machine } = this.#context;
     return config.storeFormat === "auto" && machine.backend.values.usesValueFiles;
   }
 
   /**
-   * Called before storing the snapshot of a leader that `isSettled`. A new member, which has no member list yet, then adopts
+   * Called before storing the snapshot of a leader that `hasChosenFormat2`. A new member, which has no member list yet, then adopts
    * format 2 at once, so that it need not write its data twice.
    */
-  onSettledLeader(): void {
+  onLeaderChoseFormat2(): void {
     const joinsFormat2 = this.#context.machine.members.list().length === 0;
     if (joinsFormat2) this.tick(performance.now(), joinsFormat2);
   }
@@ -130,9 +130,9 @@ export class FormatKeeper {
       return;
     }
     values.usesValueFiles = false;
-    // `values.isUsed` covers the value files of this store. Another store in the data directory, such as a snapshot that is being
+    // `values.mayHaveFiles` covers the value files of this store. Another store in the data directory, such as a snapshot that is being
     // received, may have value files, too.
-    const mayHaveValueFiles = values.isUsed || (this.#format === 2 && dataDir.hasOtherStores);
+    const mayHaveValueFiles = values.mayHaveFiles || (this.#format === 2 && dataDir.hasOtherStores);
     this.#writeFormat(mayHaveValueFiles ? 2 : 1);
   }
 

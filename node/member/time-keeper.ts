@@ -69,7 +69,7 @@ export class TimeKeeper {
     // A mark also records the number of named readers: the archives and standbys for which the log keeps entries.
     const wasAdded = logTimes.note(mark, logReaders.named.length);
     if (wasAdded) logReaders.onMark();
-    void logTimes.maybeThin(machine.store);
+    void logTimes.maybeDropOldMarks(machine.store);
   }
 
   #now(): Moment {

@@ -48,7 +48,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
   exposeReaderGauge(
     "hash_equal_timestamp_seconds",
     "On the leader: when the data of both clusters were last found equal.",
-    ({ equal: lastMatch }) => (lastMatch === null ? null : lastMatch.unixMs / 1000),
+    ({ lastEqualComparison: lastMatch }) => (lastMatch === null ? null : lastMatch.unixMs / 1000),
   );
   expose(
     registry,
@@ -65,7 +65,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
     "counter",
     "quorate_follow_failures_total",
     "Connections to the followed cluster that have failed.",
-    () => sourceReader.failures,
+    () => sourceReader.failureCount,
   );
 }
 

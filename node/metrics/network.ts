@@ -78,8 +78,8 @@ export function exposeNetwork(registry: Registry, member: Member): void {
     () =>
       member.links.all().map((link) => [toLabels.valuesFor(link.peer), link.roundTrips] as const),
   );
-  exposeTransfers(registry, "send", "To", member.stats.sent);
-  exposeTransfers(registry, "receive", "From", member.stats.received);
+  exposeTransfers(registry, "send", "To", member.stats.snapshotsSent);
+  exposeTransfers(registry, "receive", "From", member.stats.snapshotsReceived);
 }
 
 function exposeReceivedBytes(registry: Registry, member: Member): void {

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Registry } from "prom-client";
 import { expose, prefixed } from "../../src/process/metrics.ts";
-import { fromProc, limitOf, openFiles } from "../runtime/process-limits.ts";
+import { fromProc, readSoftLimit, countOpenFiles } from "../runtime/process-limits.ts";
 
 const MICROSECONDS_PER_SECOND = 1e6;
 
@@ -10,8 +10,8 @@ export function exposeProcess(registry: Registry): void {
   exposeTraffic(registry);
   const { gauge, counter } = prefixed(registry, "");
   const startedAt = Date.now() / 1000 - process.uptime();
-  const openFilesMax = limitOf("Max open files");
-  const addressSpaceBytesMax = limitOf("Max address space");
+  const openFilesMax = readSoftLimit("Max open files");
+  const addressSpaceBytesMax = readSoftLimit("Max address space");
   counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / MICROSECONDS_PER_SECOND;
@@ -30,9 +30,9 @@ export function exposeProcess(registry: Registry): void {
     "Maximum amount of virtual memory available in bytes.",
     () => addressSpaceBytesMax,
   );
-  gauge("process_open_fds", "Number of open file descriptors.", openFiles);
+  gauge("process_open_fds", "Number of open file descriptors.", countOpenFiles);
   gauge("process_max_fds", "Maximum number of open file descriptors.", () => openFilesMax);
-  gauge("os_fd_used", "The number of used file descriptors.", openFiles);
+  gauge("os_fd_used", "The number of used file descriptors.", countOpenFiles);
   gauge("os_fd_limit", "The file descriptor limit.", () => openFilesMax);
 }
 

@@ -95,7 +95,7 @@ function exposeHealth(registry: Registry, { detours, forwarder, health, states }
   prefixed(registry, "quorate_server_").counter(
     "forwarded_calls_total",
     "Calls and streams of clients that this member has passed to a peer, because it was impaired or behind.",
-    () => forwarder.count,
+    () => forwarder.forwardedCount,
   );
 }
 
@@ -360,10 +360,14 @@ function exposePeers(registry: Registry, member: Member): void {
     expose(registry, "counter", `quorate_snapshot_${verb}_bytes_total`, help, () =>
       [...byPeer.values()].reduce((sum, each) => sum + each.bytes, 0),
     );
-  exposeSnapshotBytes("sent", member.stats.sent.byPeer, "Bytes of snapshots sent to peers.");
+  exposeSnapshotBytes(
+    "sent",
+    member.stats.snapshotsSent.byPeer,
+    "Bytes of snapshots sent to peers.",
+  );
   exposeSnapshotBytes(
     "received",
-    member.stats.received.byPeer,
+    member.stats.snapshotsReceived.byPeer,
     "Bytes of snapshots received from peers.",
   );
 }

@@ -63,7 +63,7 @@ function exposeLeadership(registry: Registry, member: Member): void {
     "snapshot_apply_in_progress_total",
     "1 if the server is applying the incoming snapshot. 0 if none.",
     () => {
-      const transfers = [...member.stats.received.byPeer.values()];
+      const transfers = [...member.stats.snapshotsReceived.byPeer.values()];
       return transfers.some(({ inFlight }) => inFlight > 0) ? 1 : 0;
     },
   );

@@ -52,7 +52,7 @@ export class Absence {
   }
 
   /** Called when the peer has accepted the outgoing stream. */
-  onAnswer(): void {
+  onOutgoingAccepted(): void {
     this.#isOutgoingOpen = true;
     this.#refusals = 0;
   }

@@ -378,7 +378,7 @@ export class Link {
     const isListed = this.#peerUrls.some((each) => isSameUrl(each, url));
     const isMoved = !isListed && this.#route?.url !== url;
     this.#connected = true;
-    this.#absence.onAnswer();
+    this.#absence.onOutgoingAccepted();
     this.#route = { url };
     if (!isMoved) return;
     this.#logger.warn(

@@ -14,7 +14,7 @@
  * A name encodes an author as the digit of the ChangeCause followed by the user, such as `1alice`.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
-import { type Kept, positionOf, type Stretches } from "./kept-stretches.ts";
+import { type KeptStretches, positionOf, type Stretches } from "./kept-stretches.ts";
 
 export const RUN_BYTES = 12;
 /** The offsets of the second and third field of a run. */
@@ -128,7 +128,7 @@ export class AuthorRuns implements Stretches {
    * Drops the runs that are no longer needed, and the names that only those runs used. The runs that stay, which move to the
    * front, are those at the positions listed in `old` and all from the position `recentFrom` on.
    */
-  keep({ recentFrom, old }: Kept): void {
+  keep({ recentFrom, old }: KeptStretches): void {
     const view = this.#view;
     const namesBefore = this.#names;
     const countBefore = this.count;

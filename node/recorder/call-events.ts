@@ -13,7 +13,7 @@ import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 import type { CallStats } from "../stats/grpc-calls.ts";
-import { isSurvey, type SlowRequests } from "../stats/slow-requests.ts";
+import { isDiagnosticMethod, type SlowRequests } from "../stats/slow-requests.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 import type { RecorderContext } from "./context.ts";
@@ -108,7 +108,7 @@ export class CallEvents {
       // An impaired member rejects calls with this text to make the client repeat them, so they have not failed yet.
       if (text === REDIRECTED) return;
       // A survey is a diagnostic call, such as HashKV, whose time grows with the store. A diagnosis must not cause warnings.
-      if (isSurvey(call.path) && status === Status.deadlineExceeded) return;
+      if (isDiagnosticMethod(call.path) && status === Status.deadlineExceeded) return;
       const isUnary = kind === "unary";
       const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
       // A cancellation or a deadline is the normal end of a stream.

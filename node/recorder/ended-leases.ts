@@ -39,7 +39,7 @@ export type ExplainedEnd = LeaseEnd & { readonly lease: LeaseInfo; readonly reas
 export interface KeptEnd {
   /** The lease has no keys if the end was read from a stored event. */
   readonly end: ExplainedEnd;
-  /** For an end that was read from a stored event, the digests of what `namesOf` returned; otherwise null. */
+  /** For an end that was read from a stored event, the digests of what `keysAndLocksOf` returned; otherwise null. */
   readonly digests: readonly Uint8Array[] | null;
 }
 
@@ -114,7 +114,7 @@ export class EndedLeases {
   }
 
   /** Yields the ends since the given time, in no order. Ends from before a restart appear once the events are loaded. */
-  *since(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
+  *endsSince(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
     const idsInMemory = new Set<string>();
     for (const end of [...this.#recentByReason.values()].flatMap(({ ends }) => ends)) {
       if (end.unixMs < sinceUnixMs) continue;
@@ -146,7 +146,7 @@ export class EndedLeases {
 
   #store(end: ExplainedEnd): void {
     const { lease } = end;
-    const digests = namesOf(lease).slice(0, DIGESTS_MAX).map(digestOf);
+    const digests = keysAndLocksOf(lease).slice(0, DIGESTS_MAX).map(digestOf);
     this.#context.events.add({
       kind: "leaseEnded",
       cause: end.reason,
@@ -188,7 +188,7 @@ export class EndedLeases {
  * Returns the names by which a user can look the lease up: its keys, and the locks that it holds or waits for. A client queues
  * for the lock `jobs` with the key `jobs/LEASE_ID`, so that key yields both `jobs/LEASE_ID` and `jobs`.
  */
-export function namesOf({ id, keys }: LeaseInfo): Uint8Array[] {
+export function keysAndLocksOf({ id, keys }: LeaseInfo): Uint8Array[] {
   return keys.flatMap((key) => {
     const lock = lockNameOf(toKey(key), id);
     return lock === null ? [key] : [key, fromKey(lock)];
@@ -200,7 +200,7 @@ export function matcherOf(name: Uint8Array): (kept: KeptEnd) => boolean {
   const digest = digestOf(name);
   return ({ end, digests }) =>
     digests?.some((one) => equalBytes(one, digest)) ??
-    namesOf(end.lease).some((one) => equalBytes(one, name));
+    keysAndLocksOf(end.lease).some((one) => equalBytes(one, name));
 }
 
 function digestOf(name: Uint8Array): Uint8Array {

@@ -28,7 +28,7 @@ export interface KeptLimits {
   readonly oldMax: number;
 }
 
-export interface Kept {
+export interface KeptStretches {
   /** All stretches from this position on are kept. */
   readonly recentFrom: number;
   /** The positions of the old stretches that are kept, ascending. */
@@ -55,7 +55,7 @@ export async function findKept(
   store: VersionIndex,
   stretches: Stretches,
   { recentMin, recentMax, oldMax }: KeptLimits,
-): Promise<Kept | null> {
+): Promise<KeptStretches | null> {
   const { count } = stretches;
   const compactionPosition = positionOf(stretches, store.compactRevision);
   // The recent stretches begin at the last compaction, but there are at most `recentMax` and at least `recentMin` of them.

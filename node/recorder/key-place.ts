@@ -23,7 +23,7 @@ export interface Place {
   /** The Kubernetes resource or the first segment, as in the rows of `usage`. Empty for a key without a slash. */
   readonly prefix: string;
   /** The prefix with the namespace or the second segment; empty if the key has none. */
-  readonly inner: string;
+  readonly innerPrefix: string;
 }
 
 /** A cache of places. Each folder hashes to one slot, where it replaces the previous folder. */
@@ -54,7 +54,7 @@ function placeIn(folder: string): Place {
   const prefix = rowPrefix(BY_RESOURCE, folder) ?? folder;
   // 0 if no slash follows the prefix.
   const innerEnd = folder.indexOf("/", prefix.length) + 1;
-  return { folder, prefix, inner: folder.slice(0, innerEnd) };
+  return { folder, prefix, innerPrefix: folder.slice(0, innerEnd) };
 }
 
 function startsWith(key: Uint8Array, folder: string): boolean {

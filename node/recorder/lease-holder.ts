@@ -45,7 +45,7 @@ export class ClientConnection {
   holderOfGrant(user: string, ttlMs: number, nowMs: number): Holder {
     const last = this.#lastGrantHolder;
     const isNear =
-      last !== null && Math.abs(nowMs - last.lastMs) < Math.min(SHARED_MS_MAX, ttlMs / 100);
+      last !== null && Math.abs(nowMs - last.ttlStartMs) < Math.min(SHARED_MS_MAX, ttlMs / 100);
     if (isNear && last.user === user) return last;
     const isKept = false;
     this.#lastGrantHolder = new Holder(this, user, nowMs, isKept);
@@ -60,9 +60,9 @@ export class Holder {
   readonly grantedMs: number | null;
   /**
    * Whether a client has tried to renew the lease, with or without success. If so, this holder belongs to that lease alone. If
-   * not, several leases may share it, so it must not change: `keptHolderOf` first gives the lease a holder of its own.
+   * not, several leases may share it, so it must not change: `ensureOwnHolder` first gives the lease a holder of its own.
    */
-  readonly isKept: boolean;
+  readonly wasRenewalTried: boolean;
   renewedMs: number | null = null;
   /** When a renewal was rejected for lack of permission; null if there was a successful one since. */
   rejectedMs: number | null = null;
@@ -86,11 +86,11 @@ export class Holder {
     this.connection = connection;
     this.user = user;
     this.grantedMs = grantedMs;
-    this.isKept = isKept;
+    this.wasRenewalTried = isKept;
   }
 
   /** The time from which the client counts the TTL: the last renewal, or else the grant. -Infinity if both are unknown. */
-  get lastMs(): number {
+  get ttlStartMs(): number {
     return this.renewedMs ?? this.grantedMs ?? Number.NEGATIVE_INFINITY;
   }
 
@@ -101,7 +101,7 @@ export class Holder {
    * - Another one at 12 s shows that the client has not given up, and clears the lapse.
    */
   renew(connection: ClientConnection, user: string, ttlMs: number, nowMs: number): void {
-    if (this.isOverdue(ttlMs, nowMs)) this.lapse = { fromMs: this.lastMs, toMs: nowMs };
+    if (this.isOverdue(ttlMs, nowMs)) this.lapse = { fromMs: this.ttlStartMs, toMs: nowMs };
     else if (this.lapse !== null && nowMs > this.lapse.toMs + QUEUED_RENEWAL_TTL_SHARE * ttlMs)
       this.lapse = null;
     this.connection = connection;
@@ -114,7 +114,7 @@ export class Holder {
    * Whether the client must assume that it has lost the lease. The lease may still exist, since a new leader restarts the TTL.
    */
   isOverdue(ttlMs: number, nowMs: number): boolean {
-    return Number.isFinite(this.lastMs) && nowMs - this.lastMs >= GIVE_UP_TTL_SHARE * ttlMs;
+    return Number.isFinite(this.ttlStartMs) && nowMs - this.ttlStartMs >= GIVE_UP_TTL_SHARE * ttlMs;
   }
 }
 
@@ -126,9 +126,13 @@ export function holderOf({ holder }: LeaseView): Holder | null {
  * Returns a holder that belongs to this lease alone, and so may be changed. Creates one if the lease has none, or shares one.
  * `connection` and `user` are used only if no client is known yet.
  */
-export function keptHolderOf(lease: LeaseView, connection: ClientConnection, user: string): Holder {
+export function ensureOwnHolder(
+  lease: LeaseView,
+  connection: ClientConnection,
+  user: string,
+): Holder {
   const known = holderOf(lease);
-  if (known?.isKept === true) return known;
+  if (known?.wasRenewalTried === true) return known;
   const isKept = true;
   const holder = new Holder(
     known?.connection ?? connection,

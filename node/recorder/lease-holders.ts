@@ -17,7 +17,7 @@ import type { Replica } from "../consensus/replica.ts";
 import type { Links } from "../peer/links.ts";
 import { EndedLeases } from "./ended-leases.ts";
 import type { EventRecord } from "./event-record.ts";
-import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
+import { ClientConnection, holderOf, ensureOwnHolder } from "./lease-holder.ts";
 import { LeaseNewsExchange, setBounded } from "./lease-news.ts";
 import { LeaseOutages } from "./lease-outages.ts";
 import { judgeEnding } from "./lease-verdict.ts";
@@ -81,29 +81,29 @@ export class LeaseHolders {
     if (connection === undefined || address === NO_ADDRESS) return;
     this.#connections.delete(address);
     connection.closedMs = performance.now();
-    this.#news.tellClosed(connection);
+    this.#news.queueClosedConnection(connection);
   }
 
   onGranted(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
     if (lease === undefined) return;
     lease.holder = connection.holderOfGrant(user, lease.ttl * 1000, performance.now());
-    this.#news.tell(lease);
+    this.#news.queueLease(lease);
   }
 
   /**
    * Called when a renewal cannot be answered at once, for example because it must go to the leader. Notes that the client wants
    * to keep the lease, even if the renewal then fails.
    */
-  onAttempt(id: bigint, connection: ClientConnection, user: string): void {
+  onRenewalAttempted(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
     if (lease === undefined) return;
     const holder = holderOf(lease);
     // Only the first attempt of a known holder needs the note.
-    if (holder === null || holder.isKept) return;
+    if (holder === null || holder.wasRenewalTried) return;
     // This call is the note: it replaces the lease's holder with one that is marked as having tried to renew.
-    keptHolderOf(lease, connection, user);
-    this.#news.tell(lease);
+    ensureOwnHolder(lease, connection, user);
+    this.#news.queueLease(lease);
   }
 
   onRenewed(id: bigint, connection: ClientConnection, user: string): void {
@@ -112,8 +112,8 @@ export class LeaseHolders {
   }
 
   onRenewedAt(lease: LeaseView, connection: ClientConnection, user: string, nowMs: number): void {
-    keptHolderOf(lease, connection, user).renew(connection, user, lease.ttl * 1000, nowMs);
-    this.#news.tell(lease);
+    ensureOwnHolder(lease, connection, user).renew(connection, user, lease.ttl * 1000, nowMs);
+    this.#news.queueLease(lease);
   }
 
   /** Called for a renewal that a peer with an older release has forwarded. Such a peer does not name the client. */
@@ -127,8 +127,8 @@ export class LeaseHolders {
     if (lease === undefined) return;
     const address = holderOf(lease)?.connection?.address;
     if (address === undefined || withoutPort(address) !== withoutPort(connection.address)) return;
-    keptHolderOf(lease, connection, "").rejectedMs = performance.now();
-    this.#news.tell(lease);
+    ensureOwnHolder(lease, connection, "").rejectedMs = performance.now();
+    this.#news.queueLease(lease);
   }
 
   onRevokeRequested(id: bigint, connection: ClientConnection, user: string): void {
@@ -172,7 +172,7 @@ export class LeaseHolders {
       outageMs: Math.round(blame?.outageMs ?? 0),
     };
     const peersNeedCopy = this.ended.record(end);
-    if (peersNeedCopy) this.#news.tellEnd(end);
+    if (peersNeedCopy) this.#news.queueEndedLease(end);
   }
 
   onNews(peer: MemberId, news: LeaseNews): void {

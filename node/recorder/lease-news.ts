@@ -14,7 +14,7 @@ import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Links } from "../peer/links.ts";
-import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
+import { ClientConnection, holderOf, ensureOwnHolder } from "./lease-holder.ts";
 import type { LeaseOutages } from "./lease-outages.ts";
 
 /**
@@ -68,18 +68,18 @@ export class LeaseNewsExchange {
   }
 
   /** Queues the lease for the next round, for example after a grant or a renewal. Does nothing if the queue is full. */
-  tell(lease: LeaseView): void {
+  queueLease(lease: LeaseView): void {
     const holder = holderOf(lease);
     if (holder === null || this.#changedLeases.length >= LEASES_MAX) return;
-    // A lease gets a holder of its own when a client first tries to renew it (`isKept`). Until then, it may share the holder with
+    // A lease gets a holder of its own when a client first tries to renew it (`wasRenewalTried`). Until then, it may share the holder with
     // other leases, so `holder.round` does not show whether this lease is queued.
-    const isQueued = holder.isKept && holder.round === this.#round;
+    const isQueued = holder.wasRenewalTried && holder.round === this.#round;
     if (isQueued) return;
     holder.round = this.#round;
     this.#changedLeases.push(lease);
   }
 
-  tellClosed(connection: ClientConnection): void {
+  queueClosedConnection(connection: ClientConnection): void {
     this.#closedConnections.push(connection);
   }
 
@@ -87,7 +87,7 @@ export class LeaseNewsExchange {
    * Queues an ended lease for the next round. Revocations can be frequent, so they may fill only a quarter of the queue. The rest
    * is reserved for expiries.
    */
-  tellEnd(end: LeaseEnd): void {
+  queueEndedLease(end: LeaseEnd): void {
     const hasExpired = end.revoker === null;
     const queuedMax = hasExpired ? ENDS_MAX : ENDS_MAX / 4;
     if (this.#endedLeases.length < queuedMax) this.#endedLeases.push(end);
@@ -152,13 +152,13 @@ export class LeaseNewsExchange {
       lease.holder = connection.holderOfGrant(reported.user, ttlMs, grantedMs);
     // No client has tried to renew the lease, so the news has nothing but the grant.
     if (!reported.isKept) return;
-    const holder = keptHolderOf(lease, connection, reported.user);
+    const holder = ensureOwnHolder(lease, connection, reported.user);
     const renewedMs = timeOf(reported.renewedAgeMs, nowMs);
     if (renewedMs !== null && (holder.renewedMs === null || renewedMs > holder.renewedMs + slackMs))
       holder.renew(connection, reported.user, ttlMs, renewedMs);
     const rejectedMs = timeOf(reported.rejectedAgeMs, nowMs);
-    // A rejected renewal matters only if it came after the last successful renewal or the grant (`lastMs`).
-    if (rejectedMs !== null && rejectedMs > holder.lastMs) holder.rejectedMs = rejectedMs;
+    // A rejected renewal matters only if it came after the last successful renewal or the grant (`ttlStartMs`).
+    if (rejectedMs !== null && rejectedMs > holder.ttlStartMs) holder.rejectedMs = rejectedMs;
   }
 
   /** Returns this member's record of the reported connection. The record is remembered until the connection closes. */
@@ -206,7 +206,7 @@ export class LeaseNewsExchange {
         this.#owesRecap = false;
         break;
       }
-      this.tell(value);
+      this.queueLease(value);
     }
     return true;
   }
@@ -229,7 +229,7 @@ export class LeaseNewsExchange {
         grantedAgeMs: ageOf(holder.grantedMs),
         renewedAgeMs: ageOf(holder.renewedMs),
         rejectedAgeMs: ageOf(holder.rejectedMs),
-        isKept: holder.isKept,
+        isKept: holder.wasRenewalTried,
       });
     }
     return {

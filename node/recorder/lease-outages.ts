@@ -28,11 +28,11 @@ export interface Blame {
 }
 
 /** The period in which a client could have renewed its lease: one TTL from its last renewal. */
-export interface Chance extends Span {
+export interface RenewalPeriod extends Span {
   /** The member that the client has used last; 0 if unknown. */
   readonly member: bigint;
   /** When the client's connection closed; Infinity if it is open. An outage that began after that did the client no harm. */
-  readonly leftMs: number;
+  readonly disconnectedMs: number;
 }
 
 interface PeerState {
@@ -113,7 +113,7 @@ export class LeaseOutages {
    * - The outages that the client's member has reported.
    * - The silence of the client's member. This comes last, because a stall of this member also makes its peers look silent.
    */
-  blame(period: Chance, isLeader: boolean): Blame | null {
+  blame(period: RenewalPeriod, isLeader: boolean): Blame | null {
     const { member } = period;
     const isOwnClient = member === this.#self;
     const ownBlame = isLeader || isOwnClient ? blameOutages(this.#self, this.own, period) : null;
@@ -151,7 +151,11 @@ export class LeaseOutages {
  * A member needs some time to notice that its leader is gone. Renewals wait meanwhile, which is recorded as slowness. So if any
  * of the outages in the period was leaderless, the fault is "leaderLost" rather than "serverSlow".
  */
-function blameOutages(member: bigint, outages: readonly Outage[], period: Chance): Blame | null {
+function blameOutages(
+  member: bigint,
+  outages: readonly Outage[],
+  period: RenewalPeriod,
+): Blame | null {
   const outageMs = overlapMs(outages, period);
   if (!isBlamed(outageMs, period)) return null;
   const leaderless = outages.filter(({ isLeaderless }) => isLeaderless);
@@ -162,15 +166,15 @@ function blameOutages(member: bigint, outages: readonly Outage[], period: Chance
   };
 }
 
-function isBlamed(outageMs: number, { fromMs, toMs }: Chance): boolean {
+function isBlamed(outageMs: number, { fromMs, toMs }: RenewalPeriod): boolean {
   return outageMs >= BLAMED_SHARE * (toMs - fromMs);
 }
 
 /** Returns how much of the period the spans cover. Spans that began after the client had left do not count. */
-function overlapMs(spans: readonly Span[], period: Chance): number {
+function overlapMs(spans: readonly Span[], period: RenewalPeriod): number {
   let sumMs = 0;
   for (const { fromMs, toMs } of spans) {
-    if (fromMs >= period.leftMs) continue;
+    if (fromMs >= period.disconnectedMs) continue;
     sumMs += Math.max(0, Math.min(toMs, period.toMs) - Math.max(fromMs, period.fromMs));
   }
   return sumMs;

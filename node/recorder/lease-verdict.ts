@@ -31,7 +31,7 @@ export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
     blame: null,
   });
   if (holder === null) return withoutBlame("unknown");
-  const wasMeantToBeRenewed = holder.isKept || isQueued;
+  const wasMeantToBeRenewed = holder.wasRenewalTried || isQueued;
   if (!wasMeantToBeRenewed) return withoutBlame("neverRenewed");
   if (holder.rejectedMs !== null) return withoutBlame("rejected");
   const blame = blameCluster(ending, holder, outages);
@@ -55,10 +55,10 @@ function blameCluster(
   const { member, closedMs } = holder.connection;
   const leftMs = closedMs ?? Number.POSITIVE_INFINITY;
   const blameInTtlFrom = (fromMs: number): Blame | null =>
-    outages.blame({ fromMs, toMs: fromMs + ttlMs, member, leftMs }, isExpired);
+    outages.blame({ fromMs, toMs: fromMs + ttlMs, member, disconnectedMs: leftMs }, isExpired);
   // A lapse is an earlier gap between two renewals that was long enough for the client to give up. Examine that gap first.
   const blameForLapse = holder.lapse === null ? null : blameInTtlFrom(holder.lapse.fromMs);
   if (blameForLapse !== null) return blameForLapse;
   // A client whose last renewal is recent had no reason to give up.
-  return holder.isOverdue(ttlMs, nowMs) ? blameInTtlFrom(holder.lastMs) : null;
+  return holder.isOverdue(ttlMs, nowMs) ? blameInTtlFrom(holder.ttlStartMs) : null;
 }

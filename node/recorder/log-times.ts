@@ -28,7 +28,12 @@ import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
 import type { DiskSpace } from "../storage/disk-space.ts";
-import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
+import {
+  findKept,
+  type KeptStretches,
+  type KeptLimits,
+  type VersionIndex,
+} from "./kept-stretches.ts";
 
 const MARK_BYTES = 32;
 const REVISION_OFFSET = 8;
@@ -66,7 +71,7 @@ export class LogTimes {
   #notedUnixMs = 0;
   #dropAtCount = KEPT_MARKS.recentMin + DROP_EVERY_MARKS;
   #isDropping = false;
-  /** How often all marks were discarded. `maybeThin` uses it to notice that its positions are no longer valid. */
+  /** How often all marks were discarded. `maybeDropOldMarks` uses it to notice that its positions are no longer valid. */
   #resets = 0;
 
   /** Loads the marks. If the file is missing, damaged, or unreadable, the member only loses marks. */
@@ -99,7 +104,7 @@ export class LogTimes {
   }
 
   /** The oldest mark at this entry or a later one; null if there is none. */
-  from(index: number): LogMark | null {
+  firstMarkFrom(index: number): LogMark | null {
     const position = this.#search((at) => this.#indexOf(at) < index);
     return position === this.#count ? null : this.#mark(position);
   }
@@ -108,7 +113,7 @@ export class LogTimes {
    * Returns the marks between which the store reached `revision`: `previous` is the last one before it, and `next` the first one
    * at or after it. If there is no such `next` yet, `now`, the member's current state, takes its place.
    */
-  around(
+  marksAround(
     revision: number,
     now: Omit<LogMark, "isLate">,
   ): { readonly previous: LogMark | null; readonly next: LogMark } {
@@ -146,7 +151,7 @@ export class LogTimes {
   }
 
   /** Drops the marks that are no longer needed, if enough were added since the last time. */
-  async maybeThin(store: VersionIndex): Promise<void> {
+  async maybeDropOldMarks(store: VersionIndex): Promise<void> {
     if (this.#isDropping || this.#count < this.#dropAtCount) return;
     const resets = this.#resets;
     // Each mark ends a stretch of revisions. `findKept` looks for the stretches from which the store still has versions.
@@ -206,7 +211,7 @@ export class LogTimes {
   }
 
   /** Keeps only the marks at the positions `old` and from `recentFrom` on, and the mark before each of them. */
-  #keepOnly({ recentFrom, old }: Kept): void {
+  #keepOnly({ recentFrom, old }: KeptStretches): void {
     // The marks are copied to a new buffer, because a write in progress may still read the old one.
     const kept = Buffer.alloc((2 * old.length + 1 + this.#count - recentFrom) * MARK_BYTES);
     let keptBytes = 0;

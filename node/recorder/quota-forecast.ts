@@ -78,7 +78,7 @@ export class QuotaForecast {
   }
 
   /** Returns when `roomBytes` will be used up, or null if the store does not grow steadily. */
-  of(roomBytes: number): Forecast | null {
+  forecastFor(roomBytes: number): Forecast | null {
     return soonest(
       SLICE_SECONDS.map((seconds) => this.#forecastFromSlices(seconds, Math.max(0, roomBytes))),
     );

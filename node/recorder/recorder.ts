@@ -6,7 +6,7 @@ import type { MemberVitals } from "../../src/api/gen/events.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
-import { limitOf, openFiles } from "../runtime/process-limits.ts";
+import { readSoftLimit, countOpenFiles } from "../runtime/process-limits.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
 import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
@@ -148,8 +148,8 @@ export class Recorder {
       certificates,
       traffic: this.#calls?.vitals() ?? null,
       limits: {
-        openFiles: openFiles(),
-        openFilesMax: Math.min(limitOf("Max open files"), Number.MAX_SAFE_INTEGER),
+        openFiles: countOpenFiles(),
+        openFilesMax: Math.min(readSoftLimit("Max open files"), Number.MAX_SAFE_INTEGER),
         connectionsMax: this.#serving?.connectionsMax ?? 0,
       },
       hasOtherCluster: machine.following.isActive || config.follow.endpoints.length > 0,

@@ -73,7 +73,7 @@ export class UsageFile {
    * Returns the sample nearest to `unixMs` among those before `beforeUnixMs`, or null. In a sample, `liveBytes` is the whole size
    * of a group, including the old versions of its keys.
    */
-  earlier(unixMs: number, beforeUnixMs: number): UsageCount | null {
+  nearestSample(unixMs: number, beforeUnixMs: number): UsageCount | null {
     const [nearest] = this.#stored.samples
       .filter((sample) => sample.unixMs < beforeUnixMs && isUsableAt(sample, beforeUnixMs))
       .toSorted((a, b) => Math.abs(a.unixMs - unixMs) - Math.abs(b.unixMs - unixMs));

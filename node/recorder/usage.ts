@@ -27,12 +27,12 @@ import { type Forecast, QuotaForecast } from "./quota-forecast.ts";
 import { UsageFile } from "./usage-file.ts";
 
 /** The rows that a count is asked for: how to group the keys, and how many of the largest groups to keep. */
-export type Rows = Grouping & { readonly limit: number };
+export type WantedRows = Grouping & { readonly limit: number };
 
 const ALL = "" as Key;
 export const BY_RESOURCE: Grouping = { prefix: ALL, by: UsageGrouping.resource, depth: 1 };
 /** The groupings that the periodic count keeps. A depth of four segments reaches the namespaces of a custom resource. */
-const PERIODIC: readonly Rows[] = [
+const PERIODIC: readonly WantedRows[] = [
   ...[1, 2, 3, 4].map((depth) => ({ prefix: ALL, by: UsageGrouping.prefix, depth, limit: 64 })),
   // With a depth of 0, this groups all keys by their first byte. The row `/` then has the total of that prefix.
   { prefix: "/" as Key, by: UsageGrouping.prefix, depth: 0, limit: 256 },
@@ -81,7 +81,7 @@ const ENOUGH_BYTES_SHARE = 0.9;
  * the smallest of them has 5 MB, any other group of that grouping had at most 5 MB.
  */
 interface Floor {
-  readonly grouping: Rows;
+  readonly grouping: WantedRows;
   readonly floorBytes: number;
 }
 
@@ -113,7 +113,7 @@ export class Usage {
   /** The number of client calls that need a count of their own, whether they are waiting or counting. */
   calls = 0;
   /** The number of those calls whose count has begun. */
-  counts = 0;
+  runningCounts = 0;
 
   constructor(context: UsageContext) {
     this.#context = context;
@@ -126,7 +126,7 @@ export class Usage {
 
   /** When the quota will be reached at the latest rate of growth; null if the store does not grow steadily. */
   get forecast(): Forecast | null {
-    return this.#forecast?.of(this.#context.space.roomBytes) ?? null;
+    return this.#forecast?.forecastFor(this.#context.space.roomBytes) ?? null;
   }
 
   /** Reads the file with the last periodic count and the samples, unless that has been done. */
@@ -190,13 +190,13 @@ export class Usage {
   }
 
   /** A client has got the last periodic count in place of its own, so the next one should come soon. */
-  hurry(): void {
+  requestPeriodicCountSoon(): void {
     this.#isWantedSoon = true;
   }
 
   /** Counts the keys in `ranges`, which must ascend. `pause` is awaited after each slice. */
   async count(
-    groupings: readonly Rows[],
+    groupings: readonly WantedRows[],
     ranges: readonly Interval[],
     pause: () => Promise<void>,
   ): Promise<UsageCount> {
@@ -217,7 +217,7 @@ export class Usage {
   }
 
   /** Returns the part of the last periodic count that answers a request, or null if that count has too few of the wanted rows. */
-  lastFor(wanted: Rows): UsageCount | null {
+  lastFor(wanted: WantedRows): UsageCount | null {
     const { last } = this;
     const total = last && this.#totalIn(last, wanted.prefix);
     if (last === null || total === null) return null;

@@ -208,7 +208,7 @@ export class Writers {
     const load = client.prefixes.add(place.prefix, weight);
     // `WriteLoad` also finds the prefix's busiest subfolder, such as `/registry/pods/prod/` in `/registry/pods/`, by a running
     // majority vote. This write votes for its own subfolder (`inner`) with its weight (`lead`).
-    load.add({ writes, bytes, rejected, inner: place.inner, lead: weight });
+    load.add({ writes, bytes, rejected, inner: place.innerPrefix, lead: weight });
   }
 }
 

@@ -39,7 +39,7 @@ import { linearize, proposeCall, proposeInternal, type Answer } from "../consens
 import type { CallContext } from "./context.ts";
 import type { Unary } from "./row.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
-import { outdated, type Principal } from "./principal.ts";
+import { authRevisionError, type Principal } from "./principal.ts";
 
 const answerRoleAdd: Answer<CallContext> = answerWithHeader(encodeAuthRoleAddResponse);
 const answerUserAdd: Answer<CallContext> = answerWithHeader(encodeAuthUserAddResponse);
@@ -179,7 +179,7 @@ function readAuth(
 ): void {
   linearize(context)
     .then(() => {
-      const error = outdated(context, principal);
+      const error = authRevisionError(context, principal);
       const response = error ?? answer(headerOf(context, context.machine.store.revision));
       if (response instanceof Uint8Array) call.reply(response);
       else fail(call, response);

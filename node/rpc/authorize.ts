@@ -18,8 +18,8 @@ import {
   identify,
   identityOf,
   isTokenAhead,
-  lostIdentity,
-  renewed,
+  lostIdentityError,
+  atCurrentAuthRevision,
   type Principal,
 } from "./principal.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
@@ -210,9 +210,9 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
     // A stream that was opened while authentication was off has no principal yet.
     this.#principal ??= identityOf(this.#context, this.#call);
     // The identity is lost if the stream has no user, or if the user of its token was deleted or has another password now.
-    let error = lostIdentity(this.#context, this.#principal);
+    let error = lostIdentityError(this.#context, this.#principal);
     if (error === null && this.#principal !== null) {
-      const atCurrentRevision = renewed(this.#context, this.#principal);
+      const atCurrentRevision = atCurrentAuthRevision(this.#context, this.#principal);
       error = this.#guard.permissionError(atCurrentRevision, null);
     }
     if (error !== null) fail(this.#call, error);

@@ -33,7 +33,7 @@ export function isGoClient(call: ServerCall): boolean {
  * - "later": it does, but it only knows of another member, and is not connected to it.
  * - null: the call must stay at this member, or it comes from another library.
  */
-export function consentOf(call: ServerCall): Exclude<RedirectConsent, "never"> | null {
+export function redirectConsentOf(call: ServerCall): Exclude<RedirectConsent, "never"> | null {
   const value = isDirect(call) ? call.header(REDIRECT_HEADER) : undefined;
   return value === "now" || value === "later" ? value : null;
 }

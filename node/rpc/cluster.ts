@@ -29,8 +29,8 @@ import type { Replica } from "../consensus/replica.ts";
 import type { ClusterContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import { changeMembers, strictReconfigError, validateUpToDate } from "./member-change.ts";
-import { outdated } from "./principal.ts";
-import { withheld } from "./refuse-peer.ts";
+import { authRevisionError } from "./principal.ts";
+import { dataWithheldError } from "./refuse-peer.ts";
 import type { LeaderCall, Unary } from "./row.ts";
 
 /** A learner can be promoted once it has this share of the leader's log. */
@@ -44,13 +44,13 @@ export const memberList: Unary = (context, call, message, principal) => {
   const { linearizable } = decodeMemberListRequest(message);
   const answer = (): void => {
     // Users or roles may have changed since the call was authorized.
-    const authError = outdated(context, principal);
+    const authError = authRevisionError(context, principal);
     const header = headerOf(context, NO_REVISION);
     if (authError !== null) fail(call, authError);
     else call.reply(encodeMemberListResponse({ header, members: apiMembers(context) }));
   };
   // A member that runs on a wrong disk, which has lost data or has another history, gives no linearizable answer.
-  const wrongDiskError = withheld(context);
+  const wrongDiskError = dataWithheldError(context);
   if (!linearizable) answer();
   else if (wrongDiskError !== null) failWith(call, wrongDiskError);
   else linearize(context).then(answer, (error: unknown) => failWith(call, error));

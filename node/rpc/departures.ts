@@ -8,7 +8,7 @@
 import { Watch } from "../../src/api/gen/methods.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 import type { Replica } from "../consensus/replica.ts";
-import { consentOf, isGoClient, namesMember } from "./client-kind.ts";
+import { redirectConsentOf, isGoClient, namesMember } from "./client-kind.ts";
 import type { MovingStream } from "./forward/moving-stream.ts";
 import { hasToken } from "./principal.ts";
 import type { Repeats } from "./repeats.ts";
@@ -129,7 +129,7 @@ export class Departures {
       // Only Quorate's client library sends a consent to be redirected. It gets the status OK, and opens the stream again. It
       // uses grpc-js, which after an error would drop the messages that it has not delivered yet, such as the progress
       // notification that tells a watch where to resume.
-      if (consentOf(call) !== null) call.end(Status.ok, "");
+      if (redirectConsentOf(call) !== null) call.end(Status.ok, "");
       else call.end(Status.unavailable, states.reason);
     }
   }
@@ -142,10 +142,10 @@ export class Departures {
   #mayEnd(call: ServerCall, isFirstTime: boolean): boolean {
     if (this.#context.states.calls !== "steer") return true;
     // Only Quorate's client library, which sends its consent, and etcd's Go client are known to open a stream again.
-    const hasConsent = consentOf(call) !== null;
+    const hasConsent = redirectConsentOf(call) !== null;
     if (!hasConsent && !isGoClient(call)) return false;
     // A client that is known to have other endpoints does not have to come back.
-    if (this.#repeats.hasOthers(call)) return true;
+    if (this.#repeats.hasOtherEndpoints(call)) return true;
     // With a token, the client has to log in again, which this member may be unable to answer in time.
     if (call.path === Watch.watch.path) return hasConsent || !hasToken(call);
     // Any other stream renews leases. Ending it loses the answers that are on their way, so it is ended only once.

@@ -29,7 +29,7 @@ import { isSecure } from "../config/urls.ts";
 import { fail } from "../consensus/fail.ts";
 import type { Links } from "../peer/links.ts";
 import { IGNORE_ALL } from "./authorize.ts";
-import { consentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";
+import { redirectConsentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";
 import { Departures } from "./departures.ts";
 import { ForwardedCall } from "./forward/forwarded-call.ts";
 import { type MoveContext, MovingStream, type OpenMovable } from "./forward/moving-stream.ts";
@@ -187,7 +187,7 @@ export class Detours {
     const isLocalUnary = isLocal && request !== null;
     // Quorate's client library says in a header whether it is also connected to another member. Such a client is sent there,
     // unless this member can answer its unary call alone.
-    const isConnectedElsewhere = consentOf(call) === "now";
+    const isConnectedElsewhere = redirectConsentOf(call) === "now";
     if (isConnectedElsewhere && (isRejected || !isLocalUnary)) return this.#redirect(call);
     if (isRejected) return this.#reject(call, request);
     // Until the restart gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in

@@ -20,7 +20,7 @@ import { corruptError, linearize } from "../consensus/propose.ts";
 import { authorOfChange } from "../recorder/change-author.ts";
 import type { LogContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import { outdated } from "./principal.ts";
+import { authRevisionError } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 const CHANGES_MAX = 100;
@@ -45,7 +45,7 @@ export const list: Unary = (context, call, message, principal) => {
     const isStale = !hasCaughtUp;
     const response = await respond(context, request, isStale);
     // While the rows were read, the data may have been found corrupt, or users and roles may have changed.
-    const error = corruptError(context) ?? outdated(context, principal);
+    const error = corruptError(context) ?? authRevisionError(context, principal);
     if (error === null) call.reply(encodeHistoryResponse(response));
     else fail(call, error);
   };
@@ -122,7 +122,7 @@ function withAuthorAndTime({ machine, logTimes, authors }: LogContext, kv: KeyVa
   const { appliedIndex: index, store, following } = machine;
   const author = authorOfChange(authors.find(kv.modRevision), kv);
   const now = { index, revision: store.revision, unixMs: Date.now() };
-  const { previous, next } = logTimes.around(kv.modRevision, now);
+  const { previous, next } = logTimes.marksAround(kv.modRevision, now);
   const { unixMs } = next;
   // A standby or read replica copies changes from the cluster that it follows, where they may have been written at any earlier
   // time.

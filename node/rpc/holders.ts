@@ -33,7 +33,7 @@ import { holderOf } from "../recorder/lease-holder.ts";
 import { leaseInfoOf } from "../recorder/lease-holders.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import type { ReportContext } from "./context.ts";
-import { outdated } from "./principal.ts";
+import { authRevisionError } from "./principal.ts";
 import type { Unary } from "./row.ts";
 import { clientOfWatcher, mayWatch } from "./watch.ts";
 
@@ -135,7 +135,7 @@ function handlerOf<Request extends { readonly limit: number }, Response>(
     const request = decodeRequest(copyBytes(message));
     list(new Listing(context, call, principal?.user ?? null, request.limit), request)
       .then((response) => {
-        const error = outdated(context, principal);
+        const error = authRevisionError(context, principal);
         if (error !== null) throw toError(error);
         call.reply(encodeResponse(response));
       })
@@ -157,9 +157,9 @@ async function findLeases(
   const found = new Shortlist<LeaseView>(listing.limit);
   for (const lease of ids.length === 0 ? lessor.all() : requested) {
     if (listing.visitEndsSlice()) await listing.pause();
-    // Leases that a client keeps alive (`isKept`) are listed first.
+    // Leases that a client keeps alive (`wasRenewalTried`) are listed first.
     if (listing.grants === null || (await maySeeLease(listing, lease)))
-      found.add(lease, holderOf(lease)?.isKept === true);
+      found.add(lease, holderOf(lease)?.wasRenewalTried === true);
   }
   const nowMs = performance.now();
   const leases = found.items().flatMap((lease) => {
@@ -179,7 +179,7 @@ async function findLeases(
 /** Returns when the revision was written, or 0 if the member does not know that to within a few seconds. */
 function timeOfRevision({ logTimes, machine }: ReportContext, revision: number): number {
   const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
-  const { previous, next } = logTimes.around(revision, now);
+  const { previous, next } = logTimes.marksAround(revision, now);
   // The revision was written between these two marks. The time of `next` is close to it unless that mark was recorded late.
   return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;
 }
@@ -205,7 +205,7 @@ async function findEnds(
   const matchesKey = key.length === 0 ? null : matcherOf(key);
   const ends: LeaseEnd[] = [];
   await listing.context.events.load();
-  for (const keptEnd of ended.since(sinceUnixMs)) {
+  for (const keptEnd of ended.endsSince(sinceUnixMs)) {
     if (listing.visitEndsSlice()) await listing.pause();
     const { end } = keptEnd;
     if (!reasons.includes(end.reason) || (id !== 0n && end.lease.id !== id)) continue;

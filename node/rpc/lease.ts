@@ -45,11 +45,11 @@ import { answerWithHeader, headerOf } from "./headers.ts";
 import {
   fromLogin,
   identify,
-  lostIdentity,
-  outdated,
-  renewed,
+  lostIdentityError,
+  authRevisionError,
+  atCurrentAuthRevision,
   toLogin,
-  vouchedFor,
+  originForAnyCaller,
   type Principal,
 } from "./principal.ts";
 import type { LeaderCall, Unary } from "./row.ts";
@@ -78,7 +78,7 @@ export const grant: Unary = (context, call, message, principal) => {
     CommandField.leaseGrant,
     encodeLeaseGrantRequest({ id, ttl }),
     answer,
-    vouchedFor(context, principal),
+    originForAnyCaller(context, principal),
   );
 };
 
@@ -171,7 +171,7 @@ class KeepAliveCall implements MovableStream, Renewer {
         this.#answer(id, revision, renewal.ttl);
         return;
       }
-      this.#context.holders.onAttempt(id, this.#connection, this.#user);
+      this.#context.holders.onRenewalAttempted(id, this.#connection, this.#user);
       this.#answerLater(id, revision, renewedTtl(this.#context, id, renewal));
     } catch (error) {
       failWith(this.#call, error);
@@ -230,10 +230,10 @@ class KeepAliveCall implements MovableStream, Renewer {
       if (found.kind === "denied") return found.error;
       this.#principal = found.principal;
     }
-    const lost = lostIdentity(context, this.#principal);
+    const lost = lostIdentityError(context, this.#principal);
     if (lost !== null) return lost;
     // The stream may be older than the last change of users or roles, so the principal gets their current revision.
-    const currentPrincipal = renewed(context, this.#principal);
+    const currentPrincipal = atCurrentAuthRevision(context, this.#principal);
     return context.machine.authorizer.checkLease(currentPrincipal, "leaseWrite", id);
   }
 
@@ -334,7 +334,7 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
   withoutLeader(context, principal) {
     const response = listLocalLeases(context);
     const error =
-      outdated(context, principal) ?? leasesPermissionError(context, principal, response);
+      authRevisionError(context, principal) ?? leasesPermissionError(context, principal, response);
     if (error !== null) throw toError(error);
     return response;
   },
@@ -364,7 +364,7 @@ function finishWithPermissionCheck<Response extends Pick<LeaseLeasesResponse, "h
   ): Promise<Response> => {
     // The permission must be checked against users and leases that are as new as the leader's answer.
     if (context.machine.auth.enabled && !context.isLeader()) await linearize(context);
-    const error = outdated(context, principal) ?? check(context, principal, response);
+    const error = authRevisionError(context, principal) ?? check(context, principal, response);
     if (error !== null) throw toError(error);
     const revision = Math.max(context.machine.store.revision, response.header?.revision ?? 0);
     return { ...response, header: headerOf(context, revision) };

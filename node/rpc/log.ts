@@ -285,7 +285,7 @@ class LogCall implements StreamReceiver, LogStream {
         return;
       }
       // The oldest mark that has not been sent. If its entries were sent earlier, it goes in a message without entries.
-      const mark = logTimes.from(this.#lastMarkIndex + 1);
+      const mark = logTimes.firstMarkFrom(this.#lastMarkIndex + 1);
       const hasMarkOfSentEntries = mark !== null && mark.index < this.#nextIndex;
       if (this.#entries.length === 0 && !hasMarkOfSentEntries) {
         this.#phase = "idle";

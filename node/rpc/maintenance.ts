@@ -26,7 +26,7 @@ import { fail, failWith } from "../consensus/fail.ts";
 import { linearize, proposeCall } from "../consensus/propose.ts";
 import type { MaintenanceContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import { outdated, vouchedFor } from "./principal.ts";
+import { authRevisionError, originForAnyCaller } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 /** etcd's `dbSizeQuota` if there is no quota. */
@@ -97,7 +97,7 @@ export const alarm: Unary = (context, call, message, principal) => {
   }
   // Listing alarms goes through the log too, but needs no permission. An entry is rejected if its caller is not a user, so for a
   // certificate that names no user, the member proposes the listing as its own request.
-  const origin = action === AlarmAction.get ? vouchedFor(context, principal) : principal;
+  const origin = action === AlarmAction.get ? originForAnyCaller(context, principal) : principal;
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
 };
 
@@ -111,7 +111,7 @@ function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply)
 export const hashKv: Unary = (context, call, message, principal) => {
   // Hashing takes a while, so the call fails if users or roles have changed by the time that the hash is ready.
   const answerWithHash = (request: Uint8Array): void =>
-    hashKvChecked(context, call, request, () => outdated(context, principal));
+    hashKvChecked(context, call, request, () => authRevisionError(context, principal));
   if (decodeHashKVRequest(message).revision <= context.machine.store.revision) {
     answerWithHash(message);
     return;

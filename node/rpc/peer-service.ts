@@ -45,7 +45,7 @@ import { QUORATE_VERSION } from "../runtime/version.ts";
 import { fromWire } from "../peer/codec.ts";
 import { CHECKING_PROTOCOL, makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../peer/handshake.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
-import { assertSameHistory, refusePeer, withheld } from "./refuse-peer.ts";
+import { assertSameHistory, reasonToRejectPeer, dataWithheldError } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 import type { RpcContext } from "./context.ts";
 
@@ -82,7 +82,7 @@ export function buildPeerRouter(
     hashKv: () => ({
       kind: "unary",
       handle: (call, message) => {
-        const error = withheld(context); // not null if this member's data cannot be trusted
+        const error = dataWithheldError(context); // not null if this member's data cannot be trusted
         // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
         if (error === null) hashKvChecked(context, call, message, () => null);
         else failWith(call, error);
@@ -221,7 +221,7 @@ class PeerStream implements StreamReceiver {
     const { admission, identity, logger } = this.#context;
     const from = theirs.from as MemberId;
     // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
-    const foreignError = refusePeer(this.#context, theirs, neededProtocol(this.#context));
+    const foreignError = reasonToRejectPeer(this.#context, theirs, neededProtocol(this.#context));
     const isForeign = foreignError !== "";
     if (!isForeign) admission.onHandshake(theirs);
     const error = isForeign ? foreignError : admission.meet(theirs, this);

@@ -72,7 +72,7 @@ export function toLogin({ user, credential }: Principal): Login {
 }
 
 /**
- * Returns the principal of a peer's login. Check it with `lostIdentity`: the peer may not yet have applied the user's deletion or
+ * Returns the principal of a peer's login. Check it with `lostIdentityError`: the peer may not yet have applied the user's deletion or
  * new password.
  */
 export function fromLogin({ machine }: CallContext, { user, credential }: Login): Principal {
@@ -108,7 +108,10 @@ export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
  * - The stream has no principal, and authentication has been enabled since it was opened.
  * - The user of the stream's token was deleted, or has another password. A certificate stays valid without a user.
  */
-export function lostIdentity(context: CallContext, principal: Principal | null): ApiError | null {
+export function lostIdentityError(
+  context: CallContext,
+  principal: Principal | null,
+): ApiError | null {
   const { auth } = context.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
@@ -120,7 +123,10 @@ export function lostIdentity(context: CallContext, principal: Principal | null):
 }
 
 /** Returns an error if users or roles have changed since the caller was authorized, and null otherwise. */
-export function outdated(context: CallContext, principal: Principal | null): ApiError | null {
+export function authRevisionError(
+  context: CallContext,
+  principal: Principal | null,
+): ApiError | null {
   const { auth } = context.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
@@ -132,7 +138,10 @@ export function outdated(context: CallContext, principal: Principal | null): Api
  * request with a certificate whose name is not a user, but every release rejects an entry with such a name. So in that case, the
  * member proposes the request as its own.
  */
-export function vouchedFor(context: CallContext, principal: Principal | null): Origin | null {
+export function originForAnyCaller(
+  context: CallContext,
+  principal: Principal | null,
+): Origin | null {
   const isNoUser = principal !== null && context.machine.auth.users.get(principal.user) === null;
   return isNoUser ? INTERNAL_ORIGIN : principal;
 }
@@ -141,7 +150,7 @@ export function vouchedFor(context: CallContext, principal: Principal | null): O
  * Returns the same principal at the current auth revision, so that a long stream can be checked against the current permissions.
  * Does not prolong a token.
  */
-export function renewed(context: CallContext, principal: Principal): Principal {
+export function atCurrentAuthRevision(context: CallContext, principal: Principal): Principal {
   return { ...principal, authRevision: context.machine.auth.revision };
 }
 
@@ -186,7 +195,7 @@ function identifyByPeer(context: CallContext, call: Credentials): Identification
   const denied = hasToken(call) ? INVALID_TOKEN : ANONYMOUS;
   if (!(call instanceof ForwardedCall) || call.head.login === null) return denied;
   const principal = fromLogin(context, call.head.login);
-  return lostIdentity(context, principal) === null ? { kind: "known", principal } : denied;
+  return lostIdentityError(context, principal) === null ? { kind: "known", principal } : denied;
 }
 
 function identifiedAs(context: CallContext, user: string, record: User | null): Identification {

@@ -22,7 +22,7 @@ import { Descriptors } from "./descriptors.ts";
 
 const V1 = ServerReflection.serverReflectionInfo;
 /** The method of v1alpha, for older tools. Its messages are encoded like those of v1. */
-export const ALPHA: AnyMethod = {
+export const REFLECTION_V1ALPHA: AnyMethod = {
   ...V1,
   service: "grpc.reflection.v1alpha.ServerReflection",
   path: "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
@@ -67,7 +67,7 @@ export class Reflection {
   /** Returns the definitions of only those methods that this listener serves. */
   #servedDescriptors(): Descriptors {
     return (this.#descriptors ??= new Descriptors(
-      [...METHODS, ALPHA].filter(({ path }) => this.#router.has(path)),
+      [...METHODS, REFLECTION_V1ALPHA].filter(({ path }) => this.#router.has(path)),
     ));
   }
 

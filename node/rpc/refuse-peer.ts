@@ -9,7 +9,7 @@ import type { ClusterContext } from "./context.ts";
  * Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. `protocolNeeded` is the
  * lowest version of the peer protocol with which a member can apply the log.
  */
-export function refusePeer(
+export function reasonToRejectPeer(
   { identity, machine, loop }: ClusterContext,
   theirs: Handshake,
   protocolNeeded?: number,
@@ -25,15 +25,15 @@ export function refusePeer(
  * Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. The data
  * is withheld if the member runs on a wrong disk: one that lacks data that it had before, or has another history.
  */
-export function withheld({ admission: { problem } }: ClusterContext): QuorateError | null {
+export function dataWithheldError({ admission: { problem } }: ClusterContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);
 }
 
 /** Throws unless this member and the peer share a history, so that the data of one may replace that of the other. */
 export function assertSameHistory(context: ClusterContext, theirs: Handshake): void {
-  const refusal = refusePeer(context, theirs);
+  const refusal = reasonToRejectPeer(context, theirs);
   if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
-  const problem = withheld(context);
+  const problem = dataWithheldError(context);
   if (problem !== null) throw problem;
   if (context.admission.isApart(theirs.from))
     throw new QuorateError("failedPrecondition", "the two members have different histories");

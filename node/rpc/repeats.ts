@@ -62,7 +62,7 @@ export class Repeats {
   }
 
   /** Whether the client of this call is known to have other endpoints. */
-  hasOthers({ remoteAddress }: ServerCall): boolean {
+  hasOtherEndpoints({ remoteAddress }: ServerCall): boolean {
     return (this.#clients.get(withoutPort(remoteAddress))?.score ?? 0) >= DECISIVE_SCORE;
   }
 

@@ -30,7 +30,7 @@ import { answerWithHeader } from "./headers.ts";
 import type { HealthService } from "./health.ts";
 import { LocalCalls } from "./local-call.ts";
 import { cancelWork } from "./lock-queue.ts";
-import { ALPHA, Reflection } from "./reflection.ts";
+import { REFLECTION_V1ALPHA, Reflection } from "./reflection.ts";
 import type { AnyRow, ListenerParts, RequestStream, Unary } from "./row.ts";
 import { accessOf, ALL_RPCS, type Rpc } from "./rpcs.ts";
 import { forwarding } from "./run-on-leader.ts";
@@ -68,7 +68,7 @@ export function buildRouter(
     );
   }
   // Older tools call gRPC's reflection service by its v1alpha path.
-  return router.set(ALPHA.path, {
+  return router.set(REFLECTION_V1ALPHA.path, {
     kind: "bidiStream",
     open: (call) => parts.reflection.open(call),
   });

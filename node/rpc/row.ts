@@ -119,7 +119,7 @@ interface Proposing<Request> extends Admission<Request> {
 /**
  * An RPC that proposes an entry, but has its own `access`, which needs fewer permissions than the entry does. For example, a
  * lease grant needs no permission, but an entry is rejected if it names a certificate that is not a user. For such a caller, the
- * handler proposes the entry as the member's own (`vouchedFor`).
+ * handler proposes the entry as the member's own (`originForAnyCaller`).
  */
 type Vouching<Request> = Proposing<Request> & Guarded<Request>;
 

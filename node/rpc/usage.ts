@@ -28,11 +28,11 @@ import {
 } from "../../src/reports/usage-tally.ts";
 import { fail, failWith } from "../consensus/fail.ts";
 import { type Forecast, soonest } from "../recorder/quota-forecast.ts";
-import type { Rows } from "../recorder/usage.ts";
+import type { WantedRows } from "../recorder/usage.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import type { MaintenanceContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import { outdated, type Principal } from "./principal.ts";
+import { authRevisionError, type Principal } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 /** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
@@ -127,7 +127,7 @@ async function replyWithCount(
     abort.signal,
   );
   // Users or roles may have changed during the count, and `readable` would then be out of date.
-  const error = outdated(context, principal);
+  const error = authRevisionError(context, principal);
   if (error !== null) {
     fail(call, error);
     return;
@@ -136,7 +136,7 @@ async function replyWithCount(
   // because that count includes the other keys.
   const earlierCount = readable.isPartial
     ? null
-    : savedCounts.earlier(sinceUnixMs || Date.now() - DAY_MS, currentCount.unixMs);
+    : savedCounts.nearestSample(sinceUnixMs || Date.now() - DAY_MS, currentCount.unixMs);
   // The forecast says when the quota will be reached. It is the sooner of two: one from the latest rate of growth, and the trend
   // since `earlierCount`. The quota applies to all keys, so a request with a prefix takes the trend from the last periodic count.
   const countOfAllKeys = prefix === "" ? currentCount : usage.last;
@@ -196,7 +196,7 @@ function readableLimits(
 
 interface CountRequest extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
   /** How to group the keys, and how many groups to return. */
-  readonly wantedRows: Rows;
+  readonly wantedRows: WantedRows;
   /** Those rows of the last periodic count; null if that count lacks them, or if the user may not see it. */
   readonly periodicCount: UsageCount | null;
 }
@@ -230,13 +230,13 @@ async function countOrUsePeriodic(
   // Calls that wait for their turn are counted here too. A call takes one of the `COUNTS_MAX` slots only when its count begins.
   usage.calls++;
   try {
-    while (usage.counts >= COUNTS_MAX) await systemScheduler.sleep(SLOT_POLL_MS).then(pause);
-    usage.counts++;
-    return await usage.count([wantedRows], ranges, pause).finally(() => usage.counts--);
+    while (usage.runningCounts >= COUNTS_MAX) await systemScheduler.sleep(SLOT_POLL_MS).then(pause);
+    usage.runningCounts++;
+    return await usage.count([wantedRows], ranges, pause).finally(() => usage.runningCounts--);
   } catch (error) {
     if (error !== tooLong || fallback === null) throw error;
     // Brings the next periodic count forward, since clients now depend on it.
-    usage.hurry();
+    usage.requestPeriodicCountSoon();
     return fallback;
   } finally {
     usage.calls--;

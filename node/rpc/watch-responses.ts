@@ -8,7 +8,7 @@ import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { varintSize, writeVarint } from "../../src/base/varint.ts";
 import type { StreamCall } from "../../src/grpc/service.ts";
 import { revisionOfEvent } from "../../src/mvcc/watch/watch-event.ts";
-import type { WatchId, WatchResponseParts } from "../../src/mvcc/watch/watcher.ts";
+import type { WatchId, WatchResponseContent } from "../../src/mvcc/watch/watcher.ts";
 import type { CallContext } from "./context.ts";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
@@ -36,7 +36,7 @@ type Events = readonly Uint8Array[];
 export function sendEvents(
   context: CallContext,
   call: StreamCall,
-  { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseParts,
+  { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseContent,
 ): void {
   const bytes = bytesOf(events);
   // Only a live watcher, which gets the newest events, receives parts. A watcher that is catching up gets the store's current

@@ -20,7 +20,7 @@ import {
   toWatchId,
   type Watcher,
   type WatchRequest,
-  type WatchResponseParts as Delivery,
+  type WatchResponseContent as Delivery,
   type WatchSink,
   type WatchStream,
 } from "../../src/mvcc/watch/watcher.ts";
@@ -28,13 +28,13 @@ import { fail, failWith } from "../consensus/fail.ts";
 import { corruptError, linearize } from "../consensus/propose.ts";
 import { certificateName } from "../tls/certificate-name.ts";
 import { headerOf } from "./headers.ts";
-import { consentOf } from "./client-kind.ts";
+import { redirectConsentOf } from "./client-kind.ts";
 import type { MovableStream } from "./forward/moving-stream.ts";
 import {
   fromLogin,
   identify,
   identityOf,
-  lostIdentity,
+  lostIdentityError,
   type Principal,
   toLogin,
 } from "./principal.ts";
@@ -224,7 +224,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
-    const acceptsRedirect = consentOf(this.#call) !== null;
+    const acceptsRedirect = redirectConsentOf(this.#call) !== null;
     const needsValidToken = machine.auth.enabled && !acceptsRedirect;
     if (needsValidToken && identify(this.#context, this.#call).kind === "denied") return false;
     // Quorate's client hides progress notifications that the application has not asked for, so all its watchers may get one.
@@ -246,7 +246,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     if (!machine.auth.enabled) return;
     // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
-    const identityError = lostIdentity(this.#context, this.#principal);
+    const identityError = lostIdentityError(this.#context, this.#principal);
     // Without a valid identity there are no grants, so all watchers are canceled.
     const grants =
       identityError !== null || this.#principal === null

@@ -14,7 +14,7 @@ export interface CallTree {
   readonly children: readonly CallTree[];
 }
 
-export interface Measured {
+export interface MeasuredProfile {
   /** Go's names, such as `cpu` in `nanoseconds`. */
   readonly type: string;
   readonly unit: string;
@@ -25,7 +25,7 @@ export interface Measured {
 }
 
 /** Resolves with the compressed profile. */
-export async function encodeProfile(measured: Measured): Promise<Uint8Array> {
+export async function encodeProfile(measured: MeasuredProfile): Promise<Uint8Array> {
   const strings = new StringTable();
   const functions = new Map<string, FunctionInput & { readonly id: number }>();
   const samples: SampleInput[] = [];

@@ -22,7 +22,7 @@ const QUOTA_BYTES_PER_FILE = 8 * 1024 * 1024;
 const VALUE_FILE_SHARE_MAX = 1 / 4;
 
 /** Reads a soft limit of the process by its name in /proc/self/limits, such as "Max open files"; 0 on systems without /proc. */
-export function limitOf(name: string): number {
+export function readSoftLimit(name: string): number {
   return fromProc(() => {
     const limits = readFileSync("/proc/self/limits", "utf8");
     const line = limits.split("\n").find((each) => each.startsWith(name)) ?? "";
@@ -32,7 +32,7 @@ export function limitOf(name: string): number {
 }
 
 /** Returns the number of open file descriptors, or 0 on systems without /proc. */
-export function openFiles(): number {
+export function countOpenFiles(): number {
   return fromProc(() => readdirSync("/proc/self/fd").length);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Measures how long entries take to apply, by operation. Reading the clock for each entry would cost too much, so entries are
- * timed in groups, and each gets the mean of its group. The Raft loop calls `onApplied` for each entry, and `onClock` at the end
+ * timed in groups, and each gets the mean of its group. The Raft loop calls `onApplied` for each entry, and `endGroup` at the end
  * of a group. The overall sum and the counts stay exact, and a slow entry still shows.
  */
 import type { CommandKind } from "../../src/api/gen/command.ts";
@@ -43,13 +43,13 @@ export class ApplyStats {
     this.#groupEntryCount++;
   }
 
-  /** The operations since the last call of `onClock`, without duplicates. */
+  /** The operations since the last call of `endGroup`, without duplicates. */
   pendingOps(): string[] {
     return this.#groupOutcomes.map(({ op }) => op);
   }
 
   /** Ends the current group. `seconds` is the total time of its entries. */
-  onClock(seconds: number): void {
+  endGroup(seconds: number): void {
     if (this.#groupEntryCount === 0) return;
     const mean = seconds / this.#groupEntryCount;
     for (const outcome of this.#groupOutcomes) {

@@ -17,7 +17,7 @@ const DIAGNOSTIC_METHODS =
  * Whether the method is a diagnostic one, which examines the member. Such calls are never reported as slow: their time grows with
  * the store, and a diagnosis must not cause warnings.
  */
-export function isSurvey(path: string): boolean {
+export function isDiagnosticMethod(path: string): boolean {
   return DIAGNOSTIC_METHODS.test(path);
 }
 
@@ -56,7 +56,7 @@ export class SlowRequests {
 
   /** Called when a slow unary request has ended. */
   onSlow(path: string, status: Status, elapsedMs: number, call: ServerCall | null): void {
-    if (isSurvey(path)) return;
+    if (isDiagnosticMethod(path)) return;
     const now = this.#options.now();
     const trace = isTrace(call?.trace) ? call.trace : null;
     // Without a trace, the whole time counts as the phase `handle`.

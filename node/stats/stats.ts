@@ -50,8 +50,8 @@ export class MemberStats {
   readonly compactions: CompactionStats = new CompactionStats();
   readonly health: HealthStats = new HealthStats();
   /** Snapshots sent to peers, and received from them. */
-  readonly sent: TransferStats = new TransferStats();
-  readonly received: TransferStats = new TransferStats();
+  readonly snapshotsSent: TransferStats = new TransferStats();
+  readonly snapshotsReceived: TransferStats = new TransferStats();
   /** The bytes of Raft messages, and of the lease and health reports that are sent with them, by sender. */
   readonly peerBytesReceived: Map<MemberId, number> = new Map();
   /**

@@ -12,7 +12,7 @@ import { isDiskFull } from "./disk-error.ts";
 import { codeOf, QuorateError } from "../../src/base/errors.ts";
 import { TaskQueue } from "../../src/base/task-queue.ts";
 import { prepareCachedReads, readCached } from "../../src/process/read-cached.ts";
-import type { LogDevice, Needed } from "../../src/wal/log-device.ts";
+import type { LogDevice, FillPace } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
 import { dropFromCache } from "./page-cache.ts";
@@ -172,7 +172,12 @@ export class FileLogDevice implements LogDevice {
     }
   }
 
-  async create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void> {
+  async create(
+    name: string,
+    size: number,
+    recycled: string | null,
+    needed: FillPace,
+  ): Promise<void> {
     assert(!this.#files.has(name), "a log file is created once");
     const path = join(this.#directory, name);
     try {
@@ -213,7 +218,7 @@ export class FileLogDevice implements LogDevice {
    * The zeros bypass the page cache where the file system allows it. Otherwise Linux would cache each step as one large folio (a
    * group of pages). Every later write to a part of that folio would have to walk all of it, and be charged for all of it.
    */
-  async #fill(path: string, size: number, needed: Needed): Promise<void> {
+  async #fill(path: string, size: number, needed: FillPace): Promise<void> {
     const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
     const flags = O_WRONLY | O_CREAT | O_EXCL;
     try {
@@ -225,7 +230,7 @@ export class FileLogDevice implements LogDevice {
     }
   }
 
-  async #fillWith(flags: number, path: string, size: number, needed: Needed): Promise<void> {
+  async #fillWith(flags: number, path: string, size: number, needed: FillPace): Promise<void> {
     const isCached = (flags & fs.constants.O_DIRECT) === 0;
     const file = await open(path, flags, 0o600);
     try {
@@ -262,7 +267,7 @@ export class FileLogDevice implements LogDevice {
 
   buffer(size: number): Uint8Array {
     this.#batch = new SharedArrayBuffer(size);
-    this.#thread?.use(this.#batch);
+    this.#thread?.useBatchBuffer(this.#batch);
     return new Uint8Array(this.#batch);
   }
 

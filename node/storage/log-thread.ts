@@ -66,7 +66,7 @@ export class LogThread {
     this.#worker.on("error", () => this.#worker.unref());
     this.#worker.on("exit", () => this.#onLost());
     this.#batch = batch;
-    this.use(batch);
+    this.useBatchBuffer(batch);
   }
 
   /** Whether the thread is ready for requests. Earlier requests wait until it is. */
@@ -75,7 +75,7 @@ export class LogThread {
   }
 
   /** Shares `batch` with the thread, so that writes from it need no copy. */
-  use(batch: SharedArrayBuffer): void {
+  useBatchBuffer(batch: SharedArrayBuffer): void {
     this.#batch = batch;
     this.#batchNumber = this.#shareBuffer(batch, BATCH_ROLE);
   }

@@ -32,7 +32,7 @@ export class StoreWriter {
   }
 
   /** Writes the added records if a batch is full. */
-  async drain(): Promise<void> {
+  async writeBatchIfFull(): Promise<void> {
     if (this.#batchBytes >= BATCH_BYTES || this.#batch.length >= BATCH_RECORDS) await this.#write();
   }
 

@@ -21,7 +21,7 @@ function isRestoreUnfinished(dataDir: DataDir): boolean {
  * Returns the WAL directory that an interrupted restore was writing. A WAL in any other directory does not belong to that
  * restore. Returns "" if the restore had not begun to write a WAL, and null if no restore was interrupted.
  */
-export function unfinishedLog(dataDir: DataDir): string | null {
+export function unfinishedRestoreWalDir(dataDir: DataDir): string | null {
   if (isRestoreUnfinished(dataDir)) return readFileSync(markerPath(dataDir), "utf8");
   return isOnlyPrepared(dataDir) ? "" : null;
 }

@@ -20,7 +20,7 @@ import { findCertificateError, checkClient, isAboutCertificate } from "./certifi
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
 import {
-  areEqual,
+  areFilesEqual,
   buildMaterial,
   type FileSet,
   filesOf,
@@ -242,7 +242,7 @@ export class Credentials {
     this.#expiry.check(this.#material.loaded, now);
     try {
       const files = await readFiles(this.settings);
-      if (!areEqual(files, this.#files)) {
+      if (!areFilesEqual(files, this.#files)) {
         const material = buildMaterial(this.settings, files, now);
         const trialFlaws = await findFlaws(this.settings, material);
         this.#rejectIfWorse(material, trialFlaws);

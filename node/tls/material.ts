@@ -58,7 +58,7 @@ export async function readFiles(settings: TlsSettings): Promise<FileSet> {
   return files;
 }
 
-export function areEqual(a: FileSet, b: FileSet): boolean {
+export function areFilesEqual(a: FileSet, b: FileSet): boolean {
   return a.size === b.size && [...a].every(([path, bytes]) => b.get(path)?.equals(bytes) === true);
 }
 

@@ -5,7 +5,7 @@
  * - true: also into the PrometheusRule that the operator creates for each cluster
  * - "only": into that PrometheusRule alone
  */
-import { SPACE_LOW } from "../cluster/model/space.ts";
+import { SPACE_LOW_SHARE } from "../cluster/model/space.ts";
 import { type Alert, MEMBERS } from "./alert.ts";
 
 /** The last sentences of the descriptions of alerts about space: a Prometheus template that names the largest prefix. */
@@ -73,8 +73,8 @@ export const RESOURCE_ALERTS: readonly Alert[] = [
     alert: "QuorateDatabaseNearlyFull",
     severity: "warning",
     for: "10m",
-    expr: `${QUOTA_PERCENT} > ${100 * SPACE_LOW}`,
-    summary: `The database has reached ${100 * SPACE_LOW}% of its quota.`,
+    expr: `${QUOTA_PERCENT} > ${100 * SPACE_LOW_SHARE}`,
+    summary: `The database has reached ${100 * SPACE_LOW_SHARE}% of its quota.`,
     inCluster: "only",
   },
   {

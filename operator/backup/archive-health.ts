@@ -8,7 +8,7 @@ import type { ArchiveStatus, DefaultedArchiveSpec } from "../api/gen/types.ts";
 import type { ArchiveState } from "../cluster/model/backup-port.ts";
 import type { Read } from "../cluster/model/observed-state.ts";
 import type { ArchiveReport } from "./archive-report.ts";
-import { isStill } from "../cluster/status/still.ts";
+import { hasOnlySmallProgress } from "../cluster/status/still.ts";
 import type { ClusterReason } from "../api/conditions.ts";
 
 export interface ArchiveFacts {
@@ -21,15 +21,15 @@ export interface ArchiveFacts {
     readonly message: string;
   } | null;
   /** Why the archiver is stopped on purpose; null if it should run. */
-  readonly rest: "Hibernating" | "Following" | "NotBegun" | "Restoring" | null;
+  readonly stopReason: "Hibernating" | "Following" | "NotBegun" | "Restoring" | null;
   /** What the archiver's pod says about the archive. If the pod does not answer, `known` is false and `why` has the cause. */
   readonly report: Read<ArchiveReport>;
   /** Why the last proof failed; null if it did not. */
   readonly proofFailure: string | null;
   /** When the archiver's Deployment was created, in milliseconds since 1970. */
-  readonly since: number;
+  readonly deployedUnixMs: number;
   /** The previous status. */
-  readonly before: ArchiveStatus | undefined;
+  readonly previousStatus: ArchiveStatus | undefined;
 }
 
 const MINUTE_MS = 60_000;
@@ -55,14 +55,16 @@ export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): n
  */
 export function archiveState(facts: ArchiveFacts): ArchiveState {
   const [status, reason, message] = judge(facts);
-  const lastKnown = facts.report.known ? statusOf(facts.report.value) : facts.before;
+  const lastKnown = facts.report.known ? statusOf(facts.report.value) : facts.previousStatus;
   // The previous message is dropped. The status has a message only while the condition is not True.
   const { message: _, ...fields } = lastKnown ?? {};
   const next: ArchiveStatus = { ...fields, ...(status === "True" ? {} : { message }) };
   return {
     condition: { type: "ArchiveReady", status, reason, message },
     // Keeps the previous status if the archive has only advanced by less than a minute.
-    status: isStill(facts.before, next, PROGRESS_FIELDS) ? facts.before : next,
+    status: hasOnlySmallProgress(facts.previousStatus, next, PROGRESS_FIELDS)
+      ? facts.previousStatus
+      : next,
   };
 }
 
@@ -92,7 +94,7 @@ type Judgment = readonly [
 
 /** Returns the condition. Each of the checks `judge…` returns null if it has nothing to report, and the first report counts. */
 function judge(facts: ArchiveFacts): Judgment {
-  const { report, obstacle, rest } = facts;
+  const { report, obstacle, stopReason: rest } = facts;
   if (obstacle !== null) return ["False", obstacle.reason, obstacle.message];
   if (rest !== null) return ["Unknown", rest, STOPPED_MESSAGES[rest]];
   const problem = report.known ? report.value.problem : null;
@@ -106,7 +108,7 @@ function judge(facts: ArchiveFacts): Judgment {
 }
 
 /** Reports an archive that has no full snapshot yet, or that is too far behind the cluster. */
-function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null {
+function judgeLag({ now, spec, report, previousStatus: before }: ArchiveFacts): Judgment | null {
   const restorableTo = report.known ? report.value.restorableTo : (before?.restorableTo ?? null);
   const why = report.known ? (report.value.problem?.message ?? "") : report.why;
   const because = why === "" ? "" : `: ${why}`;
@@ -149,8 +151,8 @@ function judgeProof({
   spec,
   report,
   proofFailure,
-  since,
-  before,
+  deployedUnixMs: since,
+  previousStatus: before,
 }: ArchiveFacts): Judgment | null {
   const periodMs = proofPeriodMs(spec);
   if (periodMs === null) return null;

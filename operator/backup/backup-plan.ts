@@ -14,12 +14,12 @@ import { jobTemplateOf } from "../cluster/objects/job-template.ts";
 import {
   type BackupDecision,
   type ObservedBackup,
-  LOOK_MS,
+  RECHECK_INTERVAL_MS,
   type MemberAccess,
   type ObservedJob,
   identityOf,
   storageOf,
-  pulledAs,
+  withClusterPullSettings,
   statusOf,
 } from "./observed-backup.ts";
 import { deadlineSecondsOf } from "./deadline.ts";
@@ -101,7 +101,7 @@ function planStart(observed: ObservedBackup, spec: DefaultedBackupSpec): BackupD
       version: cluster.status?.version ?? null,
       sizeBytes: quantityOf(cluster.status?.dbSize ?? 0),
     },
-    image: pulledAs(image, cluster),
+    image: withClusterPullSettings(image, cluster),
     template,
     assignsIds: observed.assignsIds,
   });
@@ -114,7 +114,11 @@ function planStart(observed: ObservedBackup, spec: DefaultedBackupSpec): BackupD
     jobTemplate: { metadata: { ...template.metadata }, spec: template.spec ?? {} },
     startedAt: backup.status?.startedAt ?? timeText(now),
   });
-  return { status, action: { kind: "createJob", job, isRemoval: false }, afterMs: LOOK_MS };
+  return {
+    status,
+    action: { kind: "createJob", job, isRemoval: false },
+    afterMs: RECHECK_INTERVAL_MS,
+  };
 }
 
 /** Returns the reason and message why the backup cannot begin, or null if it can. */
@@ -163,7 +167,7 @@ function planWithJob(
       const status = { phase: "Running" as const, message: outcome.note, jobName, startedAt };
       const action =
         outcome.kind === "held" ? ({ kind: "deletePod", pod: outcome.pod } as const) : NO_ACTION;
-      return { status: statusOf(observed, status), action, afterMs: LOOK_MS };
+      return { status: statusOf(observed, status), action, afterMs: RECHECK_INTERVAL_MS };
     }
     case "succeeded":
       return outcome.result.kind === "backup"
@@ -223,7 +227,7 @@ function failed(observed: ObservedBackup, reason: BackupReason, message: string)
 
 function waiting(observed: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
   const status = statusOf(observed, { phase: "Pending", message }, reason);
-  return { status, action: NO_ACTION, afterMs: LOOK_MS };
+  return { status, action: NO_ACTION, afterMs: RECHECK_INTERVAL_MS };
 }
 
 /**

@@ -2,9 +2,9 @@
  * Implements what the cluster controller needs from backups: the conditions of backups and archives, and the Jobs of a restore. A
  * restore has up to three kinds of Jobs. Each kind has one method that creates the Job, and one that reads its progress:
  *
- * - The check (`check`, `checked`) verifies the snapshot before the members stop.
+ * - The check (`check`, `checkProgress`) verifies the snapshot before the members stop.
  * - The restore itself (`start`, `progress`) writes the data to the first member's volume.
- * - The relay (`relay`, `relayed`) serves the files of a backup claim (a PersistentVolumeClaim that holds backups) to the other
+ * - The relay (`relay`, `relayProgress`) serves the files of a backup claim (a PersistentVolumeClaim that holds backups) to the other
  *   two, if their nodes cannot mount the claim.
  *
  * In these methods, `source` is what the user has asked to restore, such as the name of a backup. `origin` is where that data is
@@ -42,7 +42,7 @@ import { backupHealth } from "./health.ts";
 import type { TransferImage } from "./jobs/job.ts";
 import { buildRestoreJob, isPermanent, leavesDataAlone, readRestore } from "./jobs/restore.ts";
 import { withProgram } from "./jobs/own-program.ts";
-import { buildRelayJob, buildRelayObjects, onNode } from "./jobs/relay.ts";
+import { buildRelayJob, buildRelayObjects, pinToNode } from "./jobs/relay.ts";
 import type { Job } from "./objects.ts";
 import { jobOutcome, runningJob } from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
@@ -83,7 +83,7 @@ export class BackupService implements BackupPort {
     await this.#kube.create(JOB, withProgram(job, request));
   }
 
-  async checked(
+  async checkProgress(
     job: ObjectRef,
     source: RestoreSource,
     origin: SnapshotLocation | null,
@@ -105,7 +105,7 @@ export class BackupService implements BackupPort {
     await this.#kube.create(JOB, withProgram(job, request));
   }
 
-  async relayed(job: ObjectRef, now: number): Promise<RelayProgress> {
+  async relayProgress(job: ObjectRef, now: number): Promise<RelayProgress> {
     const seen = await readJob(this.#kube, job);
     if (seen === null) return { kind: "absent" };
     const outcome = jobOutcome(seen.job, seen.pods, now);
@@ -128,7 +128,7 @@ export class BackupService implements BackupPort {
     // If only one node can mount the claim, and a pod is using it, a new Job must run on that pod's node.
     const existingJob = await kube.get<Job>(JOB, ref);
     const job =
-      existingJob ?? (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
+      existingJob ?? (await kube.create(JOB, pinToNode(wanted, await attachedNode(kube, wanted))));
     // Existing objects are never updated, since a pod may already have read the relay's random key from the Secret.
     for (const { resource, object } of buildRelayObjects(job, randomBytes(32), hasNetworkPolicy))
       if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);

@@ -23,10 +23,10 @@ import { type BackupContext, refOf } from "./context.ts";
 import { findSnapshot, storedKey } from "./find-snapshot.ts";
 import { buildExistsJob, checkedKeys } from "./jobs/exists.ts";
 import { existsJobName } from "./names.ts";
-import { type ObservedJob, pulledAs } from "./observed-backup.ts";
+import { type ObservedJob, withClusterPullSettings } from "./observed-backup.ts";
 import { jobOutcome } from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
-import { templateOf } from "./removal-plan.ts";
+import { backupJobTemplateOf } from "./removal-plan.ts";
 import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
 
 const PERIOD_MS = 6 * 3_600_000;
@@ -41,7 +41,7 @@ interface Check extends BackupContext {
 }
 
 /** Takes the next step of a check, if one is due. Resolves to whether a check is in progress. */
-export async function checkKept(
+export async function checkKeptSnapshots(
   context: BackupContext,
   schedule: QuorateBackupSchedule,
   backups: readonly QuorateBackup[],
@@ -117,8 +117,8 @@ async function startJob(
     schedule,
     place: found.origin.place,
     keys: batch.map(storedKey),
-    image: pulledAs(image, cluster),
-    template: templateOf({ cluster, backup }),
+    image: withClusterPullSettings(image, cluster),
+    template: backupJobTemplateOf({ cluster, backup }),
     assignsIds: await assignsJobIds(kube, await kube.get<StatefulSet>(STATEFUL_SET, ref)),
   });
   try {

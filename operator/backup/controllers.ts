@@ -14,7 +14,7 @@ import {
 } from "../kube/resources.ts";
 import { defaultPullPolicy, ownImage } from "../runtime/config.ts";
 import type { ControllerDefinition, OperatorContext } from "../runtime/context.ts";
-import { OBJECT_FAILS } from "../runtime/failures.ts";
+import { STANDARD_FAILURE_CONDITIONS } from "../runtime/failures.ts";
 import { keyInLabel, ownKey } from "../kube/runner.ts";
 import { MemberAdminPool } from "../members/client.ts";
 import type { BackupContext } from "./context.ts";
@@ -38,7 +38,7 @@ export function backupControllers(
   return [
     {
       name: "backup",
-      onFailure: OBJECT_FAILS,
+      onFailure: STANDARD_FAILURE_CONDITIONS,
       sources: [
         { resource: QUORATE_BACKUP, keysOf: ownKey },
         { resource: JOB, labelSelector: TRANSFER_SELECTOR, keysOf: keyInLabel(BACKUP_LABEL) },
@@ -58,7 +58,7 @@ export function backupControllers(
     },
     {
       name: "backup-schedule",
-      onFailure: OBJECT_FAILS,
+      onFailure: STANDARD_FAILURE_CONDITIONS,
       sources: [
         { resource: QUORATE_BACKUP_SCHEDULE, keysOf: ownKey },
         { resource: QUORATE_BACKUP, keysOf: keyInLabel(SCHEDULE_LABEL) },
@@ -70,7 +70,7 @@ export function backupControllers(
     },
     {
       name: "backup-store",
-      onFailure: OBJECT_FAILS,
+      onFailure: STANDARD_FAILURE_CONDITIONS,
       sources: [{ resource: QUORATE_BACKUP_STORE, keysOf: ownKey }],
       build: (context) => {
         const backupContext = toBackupContext(context);

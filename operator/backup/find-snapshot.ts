@@ -19,11 +19,16 @@ import type { BackupStorage, FoundSnapshot } from "../cluster/model/backup-port.
 import type { Claim } from "../cluster/model/kube-types.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { pathOf } from "./jobs/job.ts";
-import { folderOf, snapshotKey } from "../../src/backup/layout.ts";
+import { backupFolder, snapshotKey } from "../../src/backup/layout.ts";
 import type { WaitReason } from "../api/conditions.ts";
-import { bucketOf, storageOn } from "./observed-backup.ts";
+import { bucketOf, storageOfClaim } from "./observed-backup.ts";
 import { storedUid } from "./record.ts";
-import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";
+import {
+  type VolumeSnapshot,
+  VOLUME_SNAPSHOTS_NOT_SERVED,
+  errorText,
+  restoreBytes,
+} from "./volume-snapshot.ts";
 
 /** Only the status of a QuorateBackup says whether authentication was enabled when the snapshot was taken. */
 const AUTH_UNKNOWN = null;
@@ -110,7 +115,7 @@ async function findInBackup(
 /** The key of a backup's snapshot in its store, or the path on its claim. */
 export function storedKey(backup: QuorateBackup): string {
   const spec = withBackupDefaults(backup.spec);
-  const folder = folderOf(pathOf(spec), backup.metadata.name, storedUid(backup));
+  const folder = backupFolder(pathOf(spec), backup.metadata.name, storedUid(backup));
   return snapshotKey(folder, spec.compression);
 }
 
@@ -120,7 +125,8 @@ async function findVolumeSnapshot(kube: KubeApi, ref: ObjectRef): Promise<FoundS
     reason,
     message,
   });
-  if (!(await kube.serves(VOLUME_SNAPSHOT))) return missing("SnapshotsNotServed", NOT_SERVED);
+  if (!(await kube.serves(VOLUME_SNAPSHOT)))
+    return missing("SnapshotsNotServed", VOLUME_SNAPSHOTS_NOT_SERVED);
   const snapshot = await kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, ref);
   if (snapshot === null)
     return missing("SnapshotNotFound", `there is no VolumeSnapshot ${ref.name}: create it`);
@@ -177,7 +183,7 @@ async function findStore(kube: KubeApi, ref: ObjectRef): Promise<FoundPlace> {
 
 async function findClaim(kube: KubeApi, ref: ObjectRef): Promise<FoundPlace> {
   const claim = await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, ref);
-  if (claim !== null) return { kind: "place", place: storageOn(claim) };
+  if (claim !== null) return { kind: "place", place: storageOfClaim(claim) };
   const message = `there is no PersistentVolumeClaim ${ref.name}: create it`;
   return { kind: "missing", reason: "ClaimNotFound", message };
 }

@@ -9,13 +9,13 @@ export const CLAIM_LABEL = "quorate.io/claim";
 /** Label of backups that a schedule created. Its value is the name of the schedule. */
 export const SCHEDULE_LABEL = "quorate.io/schedule";
 /** Annotation of backups that a schedule created. Its value is the scheduled time, in RFC 3339. */
-export const SCHEDULED_AT = "quorate.io/scheduled-at";
+export const SCHEDULED_AT_ANNOTATION = "quorate.io/scheduled-at";
 /** Annotation of the VolumeSnapshot of a backup. Its value is the UID of the QuorateBackup. */
-export const BACKUP_UID = "quorate.io/backup-uid";
+export const BACKUP_UID_ANNOTATION = "quorate.io/backup-uid";
 /** Finalizer of a backup with `deletionPolicy: Delete`, removed after its stored file was deleted. */
 export const FILE_FINALIZER = "quorate.io/stored-file";
 /** Annotation that users set to "true" to delete a backup whose store cannot be reached. The stored file is left behind. */
-export const ABANDON_FILE = "quorate.io/abandon-stored-file";
+export const ABANDON_FILE_ANNOTATION = "quorate.io/abandon-stored-file";
 
 /**
  * Returns the name of a backup's Job. It is deterministic, so that an operator that was killed after creating the Job finds it

@@ -23,7 +23,7 @@ import type { ArchiveFacts } from "./archive-health.ts";
 import { type ArchiveReport, parseReport } from "./archive-report.ts";
 import { ARCHIVE_PORT, archiveSelector } from "./jobs/archive.ts";
 import { ARCHIVE_LABEL, archiveName, proofName } from "./names.ts";
-import { type ObservedJob, bucketOf, storageOn } from "./observed-backup.ts";
+import { type ObservedJob, bucketOf, storageOfClaim } from "./observed-backup.ts";
 import { type JobOutcome, failedAt, jobOutcome, whyNotStarted } from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
 
@@ -72,13 +72,13 @@ export async function observeArchive(
     spec,
     place: storage.known ? storage.value : null,
     obstacle: findObstacle(cluster, deployment, storage),
-    rest: whyArchiverPauses(cluster, storage),
+    stopReason: whyArchiverPauses(cluster, storage),
     report: await readReport(kube, ask, refTo(name)),
     deployment,
     proof,
     proofFailure: proof === null ? null : proofFailureOf(proof, now),
-    since: Number.isNaN(deployedAt) ? now : deployedAt,
-    before: cluster.status?.archive,
+    deployedUnixMs: Number.isNaN(deployedAt) ? now : deployedAt,
+    previousStatus: cluster.status?.archive,
   };
 }
 
@@ -102,7 +102,7 @@ function proofFailureOf(
 function whyArchiverPauses(
   { spec, status }: QuorateCluster,
   storage: Read<BackupStorage>,
-): ArchiveFacts["rest"] {
+): ArchiveFacts["stopReason"] {
   if (spec.replicas === 0) return "Hibernating";
   const followsAnotherCluster = spec.follow !== undefined && status?.follow?.phase !== "Done";
   if (followsAnotherCluster) return "Following";
@@ -142,7 +142,7 @@ async function findStorage(
     const claim = await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, { namespace, name: claimName });
     return claim === null
       ? unknown(`there is no PersistentVolumeClaim ${claimName}: create it`)
-      : known(storageOn(claim));
+      : known(storageOfClaim(claim));
   }
   const name = storeRef?.name ?? "";
   const store = await kube.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, { namespace, name });

@@ -80,7 +80,7 @@ export interface BackupDecision {
 }
 
 /** How often to reconcile while waiting for a change that no watch reports. */
-export const LOOK_MS = 30_000;
+export const RECHECK_INTERVAL_MS = 30_000;
 
 /** Returns the status with these changes, and with the conditions that follow from its phase. All conditions get `reason`. */
 export function statusOf(
@@ -131,12 +131,12 @@ export function storageOf(
   { store, claim }: Pick<ObservedBackup, "store" | "claim">,
   { destination }: DefaultedBackupSpec,
 ): BackupStorage | null {
-  if (destination.pvc !== undefined) return claim === null ? null : storageOn(claim);
+  if (destination.pvc !== undefined) return claim === null ? null : storageOfClaim(claim);
   return store === null ? null : bucketOf(store);
 }
 
 /** Describes a volume claim as a place for backups. `isOnOneNode` means that only pods on the same node can share the claim. */
-export function storageOn({ metadata, spec }: Claim): BackupStorage {
+export function storageOfClaim({ metadata, spec }: Claim): BackupStorage {
   const modes = spec?.accessModes ?? [];
   const isOnOneNode = modes.includes("ReadWriteOnce") && !modes.includes("ReadWriteMany");
   return { kind: "claim", claimName: metadata.name, ...(isOnOneNode ? { isOnOneNode } : {}) };
@@ -151,7 +151,10 @@ export function bucketOf({ spec }: Pick<QuorateBackupStore, "spec">): Bucket {
 }
 
 /** Returns the operator's image with the cluster's pull policy and pull secrets, because Jobs run in the members' namespace. */
-export function pulledAs(image: TransferImage, cluster: QuorateCluster | null): TransferImage {
+export function withClusterPullSettings(
+  image: TransferImage,
+  cluster: QuorateCluster | null,
+): TransferImage {
   // `jobTemplate` can replace the Job's image. The default pull policy of the operator's image does not apply to that image.
   const isReplaced =
     findContainer(cluster?.spec.jobTemplate, TRANSFER_CONTAINER)?.image !== undefined;

@@ -10,7 +10,7 @@
 import { type Condition, isOverdue, hasStopped } from "../cluster/model/kube-types.ts";
 import type { RunningJob } from "../cluster/model/backup-port.ts";
 import { REMEDIES } from "../cluster/model/remedies.ts";
-import { NODE_LOST, TRANSFER_CONTAINER, isHeld } from "../cluster/model/transfer-pod.ts";
+import { NODE_LOST, TRANSFER_CONTAINER, isHeldBySidecar } from "../cluster/model/transfer-pod.ts";
 import { CLAIM_VOLUME } from "./jobs/storage.ts";
 import type { Job, JobPod } from "./objects.ts";
 import {
@@ -79,7 +79,7 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
   const endedAttempts = pods
     .flatMap((pod) => attemptEndOf(pod) ?? [])
     .toSorted((a, b) => a.finishedAt.localeCompare(b.finishedAt));
-  const held = pods.find((pod) => isHeld(pod));
+  const held = pods.find((pod) => isHeldBySidecar(pod));
   const successResult = endedAttempts.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
   const hasEnded = isFinished(job) || failedCondition !== undefined;
   const cannotEnd = held !== undefined || stranded !== undefined;

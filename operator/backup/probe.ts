@@ -83,7 +83,7 @@ type ReadKey = (secret: LocalReference, key: string) => Promise<string>;
  * Returns the settings for probing a store. Returns null for a Google or Azure store without a Secret: only Jobs have its
  * credentials, and the provider's address needs no check. Rejects with `MissingSecret`.
  */
-export async function targetOf(
+export async function readProbeTarget(
   kube: KubeApi,
   namespace: string,
   bucket: Bucket,

@@ -8,10 +8,10 @@ import { digestOf } from "../base/digest.ts";
 import type { AppliedObject } from "../cluster/model/action.ts";
 import type { BackupStorage } from "../cluster/model/backup-port.ts";
 import { serverNamesOf } from "../cluster/model/certificates.ts";
-import { belongsTo, changedField, differs } from "../cluster/model/drift.ts";
+import { belongsTo, changedField, needsApply } from "../cluster/model/drift.ts";
 import type { StatefulSet } from "../cluster/model/kube-types.ts";
 import { podName } from "../cluster/model/names.ts";
-import { isHeld } from "../cluster/model/transfer-pod.ts";
+import { isHeldBySidecar } from "../cluster/model/transfer-pod.ts";
 import { jobTemplateOf } from "../cluster/objects/job-template.ts";
 import { assignsJobIds } from "../cluster/objects/pod-security.ts";
 import type { KubeApi, ObjectRef, Resource } from "../kube/api.ts";
@@ -38,7 +38,7 @@ import {
 import type { SourceCluster, SourceMember } from "./jobs/job.ts";
 import { ARCHIVE_LABEL, archiveName, proofName } from "./names.ts";
 import { type AskArchive, type ObservedArchive, observeArchive } from "./observe-archive.ts";
-import { type MemberAccess, pulledAs } from "./observed-backup.ts";
+import { type MemberAccess, withClusterPullSettings } from "./observed-backup.ts";
 import { readAccess } from "./reconcile-backup.ts";
 
 /** The time between reconciles. No watch reports a change of a QuorateBackupStore, a Secret, or the archive itself. */
@@ -114,7 +114,8 @@ async function apply(
 ): Promise<void> {
   const live = await kube.get(resource, refOf(object));
   // An object of another owner is left alone. The cluster's status reports it.
-  if (live !== null && (!belongsTo(live, cluster, ARCHIVE_LABEL) || !differs(object, live))) return;
+  if (live !== null && (!belongsTo(live, cluster, ARCHIVE_LABEL) || !needsApply(object, live)))
+    return;
   const applied = await kube.apply(resource, object);
   // If a field differs right after it was applied, applying it again would not help, so the reconcile fails.
   const field = changedField(object, applied);
@@ -126,12 +127,12 @@ async function apply(
 
 async function desiredObjects(
   kube: KubeApi,
-  { cluster, rest }: ObservedArchive,
+  { cluster, stopReason: rest }: ObservedArchive,
   input: ArchiveInput,
 ): Promise<AppliedObject[]> {
   const { networkPolicy, monitoring } = withDefaults(cluster.spec);
   const isMonitored = monitoring.podMonitor === "IfAvailable" && (await kube.serves(POD_MONITOR));
-  // `rest` is the reason why the archiver should be stopped for now, such as a hibernating cluster.
+  // `stopReason` is the reason why the archiver should be stopped for now, such as a hibernating cluster.
   const replicas = rest === null ? 1 : 0;
   return [
     ...(networkPolicy === "Enabled" ? [buildArchivePolicy(cluster)] : []),
@@ -152,7 +153,7 @@ async function inputOf(
     spec,
     place,
     source: sourceOf(cluster, await readAccess(kube, refTo(cluster, name))),
-    image: pulledAs(image, cluster),
+    image: withClusterPullSettings(image, cluster),
     template: jobTemplateOf(cluster, cluster.spec.podTemplate),
     assignsIds: await assignsJobIds(kube, statefulSet),
     secrets: await digestSecrets(kube, cluster, spec, place),
@@ -226,11 +227,11 @@ async function reconcileProof(
   const jobName = proofName(cluster.metadata.name);
   const isRunning = proof?.outcome.kind === "running";
   // A restore needs the archive's claim on another node, so a running proof has to release the claim.
-  if (observed.rest === "Restoring") {
+  if (observed.stopReason === "Restoring") {
     if (isRunning) await remove(kube, cluster, JOB, jobName);
     return;
   }
-  const heldPod = proof?.pods.find((pod) => isHeld(pod));
+  const heldPod = proof?.pods.find((pod) => isHeldBySidecar(pod));
   if (proof !== null && heldPod !== undefined) {
     // The proof has ended, but another container, such as a sidecar, keeps its pod running. After a success the Job can go,
     // because the archive itself records the success. After a failure only the pod is deleted, so that the Job tries again or

@@ -31,7 +31,7 @@ import {
   refusedStatus,
 } from "./observed-backup.ts";
 import { planBackup } from "./backup-plan.ts";
-import { AGAIN_MS } from "./removal-plan.ts";
+import { DELETE_JOB_RETRY_MS } from "./removal-plan.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import {
   type BackupContext,
@@ -84,7 +84,7 @@ async function reconcileFileBackup(
     const refused = refusedStatus({ backup, now: context.wall() }, status, thrown.message);
     await reportStatus(context, { ...backup, status }, refused);
     // A Job that deletes the stored file is tried again later. A Job that takes the backup is not.
-    return { afterMs: action.isRemoval ? AGAIN_MS : null };
+    return { afterMs: action.isRemoval ? DELETE_JOB_RETRY_MS : null };
   }
   return { afterMs: decision.afterMs };
 }

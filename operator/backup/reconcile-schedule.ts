@@ -25,11 +25,11 @@ import type { ScheduleBackups } from "../runtime/context.ts";
 import { type KubeApi, KubeError, type ObjectRef } from "../kube/api.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import { writeStatus } from "../kube/write-status.ts";
-import { checkKept } from "./check-kept.ts";
+import { checkKeptSnapshots } from "./check-kept.ts";
 import { type BackupContext, NOTHING_MORE, doAll, refOf } from "./context.ts";
 import { Schedule } from "./cron.ts";
-import { SCHEDULED_AT, SCHEDULE_LABEL } from "./names.ts";
-import { LOOK_MS } from "./observed-backup.ts";
+import { SCHEDULED_AT_ANNOTATION, SCHEDULE_LABEL } from "./names.ts";
+import { RECHECK_INTERVAL_MS } from "./observed-backup.ts";
 import { type EndedBackup, planRetention } from "./retention.ts";
 import { type ScheduleDecision, backupNameOf, planSchedule } from "./schedule-plan.ts";
 import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
@@ -97,14 +97,14 @@ export async function reconcileSchedule(
     async () => {
       const kept = backups.filter(({ metadata }) => !expired.includes(metadata.name));
       // Takes the next step of the periodic check that the snapshots of these backups still exist.
-      isCheckInProgress = await checkKept(context, schedule, kept);
+      isCheckInProgress = await checkKeptSnapshots(context, schedule, kept);
     },
   ]);
   if (action.kind === "create" || expired.length > 0) return { afterMs: 0 };
   if (pause?.reason === "Hibernating") return { afterMs: HIBERNATING_REQUEUE_MS };
   // `until` is the next scheduled time, or the time at which a blocked backup is skipped.
   const until = action.until ?? Number.POSITIVE_INFINITY;
-  const pollMs = isCheckInProgress ? LOOK_MS : REQUEUE_MS_MAX;
+  const pollMs = isCheckInProgress ? RECHECK_INTERVAL_MS : REQUEUE_MS_MAX;
   return { afterMs: Math.min(pollMs, Math.max(0, until - now)) };
 }
 
@@ -156,7 +156,9 @@ function decide(
 
 /** Returns the time that the backup was scheduled for, or the creation time if a user created and labeled the backup. */
 function scheduledAt({ metadata }: QuorateBackup): number {
-  return Date.parse(metadata.annotations?.[SCHEDULED_AT] ?? metadata.creationTimestamp ?? "");
+  return Date.parse(
+    metadata.annotations?.[SCHEDULED_AT_ANNOTATION] ?? metadata.creationTimestamp ?? "",
+  );
 }
 
 /**
@@ -255,7 +257,7 @@ async function create(
         [SCHEDULE_LABEL]: scheduleName,
         [CLUSTER_LABEL]: spec.clusterRef.name,
       },
-      annotations: { ...metadata.annotations, [SCHEDULED_AT]: timeText(at) },
+      annotations: { ...metadata.annotations, [SCHEDULED_AT_ANNOTATION]: timeText(at) },
     },
     spec,
   };

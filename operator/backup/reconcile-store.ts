@@ -33,7 +33,7 @@ import {
 import { type BackupContext, NOTHING_MORE } from "./context.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { bucketOf } from "./observed-backup.ts";
-import { MissingSecret, type Probe, targetOf } from "./probe.ts";
+import { MissingSecret, type Probe, readProbeTarget } from "./probe.ts";
 import { StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
 import { writeStatus } from "../kube/write-status.ts";
 
@@ -84,7 +84,7 @@ async function checkStore(
       : `the ServiceAccount ${serviceAccountName}`;
   const uncheckedNote = `the credentials come from ${credentialsOrigin}, so only a backup shows whether they are valid`;
   try {
-    const target = await targetOf(kube, namespace, bucket);
+    const target = await readProbeTarget(kube, namespace, bucket);
     // There is nothing to probe in a Google or Azure store without a Secret.
     if (target === null) return readyUnchecked(uncheckedNote);
     const probeFolder = (prefix: string): Promise<void> =>

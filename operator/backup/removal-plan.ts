@@ -10,24 +10,24 @@ import {
   type ObservedJob,
   identityOf,
   storageOf,
-  pulledAs,
+  withClusterPullSettings,
   statusOf,
 } from "./observed-backup.ts";
 import { buildDeleteJob } from "./jobs/job.ts";
-import { ABANDON_FILE, FILE_FINALIZER } from "./names.ts";
+import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "./names.ts";
 import { failedAt, jobOutcome, strandedPod } from "./outcome.ts";
 import { isCopy } from "./record.ts";
 
 const RECHECK_MS = 5_000;
 /** Delay between two Jobs that try to delete the file. */
-export const AGAIN_MS = 60_000;
+export const DELETE_JOB_RETRY_MS = 60_000;
 
 export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDecision {
   // `job` takes the backup, and `deleteJob` deletes the stored file.
   const { backup, job, deleteJob } = facts;
   const { finalizers = [], annotations = {} } = backup.metadata;
   if (!finalizers.includes(FILE_FINALIZER)) return { status: null, action: NONE, afterMs: null };
-  const isAbandoned = annotations[ABANDON_FILE] === "true";
+  const isAbandoned = annotations[ABANDON_FILE_ANNOTATION] === "true";
   const wasNeverBegun = backup.status?.phase === "Pending" && job === null;
   // Without its volume claim the file is gone too.
   const isClaimGone = spec.destination.pvc !== undefined && facts.claim === null;
@@ -45,12 +45,12 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
     // removes the finalizer. Otherwise the action does nothing.
     return deleting(
       facts,
-      `the stored file cannot be deleted, since the QuorateBackupStore ${spec.destination.storeRef?.name ?? ""} does not exist: create it again, or set the annotation ${ABANDON_FILE}=true to leave the file behind`,
+      `the stored file cannot be deleted, since the QuorateBackupStore ${spec.destination.storeRef?.name ?? ""} does not exist: create it again, or set the annotation ${ABANDON_FILE_ANNOTATION}=true to leave the file behind`,
       { kind: "releaseIfTerminating" },
     );
   if (deleteJob !== null) return planDeleteJob(facts, deleteJob);
-  const image = pulledAs(facts.image, facts.cluster);
-  const template = templateOf(facts);
+  const image = withClusterPullSettings(facts.image, facts.cluster);
+  const template = backupJobTemplateOf(facts);
   const { assignsIds } = facts;
   const identity = identityOf(backup);
   const newJob = buildDeleteJob({ backup: identity, spec, place, image, template, assignsIds });
@@ -59,7 +59,7 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
 }
 
 /** Returns the cluster's template for Jobs. A backup may outlive its cluster, so its status has a copy to fall back on. */
-export function templateOf({
+export function backupJobTemplateOf({
   cluster,
   backup,
 }: Pick<ObservedBackup, "cluster" | "backup">): JobTemplateSpec {
@@ -89,9 +89,9 @@ function planDeleteJob(facts: ObservedBackup, { job, pods }: ObservedJob): Backu
       return deleting(facts, `the stored file is being deleted${note}`, action);
     }
     case "failed": {
-      const message = `the stored file could not be deleted: ${outcome.message}. The operator will try again. To leave the file behind, set the annotation ${ABANDON_FILE}=true`;
+      const message = `the stored file could not be deleted: ${outcome.message}. The operator will try again. To leave the file behind, set the annotation ${ABANDON_FILE_ANNOTATION}=true`;
       // After the delay, the failed Job is deleted, so that the next reconcile creates a new one.
-      return facts.now - failedAt(job, pods) < AGAIN_MS
+      return facts.now - failedAt(job, pods) < DELETE_JOB_RETRY_MS
         ? deleting(facts, message)
         : deleting(facts, message, { kind: "deleteJob", job, leavesPods: true });
     }

@@ -8,10 +8,10 @@ import { clusterBlocker } from "./backup-plan.ts";
 import { statusOf } from "./observed-backup.ts";
 import {
   type VolumeSnapshot,
-  NOT_SERVED,
+  VOLUME_SNAPSHOTS_NOT_SERVED,
   buildVolumeSnapshot,
   errorText,
-  isOf,
+  isSnapshotOfBackup,
   restoreBytes,
 } from "./volume-snapshot.ts";
 import { deadlineSecondsOf } from "./deadline.ts";
@@ -71,7 +71,7 @@ export function planVolumeBackup(facts: ObservedVolumeBackup): VolumeDecision {
   if (isOver || metadata.deletionTimestamp !== undefined)
     return { status: null, action: NONE, afterMs: null };
   if (snapshot === null) return planStart(facts);
-  if (!isOf(snapshot, backup))
+  if (!isSnapshotOfBackup(snapshot, backup))
     return pendingUntilDeadline(
       facts,
       "SnapshotExists",
@@ -85,7 +85,8 @@ export function planVolumeBackup(facts: ObservedVolumeBackup): VolumeDecision {
 function planStart(facts: ObservedVolumeBackup): VolumeDecision {
   const { backup, cluster, source, now } = facts;
   const spec = withBackupDefaults(backup.spec);
-  if (!facts.isServed) return pendingUntilDeadline(facts, "SnapshotsNotServed", NOT_SERVED);
+  if (!facts.isServed)
+    return pendingUntilDeadline(facts, "SnapshotsNotServed", VOLUME_SNAPSHOTS_NOT_SERVED);
   const blocked = clusterBlocker(cluster, spec.clusterRef.name);
   if (blocked !== null) return pendingUntilDeadline(facts, ...blocked);
   if (typeof source === "string") return pendingUntilDeadline(facts, "ClusterUnavailable", source);

@@ -6,7 +6,7 @@ import { quantityOf } from "../api/quantity.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import type { KubeObject } from "../kube/api.ts";
 import { QUORATE_BACKUP, VOLUME_SNAPSHOT, apiVersion } from "../kube/resources.ts";
-import { BACKUP_LABEL, BACKUP_UID } from "./names.ts";
+import { BACKUP_LABEL, BACKUP_UID_ANNOTATION } from "./names.ts";
 import { storedUid } from "./record.ts";
 
 /** The fields of a VolumeSnapshot that the operator reads or writes. */
@@ -27,7 +27,7 @@ export interface VolumeSnapshot extends KubeObject {
 }
 
 /** The message for a Kubernetes API server that does not serve the resource VolumeSnapshot. */
-export const NOT_SERVED =
+export const VOLUME_SNAPSHOTS_NOT_SERVED =
   "this Kubernetes cluster does not support VolumeSnapshots: install the snapshot controller and its CustomResourceDefinitions (snapshot.storage.k8s.io/v1), or use a file in a store";
 
 /**
@@ -49,7 +49,7 @@ export function buildVolumeSnapshot(
       name,
       namespace,
       labels: { [BACKUP_LABEL]: name, [CLUSTER_LABEL]: clusterRef.name },
-      annotations: { [BACKUP_UID]: uid },
+      annotations: { [BACKUP_UID_ANNOTATION]: uid },
       ownerReferences: [{ apiVersion: apiVersion(QUORATE_BACKUP), kind, name, uid }],
     },
     spec: {
@@ -63,8 +63,8 @@ export function buildVolumeSnapshot(
  * Whether the snapshot was made for this backup, and not for another one of the same name. `storedUid` is the UID that the backup
  * had at that time. It differs from `metadata.uid` if the QuorateBackup has since been restored from a copy.
  */
-export function isOf({ metadata }: VolumeSnapshot, backup: QuorateBackup): boolean {
-  return metadata.annotations?.[BACKUP_UID] === storedUid(backup);
+export function isSnapshotOfBackup({ metadata }: VolumeSnapshot, backup: QuorateBackup): boolean {
+  return metadata.annotations?.[BACKUP_UID_ANNOTATION] === storedUid(backup);
 }
 
 /** Whether the backup's data is gone or soon will be. `snapshot` is the VolumeSnapshot that has the backup's name. */
@@ -72,7 +72,7 @@ export function isGone(snapshot: VolumeSnapshot | null, backup: QuorateBackup): 
   return (
     snapshot === null ||
     snapshot.metadata.deletionTimestamp !== undefined ||
-    !isOf(snapshot, backup)
+    !isSnapshotOfBackup(snapshot, backup)
   );
 }
 

@@ -15,7 +15,7 @@ import {
 import type { QuorateBackup, QuorateTask } from "../api/gen/types.ts";
 import { ownImage, ownTag } from "../runtime/config.ts";
 import type { ControllerDefinition } from "../runtime/context.ts";
-import { OBJECT_FAILS } from "../runtime/failures.ts";
+import { STANDARD_FAILURE_CONDITIONS } from "../runtime/failures.ts";
 import type { KubeObject, Resource } from "../kube/api.ts";
 import { type Source, keyInLabel, ownKey } from "../kube/runner.ts";
 import { MemberAdminPool } from "../members/client.ts";
@@ -62,7 +62,7 @@ const keyOfClusterRef: Source["keysOf"] = (object) => {
 export function clusterController(restores: BackupPorts): ControllerDefinition {
   return {
     name: "clusters",
-    onFailure: OBJECT_FAILS,
+    onFailure: STANDARD_FAILURE_CONDITIONS,
     workers: WORKERS,
     sources: [
       { resource: QUORATE_CLUSTER, keysOf: ownKey },

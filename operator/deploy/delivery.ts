@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { type Builder, pushImage, repositoryIn, saveImage } from "./image.ts";
 import type { Kubectl } from "./kubectl.ts";
-import { type Command, Failure, requireProgram, show, withFolder } from "./programs.ts";
+import { type Command, Failure, requireProgram, runVisibly, withFolder } from "./programs.ts";
 
 /**
  * The image's name if there is no registry. It includes a host, so that the builder and the kubelet agree on it: podman and
@@ -45,7 +45,7 @@ export function chooseDelivery(kubectl: Kubectl, registry: string | undefined): 
       withFolder((folder) => {
         const archive = join(folder, "image.tar");
         saveImage(builder, image, archive);
-        show(
+        runVisibly(
           [...load, archive],
           `If ${load[0]} does not manage this Kubernetes cluster, ${registryAdvice}`,
         );

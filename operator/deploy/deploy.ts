@@ -2,7 +2,7 @@
  * Implements `npm run deploy`, which builds the image, installs the operator, and creates the sample: a small cluster to try out.
  * It also creates the shell, a Deployment in whose pod `quorate ctl` is connected to the sample.
  *
- * The command labels what it creates, and changes only objects with that label (`isOurs`). If Quorate was installed in another
+ * The command labels what it creates, and changes only objects with that label (`isCreatedByDeploy`). If Quorate was installed in another
  * way, the command only provides the image and prints how to upgrade.
  */
 import type { QuorateCluster } from "../api/gen/types.ts";
@@ -13,19 +13,19 @@ import { NAMESPACE } from "./install-manifest.ts";
 import { Kubectl, type Target } from "./kubectl.ts";
 import {
   ALL_OPERATORS,
-  OF_SAMPLE,
+  SAMPLE_SELECTOR,
   OPERATOR,
   SAMPLE,
   SHELL,
   isDefinition,
-  isOurs,
+  isCreatedByDeploy,
   nameOf,
   operatorObjects,
   sampleCluster,
   shellDeployment,
 } from "./objects.ts";
 import { checkVersion, chooseStorage, platformFlags } from "./prerequisites.ts";
-import { type Command, Failure, say, show, typed } from "./programs.ts";
+import { type Command, Failure, say, runVisibly, toShellText } from "./programs.ts";
 import { type Deployment, Progress, isReady, isRolledOut } from "./progress.ts";
 import { buildTag } from "./tag.ts";
 import { describeOperatorUpgrades, offerMemberUpgrades } from "./upgrade.ts";
@@ -58,7 +58,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
     delivery.deliver(builder, image.name);
   };
   const operators = kubectl.get<Deployment>(ALL_OPERATORS);
-  if (operators.length > 0 && !operators.some(isOurs)) {
+  if (operators.length > 0 && !operators.some(isCreatedByDeploy)) {
     provideImage();
     for (const text of describeOperatorUpgrades(kubectl, operators, image)) say(text);
     offerMemberUpgrades(kubectl, image);
@@ -72,7 +72,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   // The fields of `spec.storage` for a new sample; null if the sample exists already.
   const newStorage =
     existing.sample === undefined ? chooseStorage(kubectl, options["storage-class"]) : null;
-  const hasData = kubectl.get(["persistentvolumeclaims", OF_SAMPLE]).length > 0;
+  const hasData = kubectl.get(["persistentvolumeclaims", SAMPLE_SELECTOR]).length > 0;
   const progress = new Progress(kubectl, image.name, delivery.advice);
 
   if (needsInstallation(existing, image.name)) {
@@ -113,7 +113,7 @@ function findExisting(
   shell: KubeObject,
 ): Existing {
   const installed = kubectl.find(objects);
-  const foreignInstalled = installed.find((object) => !isOurs(object));
+  const foreignInstalled = installed.find((object) => !isCreatedByDeploy(object));
   if (foreignInstalled !== undefined) {
     throw new Failure(
       `Quorate is or was installed here in another way: there is the ${nameOf(foreignInstalled)}. Nothing was changed.\n` +
@@ -125,7 +125,7 @@ function findExisting(
     ? kubectl.get<QuorateCluster>([`quoratecluster/${SAMPLE}`])
     : [];
   const foreignSampleOrShell = [sample, ...kubectl.find([shell])].find(
-    (object) => object !== undefined && !isOurs(object),
+    (object) => object !== undefined && !isCreatedByDeploy(object),
   );
   if (foreignSampleOrShell !== undefined)
     throw new Failure(
@@ -168,9 +168,13 @@ function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
       ? ["npx", "kubectl-quorate", "ctl", SAMPLE, ...targetFlags, "--", ...words]
       : kubectl.command(["exec", `deployment/${SHELL}`, "--", "quorate", "ctl", ...words]);
   const [put, get] = [ctl("put", "greeting", "hello"), ctl("get", "greeting")];
-  const advice = `See \`${typed(kubectl.command(["describe", `quoratecluster/${SAMPLE}`]))}\`.`;
-  // `show` prints the command and runs it. If the command fails, the error includes `advice`.
-  if (isNew) for (const command of [put, get]) show(command, advice);
-  say(`\nThe cluster ${SAMPLE} is ready. Try it:\n\n  ${typed(put)}\n  ${typed(get)}\n`);
-  say(`To remove it and keep its data: ${typed(["npm", "run", "undeploy", "--", ...targetFlags])}`);
+  const advice = `See \`${toShellText(kubectl.command(["describe", `quoratecluster/${SAMPLE}`]))}\`.`;
+  // `runVisibly` prints the command and runs it. If the command fails, the error includes `advice`.
+  if (isNew) for (const command of [put, get]) runVisibly(command, advice);
+  say(
+    `\nThe cluster ${SAMPLE} is ready. Try it:\n\n  ${toShellText(put)}\n  ${toShellText(get)}\n`,
+  );
+  say(
+    `To remove it and keep its data: ${toShellText(["npm", "run", "undeploy", "--", ...targetFlags])}`,
+  );
 }

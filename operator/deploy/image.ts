@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { getCACertificates } from "node:tls";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { ownCommit } from "../../src/process/commit.ts";
-import { type Command, Failure, capture, isInstalled, show, withFolder } from "./programs.ts";
+import { type Command, Failure, capture, isInstalled, runVisibly, withFolder } from "./programs.ts";
 
 export const BUILDERS = ["docker", "podman", "buildah"] as const;
 export type Builder = (typeof BUILDERS)[number];
@@ -69,7 +69,7 @@ export function buildImage(builder: Builder, image: string, flags: readonly stri
       `--build-arg=VERSION=${QUORATE_VERSION}`,
       `--build-arg=REVISION=${ownCommit()}`,
     ];
-    show(
+    runVisibly(
       [builder, "build", ...caching, ...inputs, ...flags, `--tag=${image}`, "."],
       `The build needs to reach docker.io and your npm registry${builder === "docker" ? ", and docker needs its buildx plugin" : ""}.`,
     );
@@ -78,7 +78,7 @@ export function buildImage(builder: Builder, image: string, flags: readonly stri
 
 export function pushImage(builder: Builder, image: string): void {
   const [host = ""] = image.split("/");
-  show(
+  runVisibly(
     [builder, "push", image],
     `Check that you may push to ${image}, and log in with \`${builder} login ${host}\`.`,
   );
@@ -90,7 +90,7 @@ export function saveImage(builder: Builder, image: string, path: string): void {
     builder === "buildah"
       ? [builder, "push", image, `docker-archive:${path}:${image}`]
       : [builder, "save", `--output=${path}`, image];
-  show(command, `The archive needs about 350 MB at ${path}.`);
+  runVisibly(command, `The archive needs about 350 MB at ${path}.`);
 }
 
 /**

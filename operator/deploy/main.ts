@@ -13,10 +13,10 @@ import {
   refreshedManifest,
   templateArguments,
 } from "./install-manifest.ts";
-import { REFERENCE, renderReference } from "./reference.ts";
+import { REFERENCE_PATH, renderReference } from "./reference.ts";
 
 const root = join(import.meta.dirname, "../..");
-const files = chartFiles(root).set(REFERENCE, renderReference());
+const files = chartFiles(root).set(REFERENCE_PATH, renderReference());
 rmSync(join(root, CHART_FILES), { recursive: true, force: true });
 for (const [path, text] of files) {
   mkdirSync(dirname(join(root, path)), { recursive: true });

@@ -17,7 +17,7 @@ const SAMPLE_PATH = "manifests/samples/cluster-smallest.yaml";
 /** The name of the sample cluster. */
 export const SAMPLE = "kv";
 /** The kubectl argument that selects what the operator creates for the sample cluster. */
-export const OF_SAMPLE: string = `--selector=${CLUSTER_LABEL}=${SAMPLE}`;
+export const SAMPLE_SELECTOR: string = `--selector=${CLUSTER_LABEL}=${SAMPLE}`;
 export const SHELL: string = `${SAMPLE}-shell`;
 export const OPERATOR = "quorate-operator";
 /** The arguments with which `kubectl get` finds every operator, however it was installed. */
@@ -30,7 +30,7 @@ export const MANAGED_BY = "app.kubernetes.io/managed-by";
 const MANAGER = "quorate-deploy";
 const TLS_DIR = "/etc/kv-tls";
 
-export function isOurs({ metadata }: KubeObject): boolean {
+export function isCreatedByDeploy({ metadata }: KubeObject): boolean {
   return metadata.labels?.[MANAGED_BY] === MANAGER;
 }
 

@@ -33,19 +33,19 @@ export function capture([program, ...args]: Command, input = ""): string {
   const { status, stdout, stderr, error } = spawnSync(program, args, options);
   if (status === 0) return stdout;
   const cause = stderr || error?.message || `exit code ${status}`;
-  throw new Failure(`\`${typed([program, ...args])}\` failed: ${cause.trim()}`);
+  throw new Failure(`\`${toShellText([program, ...args])}\` failed: ${cause.trim()}`);
 }
 
 /** Prints the command, and runs it with its output on the terminal. */
-export function show(command: Command, advice: string): void {
+export function runVisibly(command: Command, advice: string): void {
   const [program, ...args] = command;
-  say(`$ ${typed(command)}`);
+  say(`$ ${toShellText(command)}`);
   const { status, error } = spawnSync(program, args, { cwd: ROOT, stdio: "inherit" });
   if (status !== 0) throw new Failure(`${error?.message ?? `${program} failed`}. ${advice}`);
 }
 
 /** Returns the command as a user would type it, quoted for a shell. */
-export function typed(command: Command): string {
+export function toShellText(command: Command): string {
   return command
     .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`))
     .join(" ");

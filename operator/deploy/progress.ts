@@ -4,8 +4,8 @@ import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { KubeObject } from "../kube/api.ts";
 import type { Kubectl } from "./kubectl.ts";
-import { OF_SAMPLE, SAMPLE } from "./objects.ts";
-import { Failure, say, typed } from "./programs.ts";
+import { SAMPLE_SELECTOR, SAMPLE } from "./objects.ts";
+import { Failure, say, toShellText } from "./programs.ts";
 
 const POLL_MS = 1_000;
 const WAIT_MINUTES_MAX = 10;
@@ -103,7 +103,7 @@ export class Progress {
     await this.#waitUntilReady(
       `quoratecluster/${SAMPLE}`,
       this.#kubectl.namespace,
-      OF_SAMPLE,
+      SAMPLE_SELECTOR,
       (found: QuorateCluster) => {
         if (isReady(found)) return null;
         return (
@@ -145,7 +145,7 @@ export class Progress {
       shown = line;
       await sleep(POLL_MS);
     }
-    const describe = typed(this.#kubectl.command(["describe", object], namespace));
+    const describe = toShellText(this.#kubectl.command(["describe", object], namespace));
     throw new Failure(
       `${object} is not ready after ${WAIT_MINUTES_MAX} minutes: ${shown}\nSee \`${describe}\`. When the cause is gone, run the command again.`,
     );

@@ -10,7 +10,7 @@ import {
   VIEW_RULES,
 } from "./rbac.ts";
 
-export const REFERENCE = "docs/reference/kubernetes.md";
+export const REFERENCE_PATH = "docs/reference/kubernetes.md";
 
 export function renderReference(): string {
   return [

@@ -29,8 +29,8 @@ import {
   outputFolder,
   requireProgram,
   say,
-  show,
-  typed,
+  runVisibly,
+  toShellText,
   withFolder,
 } from "./programs.ts";
 import { releaseTag } from "./tag.ts";
@@ -62,12 +62,18 @@ export function release(options: ReleaseOptions): void {
   writeFileSync(join(output, "install.yaml"), withImage(installManifest, image));
   // `npm pack` builds into dist/ without emptying it, so it would also pack the files of earlier builds.
   rmSync(join(ROOT, "dist"), { recursive: true, force: true });
-  show(["npm", "pack", "--loglevel=warn", `--pack-destination=${output}`], "Run `npm ci` first.");
-  show(["npm", "run", "pack:client", "--", `--pack-destination=${output}`], "Run `npm ci` first.");
+  runVisibly(
+    ["npm", "pack", "--loglevel=warn", `--pack-destination=${output}`],
+    "Run `npm ci` first.",
+  );
+  runVisibly(
+    ["npm", "run", "pack:client", "--", `--pack-destination=${output}`],
+    "Run `npm ci` first.",
+  );
   writeBillOfMaterials(fileIn(output, ".cdx.json"));
   const sums = checksums(output);
   writeFileSync(join(output, "SHA256SUMS"), sums);
-  const pushes = [image, etcdImage].map(({ name }) => typed([builder, "push", name]));
+  const pushes = [image, etcdImage].map(({ name }) => toShellText([builder, "push", name]));
   say(`\n${output} has:\n${sums}\nTo publish the images: ${pushes.join(" && ")}`);
 }
 
@@ -138,7 +144,7 @@ function packageChart(image: Image, output: string): void {
     cpSync(join(ROOT, CHART_PATH), folder, { recursive: true });
     const values = join(folder, "values.yaml");
     writeFileSync(values, withImage(readFileSync(values, "utf8"), image));
-    show(
+    runVisibly(
       ["helm", "package", folder, `--destination=${output}`],
       `Check the chart with \`helm lint ${CHART_PATH}\`.`,
     );

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { constants, crc32, deflateRawSync } from "node:zlib";
 import { ETCD_VERSION, QUORATE_VERSION } from "../../src/base/version.ts";
 import { type TarEntry, tarParts } from "../plugin/tar.ts";
-import { Failure, ROOT, outputFolder, say, show, withFolder } from "./programs.ts";
+import { Failure, ROOT, outputFolder, say, runVisibly, withFolder } from "./programs.ts";
 
 export const ARCHITECTURES = ["amd64", "arm64"] as const;
 type Architecture = (typeof ARCHITECTURES)[number];
@@ -57,7 +57,7 @@ export function writeTarball(
   if (existsSync(file)) throw new Failure(`${file} exists. Delete it, or choose another --output.`);
   const top = `etcd-v${etcdVersion}-linux-${architecture}/`;
   withFolder((folder) => {
-    show(
+    runVisibly(
       [process.execPath, "node/build/executable/main.ts", folder, NODE_ARCH_NAMES[architecture]],
       "The build needs `npm ci` first, and access to your npm registry.",
     );

@@ -10,7 +10,7 @@ import type { Image } from "./image.ts";
 import { CHART_PATH, DEFAULT_IMAGE, INSTALL_PATH, NAMESPACE } from "./install-manifest.ts";
 import type { Kubectl } from "./kubectl.ts";
 import { MANAGED_BY, OPERATOR, nameOf } from "./objects.ts";
-import { ROOT, say, typed } from "./programs.ts";
+import { ROOT, say, toShellText } from "./programs.ts";
 import type { Deployment } from "./progress.ts";
 
 /** The keys of the labels and annotations with which Flux and Argo CD track their objects. */
@@ -61,17 +61,21 @@ function operatorCommands(
     // --reuse-values would leave out the defaults of the new chart.
     const values = `--set-string=image.repository=${image.repository},image.tag=${image.tag},image.digest=`;
     const flags = [...where, "--reset-then-reuse-values", values, "--wait"];
-    return [typed(["helm", "upgrade", release, join(ROOT, CHART_PATH), ...flags])];
+    return [toShellText(["helm", "upgrade", release, join(ROOT, CHART_PATH), ...flags])];
   }
   // An operator from the install manifest has this name and namespace, and no label that names a managing tool.
   if (name !== OPERATOR || namespace !== NAMESPACE || MANAGED_BY in labels) return null;
   // The pattern also replaces the rest of the line, which has the pull policy for the default image.
-  const edit = typed(["sed", `s|${DEFAULT_IMAGE}.*|${image.name}|`, join(ROOT, INSTALL_PATH)]);
+  const edit = toShellText([
+    "sed",
+    `s|${DEFAULT_IMAGE}.*|${image.name}|`,
+    join(ROOT, INSTALL_PATH),
+  ]);
   // --force-conflicts is needed if the user has run `kubectl set image`, which gives the image to another field manager.
   const apply = ["apply", "--server-side", "--force-conflicts", "--filename=-"];
   return [
-    `${edit} | ${typed(kubectl.command(apply, NAMESPACE))}`,
-    typed(kubectl.command(["rollout", "status", `deployment/${OPERATOR}`], NAMESPACE)),
+    `${edit} | ${toShellText(kubectl.command(apply, NAMESPACE))}`,
+    toShellText(kubectl.command(["rollout", "status", `deployment/${OPERATOR}`], NAMESPACE)),
   ];
 }
 
@@ -110,7 +114,7 @@ export function describeMemberUpgrades(
     const image = Object.keys(imageChanges).length === 0 ? undefined : imageChanges;
     const patch = `--patch=${JSON.stringify({ spec: { version: tag, image } })}`;
     const words = ["patch", "qc", metadata.name, "--type=merge", patch];
-    commands.push(typed(kubectl.command(words, metadata.namespace)));
+    commands.push(toShellText(kubectl.command(words, metadata.namespace)));
   }
   const purpose =
     "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):";

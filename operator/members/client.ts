@@ -53,7 +53,7 @@ export class MemberAdminPool implements AdminPool {
     const digest = digestOf([access.tls, access.rootPasswords]);
     const entry = this.#entries.get(cluster);
     if (entry !== undefined && entry.digest === digest) {
-      entry.admin.locate(access);
+      entry.admin.updateAddresses(access);
       return entry.admin;
     }
     entry?.admin.close();
@@ -91,7 +91,7 @@ export class MemberAdmin implements Admin {
   }
 
   /** Changes the members' addresses. If there are no members, later calls reject. */
-  locate(access: AdminAccess): void {
+  updateAddresses(access: AdminAccess): void {
     this.#access = access;
     if (access.members.length === 0) this.close();
     else

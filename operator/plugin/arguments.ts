@@ -63,13 +63,13 @@ export function helpText(): string {
 export interface Split {
   readonly command: PluginCommand;
   /** The plugin's global flags, with their values. */
-  readonly own: readonly string[];
+  readonly globalFlagArgs: readonly string[];
   /** The cluster's name, followed by the arguments that are passed on to `quorate ctl`. */
-  readonly rest: readonly string[];
+  readonly clusterAndCtlArgs: readonly string[];
 }
 
 /** Separates the plugin's own arguments from those for `quorate ctl`. Returns null unless the command is passed on to it. */
-export function splitPassed(args: readonly string[]): Split | null {
+export function splitCtlCommand(args: readonly string[]): Split | null {
   const own: string[] = [];
   const rest: string[] = [];
   const isGlobalFlag = (word: string): boolean =>
@@ -86,13 +86,15 @@ export function splitPassed(args: readonly string[]): Split | null {
     } else rest.push(word);
   }
   const command = COMMANDS.find((each) => each.words === rest[0]);
-  return command?.isPassed === true ? { command, own, rest: rest.slice(1) } : null;
+  return command?.wrapsCtlCommand === true
+    ? { command, globalFlagArgs: own, clusterAndCtlArgs: rest.slice(1) }
+    : null;
 }
 
 function readPassedArguments({
   command,
-  own,
-  rest: [cluster = "-", ...ctlArgs],
+  globalFlagArgs: own,
+  clusterAndCtlArgs: [cluster = "-", ...ctlArgs],
 }: Split): Arguments {
   // The cluster must come first, because only `quorate ctl` knows whether the word after one of its flags is a value.
   // A missing cluster defaults to "-", and so gets the same error as a flag in its place.
@@ -105,7 +107,10 @@ function readPassedArguments({
 }
 
 /** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
-export async function passedHelp({ command: { words }, rest }: Split): Promise<string> {
+export async function ctlCommandHelp({
+  command: { words },
+  clusterAndCtlArgs: rest,
+}: Split): Promise<string> {
   const helpOf = (...more: string[]): Promise<string> =>
     programOutput(["ctl", words, ...more, "-h"]);
   // The word after the cluster may be a subcommand: `lease CLUSTER history` runs `quorate ctl lease history`. So the help is
@@ -119,7 +124,7 @@ export async function passedHelp({ command: { words }, rest }: Split): Promise<s
 
 /** Parses the command line. Throws a `QuorateError` ("configuration") with a message for the user. */
 export function readArguments(args: readonly string[]): Arguments {
-  const split = splitPassed(args);
+  const split = splitCtlCommand(args);
   if (split !== null) return readPassedArguments(split);
   const line = parseFlags(ALL_FLAGS, args, DIALECT);
   const [word = "", ...operands] = line.operands;

@@ -12,7 +12,7 @@ import { isOver } from "../cluster/model/task-status.ts";
 import { readJournal } from "../cluster/observe/observe.ts";
 import { CONFIG_MAP, QUORATE_TASK } from "../kube/resources.ts";
 import { command } from "./command.ts";
-import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
+import { type Session, rereadCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 /**
@@ -84,7 +84,7 @@ async function chooseTask(
 
 /** Resolves to the cluster's journal, or to null if there is no readable journal. Without a journal, no operation begins. */
 async function journalOf(session: Session, name: string): Promise<Journal | null> {
-  const cluster = await changedCluster(session, name);
+  const cluster = await rereadCluster(session, name);
   const map = await session.api.get<ConfigMap>(
     CONFIG_MAP,
     refOf(session, clusterNames(name).journal),

@@ -69,7 +69,7 @@ interface Declaration<Own extends flag.FlagTable, Usage extends string> extends 
    * Set if the command wraps the `quorate ctl` command with the same name. The arguments after the cluster's name are then left
    * for that command to check, and `run` gets them as operands.
    */
-  readonly isPassed?: true;
+  readonly wrapsCtlCommand?: true;
   /** Runs the command. If the usage has `--`, the words after `--` are appended to the operands. */
   readonly run: (
     session: Session,

@@ -8,7 +8,7 @@ import type { QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../../src/process/time.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { command, NAMING_FLAGS } from "./command.ts";
-import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
+import { type Session, rereadCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 
@@ -61,7 +61,7 @@ async function awaitFollowing(session: Session, name: string, timeoutMs: number)
   const deadlineMs = time.now() + timeoutMs;
   let printed = "";
   while (time.now() < deadlineMs && !signal.aborted) {
-    const cluster = await changedCluster(session, name);
+    const cluster = await rereadCluster(session, name);
     if (follows(cluster)) return;
     const { message = "" } = findCondition(cluster.status?.conditions, "Ready") ?? {};
     if (message !== printed) session.note(message);

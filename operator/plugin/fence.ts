@@ -10,7 +10,7 @@ import { FENCE_ANNOTATION, cannotFence, fencedMembers } from "../cluster/plan/fe
 import { KubeError } from "../kube/api.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { command, type Globals } from "./command.ts";
-import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
+import { type Session, rereadCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 /** The values of `shouldFence`. */
@@ -65,7 +65,7 @@ async function annotate(
   shouldFence: boolean,
 ): Promise<void> {
   for (;;) {
-    const { metadata } = await changedCluster(session, name);
+    const { metadata } = await rereadCluster(session, name);
     const others = fencedMembers(metadata.annotations).filter((each) => each !== member);
     const names = shouldFence ? [...others, member] : others;
     const annotations = { [FENCE_ANNOTATION]: names.length === 0 ? null : names.join(",") };
@@ -92,7 +92,7 @@ async function awaitMember(
   const { time, signal } = session;
   const end = time.now() + flags.timeout;
   while (time.now() < end && !signal.aborted) {
-    const cluster = await changedCluster(session, name);
+    const cluster = await rereadCluster(session, name);
     const { phase, ready } = memberOf(cluster, member) ?? {};
     if (shouldFence ? phase === "Fenced" : ready === true) return;
     const refusal = shouldFence ? refusalOf(cluster, member) : null;

@@ -7,7 +7,7 @@ import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { ownCommit } from "../../src/process/commit.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
-import { helpText, passedHelp, readArguments, splitPassed } from "./arguments.ts";
+import { helpText, ctlCommandHelp, readArguments, splitCtlCommand } from "./arguments.ts";
 import { type ApiConnection, connectApi } from "./connect.ts";
 import { run } from "./run.ts";
 
@@ -22,8 +22,8 @@ const isHelpCommand = argv[0] === "help";
 const hasHelpFlag = ownArgs.includes("--help") || ownArgs.includes("-h");
 if (argv.length === 0 || isHelpCommand || hasHelpFlag) {
   // Some commands only run `quorate ctl`, and their help comes from there. For any other command, this is null.
-  const ctlCommand = splitPassed(argv.slice(isHelpCommand ? 1 : 0));
-  const text = ctlCommand === null ? helpText() : await passedHelp(ctlCommand);
+  const ctlCommand = splitCtlCommand(argv.slice(isHelpCommand ? 1 : 0));
+  const text = ctlCommand === null ? helpText() : await ctlCommandHelp(ctlCommand);
   process.stdout.write(fitText(text, columnsOf(process.stdout)));
 } else if (ownArgs.includes("--version"))
   process.stdout.write(`kubectl-quorate ${QUORATE_VERSION} (commit ${ownCommit()})\n`);

@@ -16,7 +16,7 @@ export interface OperatorState {
   readonly text: string;
 }
 
-export async function operatorOf(
+export async function readOperatorState(
   { api, time }: Session,
   { status }: QuorateCluster,
 ): Promise<OperatorState> {

@@ -19,7 +19,7 @@ function ctlCommand(
     // The type names only the operand that the plugin reads. `quorate ctl` checks the others.
     usage: `CLUSTER ${operands}`.trim() as "CLUSTER",
     help,
-    isPassed: true,
+    wrapsCtlCommand: true,
     run(session, { kubeconfig, context }, [cluster, ...ctlArgs]) {
       const flags = Object.entries({ kubeconfig, context, namespace: session.namespace }).flatMap(
         ([flag, value]) => (value === null ? [] : [`--${flag}=${value}`]),

@@ -42,7 +42,7 @@ export async function clusterOf(session: Session, name: string): Promise<Quorate
  * Reads the cluster again while a command changes it or waits for the effect. If the cluster is missing now, it was deleted, so
  * the error is "aborted" instead of a usage error.
  */
-export async function changedCluster(session: Session, name: string): Promise<QuorateCluster> {
+export async function rereadCluster(session: Session, name: string): Promise<QuorateCluster> {
   const found = await session.api.get<QuorateCluster>(QUORATE_CLUSTER, refOf(session, name));
   if (found === null) throw new QuorateError("aborted", `QuorateCluster ${name} was deleted`);
   return found;

@@ -15,7 +15,7 @@ import { findCondition } from "../api/conditions.ts";
 import { archiveText } from "./archive.ts";
 import { tasksOf } from "./cancel.ts";
 import { command, type Globals } from "./command.ts";
-import { operatorOf } from "./operator-state.ts";
+import { readOperatorState } from "./operator-state.ts";
 import { type Session, clusterOf } from "./session.ts";
 import { troublesOf } from "./troubles.ts";
 import { age, columns, size } from "../../src/base/columns.ts";
@@ -46,7 +46,7 @@ export const SHOW_COMMANDS = [
     async run(session, flags, [name]) {
       const cluster = await clusterOf(session, name);
       const members = cluster.status?.members ?? [];
-      const operator = await operatorOf(session, cluster);
+      const operator = await readOperatorState(session, cluster);
       if (operator.isAbsent) session.note(`operator: ${operator.text}`);
       session.out(flags.output === "json" ? json(members) : memberTable(members, session.columns));
     },
@@ -66,7 +66,9 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
   }
   const now = session.time.wall();
   const titles = ["NAME", "READY", "STATUS", "VERSION", "LEADER", "OPERATION", "AGE"];
-  const operators = await Promise.all(items.map(async (each) => await operatorOf(session, each)));
+  const operators = await Promise.all(
+    items.map(async (each) => await readOperatorState(session, each)),
+  );
   const moves = await Promise.all(items.map(async (each) => await fetchVolumeMove(session, each)));
   const rows = items.map((cluster, at) => {
     const { metadata, status } = cluster;
@@ -133,7 +135,7 @@ function headline({ metadata, spec, status }: QuorateCluster, hasNoOperator: boo
 }
 
 async function describeCluster(session: Session, cluster: QuorateCluster): Promise<string> {
-  const operator = await operatorOf(session, cluster);
+  const operator = await readOperatorState(session, cluster);
   const volumes = volumesText(cluster, await fetchVolumeMove(session, cluster));
   const now = session.time.wall();
   const { metadata, spec, status } = cluster;

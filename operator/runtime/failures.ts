@@ -11,7 +11,7 @@ import { apiVersion } from "../kube/resources.ts";
 import type { FailureConditions, OperatorContext } from "./context.ts";
 
 /** The conditions that a report sets on a kind with Ready, Reconciling, and Stalled. */
-export const OBJECT_FAILS: FailureConditions = {
+export const STANDARD_FAILURE_CONDITIONS: FailureConditions = {
   Ready: "Unknown",
   Reconciling: "False",
   Stalled: "True",

@@ -23,7 +23,7 @@ export interface CertificateSources {
    */
   readonly clientTls: Secret;
   /** The user's Secret, with the certificate that was issued earlier; null if it does not exist. */
-  readonly held: Secret | null;
+  readonly userSecret: Secret | null;
 }
 
 /**
@@ -32,7 +32,7 @@ export interface CertificateSources {
  * @param commonName The user's name. Null if the user logs in with a password, so that the certificate names no user.
  */
 export function certificateFor(
-  { authority, clientTls, held }: CertificateSources,
+  { authority, clientTls, userSecret: held }: CertificateSources,
   commonName: string | null,
   now: number,
 ): Pair | null {
@@ -63,7 +63,7 @@ export function certificateFor(
 }
 
 /** Returns when the certificate expires, in milliseconds since 1970. */
-export function endOf({ certificate }: Pair): number {
+export function expiryOf({ certificate }: Pair): number {
   return Date.parse(parse(certificate)?.validTo ?? "");
 }
 

@@ -3,7 +3,7 @@ import { QUORATE_CLUSTER, QUORATE_USER } from "../kube/resources.ts";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster, QuorateUser } from "../api/gen/types.ts";
 import type { ControllerDefinition } from "../runtime/context.ts";
-import { OBJECT_FAILS } from "../runtime/failures.ts";
+import { STANDARD_FAILURE_CONDITIONS } from "../runtime/failures.ts";
 import { type Source, ownKey } from "../kube/runner.ts";
 import { keyOf } from "../kube/key.ts";
 import { MemberAdminPool } from "../members/client.ts";
@@ -34,7 +34,7 @@ const CLUSTERS: Source = {
 export function userController(): ControllerDefinition {
   return {
     name: "users",
-    onFailure: OBJECT_FAILS,
+    onFailure: STANDARD_FAILURE_CONDITIONS,
     sources: [{ resource: QUORATE_USER, keysOf: ownKey }, CLUSTERS],
     build: ({ api, recorder, time }) => {
       const admins = new MemberAdminPool();

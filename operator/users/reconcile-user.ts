@@ -28,7 +28,7 @@ import type { Admin, AdminPool, StorePermission, StoreUser } from "../members/po
 import { roleOf } from "../members/users.ts";
 import type { Recorder } from "../runtime/context.ts";
 import { specOf } from "../cluster/model/observed-state.ts";
-import { certificateFor, endOf } from "./certificate.ts";
+import { certificateFor, expiryOf } from "./certificate.ts";
 import { forgetDeletion, recordDeletion } from "./deletions.ts";
 import { type Login, buildSecret, isOrphanOfUser, isOwnedBy, passwordFor } from "./secret.ts";
 import { type Outcome, blocked, reportOutcome, waiting } from "./status.ts";
@@ -149,9 +149,9 @@ async function provide(
     message: isAuthEnabled
       ? `applications log in as ${userName} with the Secret ${subject.secretName}`
       : `the cluster ${name} has authentication disabled, so every client has full access: set spec.auth of the QuorateCluster`,
-    needsUser: false,
+    needsPerson: false,
     credentialID,
-    certificateEnd: login.tls === null ? null : endOf(login.tls),
+    certificateEnd: login.tls === null ? null : expiryOf(login.tls),
   };
 }
 
@@ -223,7 +223,7 @@ async function ensureSecret(
   if (tls !== undefined) {
     const clientTls = await read(names.clientTls);
     const ca = textOf(clientTls ?? undefined, "ca.crt");
-    const sources = { authority: await read(names.authority), held: existing };
+    const sources = { authority: await read(names.authority), userSecret: existing };
     const commonName = byCertificate ? userName : null;
     const pair =
       clientTls === null ? null : certificateFor({ ...sources, clientTls }, commonName, wall());

@@ -14,7 +14,7 @@ export interface Outcome {
   readonly reason: UserReason;
   readonly message: string;
   /** Whether the operator cannot go on until a person changes something. "User" here means that person, not the QuorateUser. */
-  readonly needsUser: boolean;
+  readonly needsPerson: boolean;
   /** Identifies the password or other credential that is now set in the cluster. Null: unchanged. */
   readonly credentialID: string | null;
   /** Milliseconds since 1970; null: there is no certificate, or nothing changed. */
@@ -26,12 +26,12 @@ const FAILED_OUTCOME = { status: "False", credentialID: null, certificateEnd: nu
 
 /** Returns the outcome for a problem after which the operator retries by itself. */
 export function waiting(reason: UserReason, message: string): Outcome {
-  return { ...FAILED_OUTCOME, reason, message, needsUser: false };
+  return { ...FAILED_OUTCOME, reason, message, needsPerson: false };
 }
 
 /** Returns the outcome for a problem that a person has to solve. */
 export function blocked(reason: UserReason, message: string): Outcome {
-  return { ...FAILED_OUTCOME, reason, message, needsUser: true };
+  return { ...FAILED_OUTCOME, reason, message, needsPerson: true };
 }
 
 /** Writes the status, and emits an event if the reason of the Ready condition has changed. `wall` reads the wall clock. */
@@ -42,7 +42,7 @@ export async function reportOutcome(
   outcome: Outcome,
 ): Promise<void> {
   const { status: previous, metadata } = user;
-  const { status: ready, reason, message, needsUser, certificateEnd } = outcome;
+  const { status: ready, reason, message, needsPerson: needsUser, certificateEnd } = outcome;
   const generation = metadata.generation ?? 1;
   const observations = conditionsFor(reason, message, {
     Ready: ready === "True",

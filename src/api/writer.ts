@@ -11,7 +11,7 @@ const INITIAL_BYTES = 64 * 1024;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** Up to this length a loop is faster than a call into C++. */
 const SHORT_BYTES = 24;
-/** After a call of `gather`, fields of at least this length are kept apart: they are not copied into the buffer. */
+/** After a call of `keepLongFieldsApart`, fields of at least this length are kept apart: they are not copied into the buffer. */
 const APART_BYTES_MIN = 16 * 1024;
 
 /** The bytes of a field that is kept apart. */
@@ -39,7 +39,7 @@ export class Writer {
   #buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   /** The bytes written so far are #buffer[#at, length). */
   #at = INITIAL_BYTES;
-  /** Fields of at least this length are kept apart. Infinite unless `gather` was called. */
+  /** Fields of at least this length are kept apart. Infinite unless `keepLongFieldsApart` was called. */
   #apartBytesMin = Number.POSITIVE_INFINITY;
   /** The fields that are kept apart, in the order in which they were written. `#apartBytes` is their total length. */
   #apartFields: ApartField[] = [];
@@ -62,7 +62,7 @@ export class Writer {
    * Keeps long fields apart until the next `reset`. The writer refers to their bytes instead of copying them, so the caller must
    * not change those bytes. If `isWhole` is false at the end, call `finishParts` instead of `finish`.
    */
-  gather(): void {
+  keepLongFieldsApart(): void {
     this.#apartBytesMin = APART_BYTES_MIN;
   }
 

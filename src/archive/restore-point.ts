@@ -83,7 +83,7 @@ export class RestorePoint {
   }
 
   /** Whether the log has passed the target, so that the restore applies no entry of a later segment. */
-  get isPassed(): boolean {
+  get hasPassedTarget(): boolean {
     return this.#markAfter !== null;
   }
 
@@ -92,16 +92,16 @@ export class RestorePoint {
    * passed the target. If the target time lies in a pause, it takes one more mark, which may show that the pause was not real.
    * That mark is optional: if its segment is damaged or missing, the restore goes ahead without it.
    */
-  get isSettled(): boolean {
-    return this.isPassed && (!this.#isTargetInPause || this.#secondMarkAfter !== null);
+  get hasReadEnough(): boolean {
+    return this.hasPassedTarget && (!this.#isTargetInPause || this.#secondMarkAfter !== null);
   }
 
   /** The last mark that is not after the target; null if there is none. */
-  get before(): Mark | null {
+  get markBefore(): Mark | null {
     return this.#markBefore;
   }
 
-  get after(): Mark | null {
+  get markAfter(): Mark | null {
     return this.#markAfter;
   }
 
@@ -119,7 +119,7 @@ export class RestorePoint {
     const target = this.#target;
     if (target.kind === "time") return this.#shortfallAtTime(target.unixMs);
     if (target.kind === "end") return hasGap ? { kind: "afterEnd" } : null;
-    const isReached = this.isPassed || target.revision <= this.#revisionMax;
+    const isReached = this.hasPassedTarget || target.revision <= this.#revisionMax;
     return isReached ? null : { kind: "afterEnd" };
   }
 

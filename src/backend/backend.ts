@@ -64,7 +64,7 @@ export interface Values {
    * Whether a value file may exist, whatever the setting. If this and `usesValueFiles` are both false, the store is durably in
    * format 1.
    */
-  readonly isUsed: boolean;
+  readonly mayHaveFiles: boolean;
   /** Whether the conversion is complete, so that all stored records match the setting of `usesValueFiles`. */
   readonly isConverted: boolean;
   /**

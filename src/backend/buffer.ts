@@ -347,7 +347,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
 
   async #flush(): Promise<void> {
     const index = this.#committedIndex;
-    this.#flushPolicy.started();
+    this.#flushPolicy.onFlushStarted();
     try {
       await this.#backend.flush();
       this.#durableIndex = index;

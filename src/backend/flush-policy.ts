@@ -35,7 +35,7 @@ export class FlushPolicy {
   }
 
   /** Called when a flush starts. It is not given the time, so the next call of `due` begins the new interval. */
-  started(): void {
+  onFlushStarted(): void {
     this.bytes = 0;
     this.operations = 0;
     this.#hasFlushStarted = true;

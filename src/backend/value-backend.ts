@@ -27,7 +27,7 @@ import { positionOf } from "./values/file-index.ts";
 import { FILE_BYTES, placeOf, type ValueFiles } from "./values/files.ts";
 import { ValueReader } from "./values/reader.ts";
 import { newestRevision, recoverFiles } from "./values/recover.ts";
-import type { Parts } from "./values/rewrite.ts";
+import type { StoreParts } from "./values/rewrite.ts";
 import { isPutKey, summaryOf } from "./values/summary.ts";
 import { type Effort, SEPARATED, Tidier } from "./values/tidy.ts";
 import { verifyValues } from "./values/verify.ts";
@@ -42,7 +42,7 @@ export interface ValueOptions {
 
 export class ValueBackend implements Backend, Values {
   readonly values: Values = this;
-  readonly #parts: Parts;
+  readonly #parts: StoreParts;
   readonly #records: Records;
   readonly #files: ValueFiles;
   readonly #writer: ValueWriter;
@@ -77,7 +77,7 @@ export class ValueBackend implements Backend, Values {
     }
   }
 
-  private constructor(parts: Parts, tidier: Tidier) {
+  private constructor(parts: StoreParts, tidier: Tidier) {
     const { files, records, reader, writer } = parts;
     this.#parts = parts;
     this.#records = records;
@@ -99,7 +99,7 @@ export class ValueBackend implements Backend, Values {
     this.#tidier.isPaused = isPaused;
   }
 
-  get isUsed(): boolean {
+  get mayHaveFiles(): boolean {
     return this.#files.isUsed || this.#tidier.isWorking;
   }
 
@@ -159,10 +159,10 @@ export class ValueBackend implements Backend, Values {
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
-    // The records that are in value files are read from there, and the rest from LevelDB. Unless `isUsed`, no such file exists.
+    // The records that are in value files are read from there, and the rest from LevelDB. Unless `mayHaveFiles`, no such file exists.
     const found = Array.from<Uint8Array | undefined>({ length: keys.count });
     const reads: ValueRead[] = [];
-    for (let at = 0; at < keys.count && this.isUsed; at++) {
+    for (let at = 0; at < keys.count && this.mayHaveFiles; at++) {
       const position = positionOf(keyAt(keys, at));
       const size = this.sizeOf(position.main, position.sub);
       const isInValueFile = size >= 0;
@@ -296,7 +296,7 @@ export class ValueBackend implements Backend, Values {
     // The empty task waits for the tidier's current step.
     await this.#tidying.run(async () => {});
     // Close the files between two commits, never during one.
-    await this.#writer.between(async () => {
+    await this.#writer.betweenCommits(async () => {
       try {
         await this.#records.close();
       } finally {

@@ -8,7 +8,7 @@ import { BucketStore, STORE_LIMITS, type StoreLimits } from "./bucket-store.ts";
 import { slicesOf } from "./parts.ts";
 import type {
   Download,
-  Marks,
+  WriterLabels,
   Page,
   PageQuery,
   Part,
@@ -221,7 +221,7 @@ class AzureDriver implements StoreDriver {
    * Begins an upload. Each part is staged as a block, and `finish` commits the list of blocks. A failed upload needs no cleanup,
    * because Azure deletes uncommitted blocks after a week.
    */
-  upload(key: string, { owner, writeId }: Marks): Upload {
+  upload(key: string, { owner, writeId }: WriterLabels): Upload {
     const blob = this.#client.getBlockBlobClient(key);
     const metadata = { [OWNER]: owner, [WRITE_ID]: writeId };
     const blockIds: string[] = [];

@@ -179,7 +179,7 @@ export const QUORATE = {
 };
 
 /** The flags of the archiver, `quorate archive run`. */
-export const AGENT = {
+export const ARCHIVER = {
   interval: flag.map(
     flag.duration(
       "5s",
@@ -296,7 +296,7 @@ export const EVERY_FLAG = {
   ...ONE_TIME,
   ...SOURCE,
   ...TARGET,
-  ...AGENT,
+  ...ARCHIVER,
   ...WORK,
   ...EXTRACT,
   ...BACKUP,

@@ -12,7 +12,7 @@ import { slicesOf } from "./parts.ts";
 import type {
   Checksum,
   Download,
-  Marks,
+  WriterLabels,
   Page,
   PageQuery,
   Part,
@@ -215,7 +215,7 @@ class GcsDriver implements StoreDriver {
   }
 
   /** Begins an upload. A failed one needs no cleanup, because Google forgets an incomplete upload after a week. */
-  upload(key: string, marks: Marks): Upload {
+  upload(key: string, marks: WriterLabels): Upload {
     const checksum = new this.#sdk.CRC32C();
     let url: string | undefined;
     let partsBegun = 0;
@@ -254,7 +254,7 @@ class GcsDriver implements StoreDriver {
   }
 
   /** Starts a resumable upload, and resolves with its URL. */
-  async #createUpload(name: string, marks: Marks, signal: AbortSignal): Promise<string> {
+  async #createUpload(name: string, marks: WriterLabels, signal: AbortSignal): Promise<string> {
     const metadata = { [OWNER_KEY]: marks.owner, [WRITE_ID_KEY]: marks.writeId };
     const { headers, data } = await this.#send(
       {

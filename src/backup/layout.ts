@@ -4,7 +4,7 @@
  * Returns the folder of a backup: `<path>/<name>-<uid>`. `path` is the folder for all backups, or null for the root of the object
  * store. The backup's uid ensures that no other backup ever uses the same folder.
  */
-export function folderOf(path: string | null, name: string, uid: string): string {
+export function backupFolder(path: string | null, name: string, uid: string): string {
   const parts = (path ?? "").split("/").filter((part) => part !== "");
   return [...parts, `${name}-${uid}`].join("/");
 }

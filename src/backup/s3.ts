@@ -16,7 +16,7 @@ import { slicesOf } from "./parts.ts";
 import { fromS3Error } from "./s3-errors.ts";
 import type {
   Download,
-  Marks,
+  WriterLabels,
   Page,
   PageQuery,
   Part,
@@ -219,7 +219,7 @@ class S3Driver implements StoreDriver {
     return { body: Body, version: ETag, contentLength: ContentLength, contentRange: ContentRange };
   }
 
-  upload(Key: string, { owner, writeId }: Marks): Upload {
+  upload(Key: string, { owner, writeId }: WriterLabels): Upload {
     const { bucket: Bucket, objects } = this.#settings;
     const Metadata = { [OWNER_METADATA]: owner, [WRITE_ID_METADATA]: writeId };
     const target: Target = { Bucket, Key, Metadata, ...headersOf(objects) };

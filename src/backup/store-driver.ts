@@ -16,14 +16,14 @@ export interface StoreDriver {
   /** Asks for the bytes from `offset` on. */
   read(key: string, offset: number, signal: AbortSignal): Promise<Download>;
   /** Prepares an upload, without sending a request yet. */
-  upload(key: string, marks: Marks): Upload;
+  upload(key: string, marks: WriterLabels): Upload;
   /** Resolves also if there is no such object. */
   delete(key: string, signal: AbortSignal): Promise<void>;
   close?(): void;
 }
 
 /** Labels in the metadata of an object that tell which backup, and which call of `BucketStore.put`, wrote it. */
-export interface Marks {
+export interface WriterLabels {
   /** The UID of the backup. */
   readonly owner: string;
   /** Random for each `put`. If the last response is lost, `put` recognizes its own object by this ID. */

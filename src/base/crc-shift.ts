@@ -8,24 +8,24 @@
 const POWERS = 24;
 const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
 /** The number of entries in the table for one power of two: 256 for each of the four bytes of a CRC. */
-export const TABLE: number = 4 * 256;
+export const ENTRIES_PER_TABLE: number = 4 * 256;
 
 /**
  * Builds the tables for `shift`. The entry at `power * TABLE + position * 256 + byte` is the result of shifting by 2^power bytes
  * a CRC that has `byte` at `position` and zeros elsewhere.
  */
 export function buildShiftTables(polynomial: number): Int32Array {
-  const built = new Int32Array(POWERS * TABLE);
+  const built = new Int32Array(POWERS * ENTRIES_PER_TABLE);
   // The first table shifts by one byte, and is computed bit by bit.
-  for (let at = 0; at < TABLE; at++) {
+  for (let at = 0; at < ENTRIES_PER_TABLE; at++) {
     let crc = (at & 0xff) << (8 * (at >> 8));
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
     built[at] = crc;
   }
   // Shifting twice by the previous power of two gives the next power.
-  for (let at = TABLE; at < built.length; at++) {
-    const previousTable = at - (at % TABLE) - TABLE;
-    built[at] = shiftOnce(built, previousTable, built[at - TABLE] as number);
+  for (let at = ENTRIES_PER_TABLE; at < built.length; at++) {
+    const previousTable = at - (at % ENTRIES_PER_TABLE) - ENTRIES_PER_TABLE;
+    built[at] = shiftOnce(built, previousTable, built[at - ENTRIES_PER_TABLE] as number);
   }
   return built;
 }
@@ -46,7 +46,7 @@ export function shift(tables: Int32Array, crc: number, bytes: number): number {
     return shift(tables, shift(tables, crc, SHIFT_BYTES_MAX), bytes - SHIFT_BYTES_MAX);
   }
   let result = crc;
-  for (let rest = bytes, table = 0; rest > 0; rest >>>= 1, table += TABLE) {
+  for (let rest = bytes, table = 0; rest > 0; rest >>>= 1, table += ENTRIES_PER_TABLE) {
     if ((rest & 1) === 1) result = shiftOnce(tables, table, result);
   }
   return result;

@@ -12,7 +12,7 @@ export function nearest(word: string, candidates: Iterable<string>): string {
 }
 
 /** Returns the name that `word` is probably a typo of, or null if no name is close. */
-export function misspelled(word: string, names: readonly string[]): string | null {
+export function suggestName(word: string, names: readonly string[]): string | null {
   const sortLetters = (text: string): string => text.split("").toSorted().join("");
   // A name with the same letters in another order is a match, whatever its edit distance.
   const anagram = names.find((name) => sortLetters(name) === sortLetters(word));

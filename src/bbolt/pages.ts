@@ -153,7 +153,7 @@ export function freePages({ id, count }: PageHeader, page: Buffer): number[] {
 }
 
 /** The kinds of pages that make up a bucket's B+tree. */
-export const NODE_FLAGS: number = PageFlags.branch | PageFlags.leaf;
+export const TREE_PAGE_FLAGS: number = PageFlags.branch | PageFlags.leaf;
 
 function checkRoom(id: number, count: number, page: Buffer): void {
   if (PAGE_HEAD_BYTES + count * ELEMENT_BYTES > page.length) {

@@ -19,7 +19,7 @@ import {
   freePages,
   type LeafElement,
   leafElements,
-  NODE_FLAGS,
+  TREE_PAGE_FLAGS,
   PageReader,
 } from "./pages.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -153,7 +153,7 @@ export class BoltScan {
   async *#walk(root: number): AsyncGenerator<readonly LeafElement[]> {
     const stack: Visit[] = [{ page: root, from: null, end: null, depth: 0 }];
     for (let visit = stack.pop(); visit !== undefined; visit = stack.pop()) {
-      const { head, page: bytes } = await this.#reader.read(visit.page, NODE_FLAGS);
+      const { head, page: bytes } = await this.#reader.read(visit.page, TREE_PAGE_FLAGS);
       this.#markReached(visit.page, head.overflow);
       if (head.flags === PageFlags.leaf) {
         const elements = leafElements(head, bytes);

@@ -63,7 +63,7 @@ export class PingPolicy {
   }
 
   /** Called when HEADERS or DATA are sent. */
-  excuse(): void {
+  onHeadersOrDataSent(): void {
     this.#hasSentSincePing = true;
   }
 

@@ -1,6 +1,6 @@
 /**
  * One gRPC call on one HTTP/2 stream. Services see it as `UnaryCall` or `StreamCall`, and `service.ts` documents those methods.
- * The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`, `onOversize` and `onHold`.
+ * The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`, `onOversize` and `onMessageMemoryChange`.
  *
  * Every call ends in `#close`, after a reply, after a status (`#finish`), or because it was cut short (`#abort`). A unary call is
  * "abandoned" if it was cut short while its handler was running, and the method has no `onCancel` to stop the handler. The
@@ -172,7 +172,7 @@ export class Call
       return;
     }
     this.#close(Status.ok);
-    this.#stream.writeWhole(parts);
+    this.#stream.writeUnaryParts(parts);
   }
 
   replyParts(size: number, source: ReplySource): void {
@@ -358,7 +358,7 @@ export class Call
   }
 
   /** Counts `bytes` more memory for the request, or fewer if negative. If that is too much, fails the call and returns false. */
-  onHold(bytes: number): boolean {
+  onMessageMemoryChange(bytes: number): boolean {
     if (this.#host.hold(this.#stream, bytes)) return true;
     this.#finish(Status.resourceExhausted, TOO_MANY_UNFINISHED);
     return false;
@@ -380,7 +380,7 @@ export class Call
       this.#runHandler(message);
     } else if (this.#keptRequest !== null) {
       this.#finish(Status.internal, "grpc: more than one message in a unary request");
-    } else if (this.onHold(message.length)) {
+    } else if (this.onMessageMemoryChange(message.length)) {
       this.#keptRequest = Buffer.from(message);
     }
   }

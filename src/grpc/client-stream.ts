@@ -322,7 +322,7 @@ export class ClientStream
   }
 
   /** Always grants memory for an unfinished header block: there is only one stream, and `HeaderBlockReader` limits its size. */
-  onBlockKept(): boolean {
+  onHeaderMemoryChange(): boolean {
     return true;
   }
 
@@ -379,7 +379,7 @@ export class ClientStream
   }
 
   /** Always grants memory for an unfinished message: there is only one stream, and `MessageReader` limits its size. */
-  onHold(): boolean {
+  onMessageMemoryChange(): boolean {
     return true;
   }
 

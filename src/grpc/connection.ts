@@ -1,7 +1,7 @@
 /**
  * The server's side of one HTTP/2 connection: handles its frames, and ends it with a GOAWAY if the client violates the protocol.
  * Its streams are in `stream-table.ts`, its sending side in `connection-writer.ts`. Frames are written into the writer's
- * `output`, and `touch` schedules the flush.
+ * `output`, and `scheduleFlush` schedules the flush.
  *
  * A connection goes through these states, and can skip any but the first and the last:
  * - Open.
@@ -104,11 +104,11 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     socket.on("data", (chunk: Buffer) => this.receive(chunk));
     socket.on("close", () => this.#onSocketClosed());
     writeGreeting(this.#writer.output, limits);
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   /** Whether the connection has reached its limit of open streams. */
-  get hasAllStreams(): boolean {
+  get isAtStreamLimit(): boolean {
     return this.#streams.isFull;
   }
 
@@ -123,7 +123,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
 
   /** Returns the traffic since this method was last called, or null if there was none. */
   takeTraffic(): ConnectionTraffic | null {
-    const calls = this.#streams.opened - this.#reportedCalls;
+    const calls = this.#streams.openedCount - this.#reportedCalls;
     const bytes = this.#receivedBytes + this.#writer.sentBytes - this.#reportedBytes;
     if (bytes === 0) return null;
     this.#reportedCalls += calls;
@@ -154,8 +154,8 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   }
 
   #hasSentFinalGoaway(): boolean {
-    // `acceptedMax`, the highest stream id that is accepted, is lowered only with the final GOAWAY.
-    return this.#streams.acceptedMax !== STREAM_ID_MAX;
+    // `acceptedStreamIdMax`, the highest stream id that is accepted, is lowered only with the final GOAWAY.
+    return this.#streams.acceptedStreamIdMax !== STREAM_ID_MAX;
   }
 
   /** Whether a header block has begun, and still lacks its last CONTINUATION frame. */
@@ -242,7 +242,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #sendPing(payload: Buffer): void {
     const ack = false;
     writePing(this.#writer.output, ack, payload, 0);
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   onFrame(
@@ -408,7 +408,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#writer.frameBytesMax = this.#settings.frameBytesMax;
     this.#streams.shiftWindows(windowChange);
     writeSettingsAck(this.#writer.output);
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   /** Priorities are ignored, but an invalid frame resets its stream: it must have 5 bytes, and not name that stream as parent. */
@@ -428,9 +428,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   /** Sends the final GOAWAY, unless it was sent already, and ignores new streams from now on. */
   #ignoreNewStreams(): void {
     if (this.#hasSentFinalGoaway() || this.#endedAtMs !== null) return;
-    this.#streams.acceptedMax = this.#streams.lastStreamId;
+    this.#streams.acceptedStreamIdMax = this.#streams.lastStreamId;
     writeGoaway(this.#writer.output, this.#streams.lastStreamId, ErrorCode.noError, "");
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
     if (this.#streams.size === 0) this.#end();
   }
 

@@ -131,7 +131,7 @@ export class Engine {
     if (this.#immediate !== null) clearImmediate(this.#immediate);
     this.#immediate = null;
     // Lets waiting large requests proceed first, so that their WINDOW_UPDATE frames are part of this flush.
-    this.intake.settle();
+    this.intake.admitWaiting();
     for (let round = 0; round < FLUSH_ROUNDS_MAX; round++) {
       if (this.#turnEndListeners.length > 0) this.#callTurnEndListeners();
       const dirty = this.#dirty;

@@ -26,7 +26,7 @@ export class PlainSocket extends Socket {
   }
 
   /** Like `writeNow`, for several pieces. */
-  writeAllNow(pieces: readonly Uint8Array[]): number {
+  writePiecesNow(pieces: readonly Uint8Array[]): number {
     if (!this.#canWriteDirectly) return 0;
     try {
       return writevSync(this.#descriptor, pieces);

@@ -129,7 +129,7 @@ export class GrpcServer {
 
   /** Finds the oldest connection that has reached its limit of open streams. Its client holds back further calls. */
   fullConnection(): { readonly remoteAddress: string; readonly streams: number } | null {
-    for (const { hasAllStreams, remoteAddress } of this.#connections)
+    for (const { isAtStreamLimit: hasAllStreams, remoteAddress } of this.#connections)
       if (hasAllStreams) return { remoteAddress, streams: streamsMaxOf(this.#engine.limits) };
     return null;
   }

@@ -29,7 +29,7 @@ import type { ConnectionWriter } from "./send/connection-writer.ts";
 import {
   buildHead,
   hasFaultyTrailers,
-  isGrpcList,
+  isGrpcHeaderList,
   repeatsHead,
   type RequestHead,
 } from "./receive/request-head.ts";
@@ -65,11 +65,11 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
    * `STREAM_ID_MAX` until the server sends the final GOAWAY of a drain, and then the stream id in that GOAWAY. Streams with a
    * higher id are ignored.
    */
-  acceptedMax: number = STREAM_ID_MAX;
+  acceptedStreamIdMax: number = STREAM_ID_MAX;
   /** The highest stream id that the client has used. */
   lastStreamId = 0;
   /** Number of streams that were opened so far. */
-  opened = 0;
+  openedCount = 0;
   /**
    * The newest head of the method that this connection has recently called most often, as found by Boyer and Moore's majority
    * vote. Traffic reports use it to describe the client.
@@ -157,13 +157,13 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   hold(stream: Stream, bytes: number): boolean {
     // A stream's end returns all its memory. Memory that its consumer returns afterward must not be counted twice.
     const change = Math.max(bytes, -stream.heldBytes);
-    if (!this.onBlockKept(change)) return false;
+    if (!this.onHeaderMemoryChange(change)) return false;
     stream.heldBytes += change;
     return true;
   }
 
   /** Like `hold`, for bytes that belong to no stream yet, such as those of an unfinished header block. */
-  onBlockKept(bytes: number): boolean {
+  onHeaderMemoryChange(bytes: number): boolean {
     const { counters } = this.engine;
     const fits =
       this.#heldBytes + bytes <= ASSEMBLY_BYTES_MAX &&
@@ -187,7 +187,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   onFinished(stream: Stream, reset: ErrorCode | null): void {
     if (reset !== null) {
       writeReset(this.#writer.output, stream.id, reset);
-      this.#writer.touch();
+      this.#writer.scheduleFlush();
     }
     this.#forget(stream, reset !== null);
   }
@@ -228,7 +228,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   #onRequest(streamId: number, endStream: boolean): void {
     this.lastStreamId = streamId;
-    if (streamId > this.acceptedMax) return;
+    if (streamId > this.acceptedStreamIdMax) return;
     const decoder = this.#decoder;
     const limitError = this.#findLimitError();
     if (limitError !== null) {
@@ -238,7 +238,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     const stream = new Stream(this.#writer, streamId, this.initialWindowBytes, endStream);
     const { names, values, count } = decoder;
     if (decoder.listBytes > this.engine.limits.headerListBytesMax) {
-      this.#rejectLargeHeaders(stream, isGrpcList(names, values, count));
+      this.#rejectLargeHeaders(stream, isGrpcHeaderList(names, values, count));
       return;
     }
     // A request that repeats the previous headers shares their head, so only a new head counts as held bytes.
@@ -329,7 +329,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#streams.set(stream.id, stream);
     this.engine.counters.streams++;
     this.engine.counters.streamsOpened++;
-    this.opened++;
+    this.openedCount++;
   }
 
   onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
@@ -371,7 +371,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     if (data.end > data.from) consumer.onData(data.bytes, data.from, data.end);
     if (stream.gone) return;
     if (data.last) consumer.onRemoteEnd();
-    else this.intake.onTaken(stream);
+    else this.intake.onDataHandled(stream);
   }
 
   /** Ends the client's half of the stream, after its trailers. */
@@ -388,10 +388,13 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   /** Handles DATA for a stream that is not open. It is no error if the server has ignored or reset that stream. */
   #onLateData(streamId: number): void {
     if (streamId === 0 || streamId > this.lastStreamId) {
-      if (streamId > this.acceptedMax) return;
+      if (streamId > this.acceptedStreamIdMax) return;
       throw new ConnectionError(ErrorCode.protocolError, "DATA on a stream that is not open");
     }
-    if (streamId > this.acceptedMax || this.#closedStreams.find(streamId) === Closing.resetByUs)
+    if (
+      streamId > this.acceptedStreamIdMax ||
+      this.#closedStreams.find(streamId) === Closing.resetByUs
+    )
       return;
     this.rejectStream(streamId, ErrorCode.streamClosed);
   }
@@ -422,7 +425,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     writeReset(this.#writer.output, streamId, code);
     const resetByUs = true;
     this.#closedStreams.add(streamId, resetByUs);
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   /** Ends a stream that the client reset, or whose connection is lost. */

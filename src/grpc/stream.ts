@@ -131,12 +131,12 @@ export class Stream {
   }
 
   /** Whether the `ReplySource` of a large reply has parts left to produce. */
-  get isInParts(): boolean {
+  get hasPartsToProduce(): boolean {
     return this.#source !== null;
   }
 
   /** Whether something is left to write. */
-  get isWaiting(): boolean {
+  get hasMoreToWrite(): boolean {
     return this.#queue !== null || this.#source !== null || this.#ending !== null;
   }
 
@@ -206,7 +206,7 @@ export class Stream {
   }
 
   /** Writes one message in parts that must not change afterwards, and ends the stream with OK. */
-  writeWhole(parts: readonly Uint8Array[]): void {
+  writeUnaryParts(parts: readonly Uint8Array[]): void {
     this.writeMessageParts(parts);
     this.finish(TRAILERS_OK_BLOCK);
   }

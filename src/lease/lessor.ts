@@ -164,7 +164,7 @@ export class Lessor {
   readonly #checkpoints = new ExpiryHeap<Lease>();
   /** Leases whose revoke is proposed, at most `REVOKES_IN_FLIGHT`. */
   readonly #revoking = new Map<bigint, PendingRevoke>();
-  /** When the current scan began. The initial value makes the first call of `expired` begin a scan. */
+  /** When the current scan began. The initial value makes the first call of `takeDueRevokes` begin a scan. */
   #scanStartMs = Number.NEGATIVE_INFINITY;
   /** Number of leases that have expired in the current scan. */
   #expiredInScan = 0;
@@ -386,7 +386,7 @@ export class Lessor {
    * Returns the expired leases whose revoke must be proposed now: at most 500 in half a second, and 16 in flight. Each is
    * returned again after 3 s if it still exists. Call this again after a revoke was applied, or after `revokeFailed`.
    */
-  expired(nowMs: number): readonly bigint[] {
+  takeDueRevokes(nowMs: number): readonly bigint[] {
     if (!this.#primary) return [];
     if (nowMs - this.#scanStartMs >= SCAN_INTERVAL_MS) {
       this.#scanStartMs = nowMs;

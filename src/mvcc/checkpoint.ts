@@ -24,7 +24,7 @@ import { varintSize, writeVarint } from "../base/varint.ts";
 import type { Core } from "./core.ts";
 import { type Generation, SUB_MAX } from "./key-index.ts";
 import { SLICE_MS } from "./scheduler.ts";
-import { onlyPut } from "./leaf-slot.ts";
+import { generationOfOnlyPut } from "./leaf-slot.ts";
 import { type Leaf, OPEN_END } from "./tree-node.ts";
 
 export const CHECKPOINT_FORMAT = 1;
@@ -129,11 +129,13 @@ class BlockWriter {
   add(leaf: Leaf, slot: number): void {
     const key = leaf.keyAt(slot);
     const newestRevision = leaf.mains[slot] as number;
-    const isCreatingPut = leaf.createAt(slot) === newestRevision && leaf.versionAt(slot) === 1;
+    const isCreatingPut =
+      leaf.createRevisionAt(slot) === newestRevision && leaf.versionAt(slot) === 1;
     // The index has no history for a key whose only revision is a put. If that put created the key, the form with 0 generations
     // is enough. If a compaction has removed earlier puts, the create revision and the version must be stored too, so the key
     // gets a generation.
-    const history = leaf.historyAt(slot) ?? (isCreatingPut ? null : onlyPut(leaf, slot));
+    const history =
+      leaf.historyAt(slot) ?? (isCreatingPut ? null : generationOfOnlyPut(leaf, slot));
     if (history !== null) this.#addWithHistory(key, history, newestRevision);
     else if (newestRevision <= this.#checkpointRevision)
       this.#addCreated(key, newestRevision, leaf.subs[slot] as number);

@@ -29,11 +29,11 @@ export class FiledRows {
 
   /** Whether a compaction waits for these rows, because it would remove revisions that the pin protects. */
   get delaysCompaction(): boolean {
-    return this.#pin.floor < this.#core.compactRevision;
+    return this.#pin.oldestNeededRevision < this.#core.compactRevision;
   }
 
   /** Whether the store was closed, for example because a snapshot has replaced it. The remaining rows cannot be read then. */
-  get isLost(): boolean {
+  get isStoreClosed(): boolean {
     return this.#core.closed;
   }
 

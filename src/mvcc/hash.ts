@@ -42,7 +42,7 @@ const BYTES_MAX = 256 * 1024;
 const KEYS_PER_SLICE = 8_192;
 
 /** Whether the hash includes a record at or below the compact revision. */
-export type Keeps = (payload: Uint8Array, main: number, sub: number) => boolean;
+export type CompactedRecordFilter = (payload: Uint8Array, main: number, sub: number) => boolean;
 
 /** The CRC-32C and the size of what one or more consecutive records add to a hash. */
 export interface HashPart {
@@ -79,10 +79,10 @@ export class HistoryHasher {
   readonly #compactRevision: number;
   readonly #revision: number;
   /** Tells `add` which records at or below the compact revision are kept. Null means all of them. */
-  readonly #keeps: Keeps | null;
+  readonly #keeps: CompactedRecordFilter | null;
   #crc = crc32c(Buffer.from("key", "latin1"));
 
-  constructor(compactRevision: number, revision: number, keeps: Keeps | null) {
+  constructor(compactRevision: number, revision: number, keeps: CompactedRecordFilter | null) {
     this.#compactRevision = compactRevision;
     this.#revision = revision;
     this.#keeps = keeps;
@@ -231,19 +231,22 @@ export async function keptBelow(
   core: Pick<Core, "index" | "scheduler">,
   compactRevision: number,
   revision: number,
-): Promise<Keeps> {
+): Promise<CompactedRecordFilter> {
   const isAnyKeyLive = await anySlot(core, (leaf, slot) => leaf.isLiveAt(slot, revision));
   return isAnyKeyLive ? keepsLiveVersions(core, revision) : keepsUncompacted(core, compactRevision);
 }
 
-function keepsLiveVersions(core: Pick<Core, "index">, revision: number): Keeps {
+function keepsLiveVersions(core: Pick<Core, "index">, revision: number): CompactedRecordFilter {
   return (payload, main, sub) => {
     const live = core.index.at(keyOf(payload), revision, SUB_MAX);
     return live !== null && live.main === main && live.sub === sub;
   };
 }
 
-function keepsUncompacted(core: Pick<Core, "index">, compactRevision: number): Keeps {
+function keepsUncompacted(
+  core: Pick<Core, "index">,
+  compactRevision: number,
+): CompactedRecordFilter {
   return (payload, main, sub) => core.index.isRetained(keyOf(payload), compactRevision, main, sub);
 }
 

@@ -9,7 +9,7 @@ import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { anySlot } from "./hash.ts";
 import { type Generation, retainedAt, SUB_MAX, versionAt } from "./key-index.ts";
-import { onlyPut } from "./leaf-slot.ts";
+import { generationOfOnlyPut } from "./leaf-slot.ts";
 import type { Version } from "./version.ts";
 
 export interface PastChange {
@@ -31,7 +31,7 @@ export function pastChanges(core: Core, key: Key, before: number, count: number)
   //   `compactRevision`. To recognize that change, the walk never starts below `compactRevision`, even if `before` is lower.
   const startMain = Math.max(Math.min(before - 1, revision), compactRevision);
   index.visit(key, successor(key), (leaf, slot) => {
-    const history = leaf.historyAt(slot) ?? onlyPut(leaf, slot);
+    const history = leaf.historyAt(slot) ?? generationOfOnlyPut(leaf, slot);
     for (const change of changesUpTo(key, history, startMain)) {
       // A deletion below `compactRevision` is removed even if it is the newest change there.
       const isRetained = change.version !== null || change.main >= compactRevision;

@@ -230,7 +230,7 @@ function noteSize(
   bytes: number,
 ): void {
   if (generation === null) {
-    index.sizeRead(key, main, sub, bytes);
+    index.noteSizeOfReadRecord(key, main, sub, bytes);
     return;
   }
   // A generation accepts only the size of its newest revision that has none yet.

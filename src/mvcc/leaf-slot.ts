@@ -13,7 +13,7 @@ import { Version } from "./version.ts";
 /** The current version of the key, with its record if that is cached; null if the key is deleted. */
 export function newestAt(leaf: Leaf, slot: number, key: Key): Version | null {
   if (!leaf.isLive(slot)) return null;
-  const create = leaf.createAt(slot);
+  const create = leaf.createRevisionAt(slot);
   const main = leaf.mains[slot] as number;
   const sub = leaf.subs[slot] as number;
   return new Version(key, create, main, sub, leaf.versionAt(slot), leaf.cachedAt(slot));
@@ -30,7 +30,7 @@ export function slotVersionAt(leaf: Leaf, slot: number, main: number, sub: numbe
 }
 
 /** The number of retained revisions of the key. */
-export function revisionsAt(leaf: Leaf, slot: number): number {
+export function countRevisionsAt(leaf: Leaf, slot: number): number {
   let count = 0;
   for (let generation = leaf.historyAt(slot); generation !== null; generation = generation.older) {
     count += generation.mains.length;
@@ -40,8 +40,8 @@ export function revisionsAt(leaf: Leaf, slot: number): number {
 }
 
 /** Creates a generation for a key whose only revision is a put, and which therefore has no history yet. */
-export function onlyPut(leaf: Leaf, slot: number): Generation {
-  const generation = new Generation(leaf.createAt(slot), leaf.versionAt(slot), null);
+export function generationOfOnlyPut(leaf: Leaf, slot: number): Generation {
+  const generation = new Generation(leaf.createRevisionAt(slot), leaf.versionAt(slot), null);
   generation.append(leaf.mains[slot] as number, leaf.subs[slot] as number);
   // A size of 0 means that the size of the record is not known.
   if (leaf.sizes[slot] !== 0) generation.addSize(leaf.sizes[slot] as number);
@@ -64,7 +64,7 @@ export function compactLeaf(
     if (history === null) continue;
     const remaining = compactGenerations(history, main);
     if (remaining === null) vanished.push(leaf.keyAt(slot));
-    else if (hasOnlyPut(remaining)) leaf.setOnly(slot, remaining.create, remaining.version);
+    else if (hasOnlyPut(remaining)) leaf.setOnlyPut(slot, remaining.create, remaining.version);
   }
   leaf.dropEmptyHistories();
 }

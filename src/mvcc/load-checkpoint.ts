@@ -64,7 +64,7 @@ export async function loadCheckpoint(
     (recordKey, value) => builder.add(recordKey, value),
     firstNewerRecord,
   );
-  builder.index(); // The builder adds records to the index in batches. This adds the last batch.
+  builder.flush(); // The builder adds records to the index in batches. This adds the last batch.
   // A compaction has finished since the checkpoint was written. Repeat it on the index, whose copy still has those revisions.
   if (progress.finished > header.compactRevision) {
     // As a start, `OPEN_END` is the lowest key.

@@ -32,7 +32,7 @@ export class Pin implements Position {
   }
 
   /** The oldest main revision whose final state this pin needs. */
-  get floor(): number {
+  get oldestNeededRevision(): number {
     // For example, a reader at (7, 0) does not see the later changes of revision 7. It still needs the versions that those
     // changes replace, which belong to the final state of revision 6.
     return this.sub === SUB_MAX ? this.main : this.main - 1;
@@ -98,7 +98,8 @@ export class Pins {
   }
 
   #hasPinBelow(main: number): boolean {
-    for (let pin = this.#newest; pin !== null; pin = pin.next) if (pin.floor < main) return true;
+    for (let pin = this.#newest; pin !== null; pin = pin.next)
+      if (pin.oldestNeededRevision < main) return true;
     return false;
   }
 }

@@ -95,12 +95,12 @@ export function isGet(query: RangeQuery): boolean {
 }
 
 /** Whether the index alone has the result, so that no record is read. The rows then contain no lease, as in etcd. */
-export function isIndexed(query: RangeQuery): boolean {
+export function isAnsweredByIndex(query: RangeQuery): boolean {
   return query.keysOnly && query.sortTarget !== "value";
 }
 
 /** Whether the result has another order than ascending keys. */
-export function isSorted(query: RangeQuery): boolean {
+export function needsSorting(query: RangeQuery): boolean {
   return query.sortTarget === "key" ? query.sortOrder === "descend" : true;
 }
 
@@ -243,7 +243,7 @@ export class RangeWalk {
     if (main < this.#main || (main === this.#main && sub <= this.#sub)) {
       // The newest revision is visible, which needs no `Version` object.
       if (!leaf.isLive(slot)) return;
-      const create = leaf.createAt(slot);
+      const create = leaf.createRevisionAt(slot);
       const isSelected = this.#countKey(leaf, slot, main, create);
       if (!isSelected) return;
       this.#target.select(leaf, slot, main, sub, create, leaf.versionAt(slot), leaf.cachedAt(slot));

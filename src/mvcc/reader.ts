@@ -11,7 +11,7 @@ import { SUB_MAX } from "./key-index.ts";
 import type { Position } from "./pins.ts";
 import {
   isGet,
-  isSorted,
+  needsSorting,
   type RangeOutcome,
   type RangeQuery,
   type RangeRows,
@@ -130,7 +130,7 @@ export class Reader {
     if (version === null) return resultOfGet([], core.revision);
     const { main, sub } = version;
     // The record is at hand if the index has cached it, if it is not committed to LevelDB yet, or if the page cache has it.
-    const record = version.record ?? core.storedRecords.now(main, sub, scratch);
+    const record = version.record ?? core.storedRecords.loadIfCached(main, sub, scratch);
     return record === undefined
       ? this.#getFromDisk(version, position)
       : resultOfGet([record], core.revision);
@@ -144,7 +144,7 @@ export class Reader {
       const records = await core.storedRecords.load([main], [sub]);
       // A record in a value file is not cached here, because the kernel's page cache already has it.
       const isInValueFile = core.backend.values.sizeOf(main, sub) >= 0;
-      if (!isInValueFile) core.index.cacheRead(key, main, sub, records[0] as Uint8Array);
+      if (!isInValueFile) core.index.cacheReadRecord(key, main, sub, records[0] as Uint8Array);
       return resultOfGet(records, revision);
     } finally {
       pin.release();
@@ -162,7 +162,7 @@ export class Reader {
     const collector = new RowCollector(core, query, position, rows);
     // The walk finds keys in ascending order. If the query asks for another order, the rows go into a `Selection`, which sorts
     // them. Otherwise they go straight to the collector, which gets their records.
-    const selection = isSorted(query) ? new Selection() : null;
+    const selection = needsSorting(query) ? new Selection() : null;
     const walk = new RangeWalk(core, query, position, selection ?? collector, wantsCount);
     const hasWalkEnded = walk.step(STEP_SLOTS);
     // To sort by value, the records must be loaded first.
@@ -212,7 +212,7 @@ export class Reader {
     try {
       const summary = await listing;
       const records: Uint8Array[] = [];
-      for (let until = scheduler.now() + SLICE_MS; !rows.isTaken;) {
+      for (let until = scheduler.now() + SLICE_MS; !rows.areAllTaken;) {
         moveRecords(await rows.take(), records);
         if (scheduler.now() < until) continue;
         await scheduler.turn();

@@ -38,7 +38,7 @@ export async function rebuildIndex(
 ): Promise<Rebuilt> {
   const builder = new IndexBuilder(index);
   await backend.scan(Bucket.keys, (recordKey, value) => builder.add(recordKey, value));
-  builder.index(); // Adds the records that it has only collected so far.
+  builder.flush(); // Adds the records that it has only collected so far.
   if (!builder.totals.equals(expected)) {
     throw new QuorateError(
       "corruption",
@@ -98,14 +98,14 @@ export class IndexBuilder {
     const lease = tombstone ? 0n : reader.lease(record);
     if (lease !== 0n) this.leases.set(key, lease);
     else if (this.leases.size > 0) this.leases.delete(key);
-    if (at === CHUNK_RECORDS - 1) this.index();
+    if (at === CHUNK_RECORDS - 1) this.flush();
   }
 
   /**
    * Adds the collected records to the index in key order, which needs only one descent for each leaf. The records of one key
    * stay in the order of revisions.
    */
-  index(): void {
+  flush(): void {
     const keys = this.#keys;
     this.#keys = [];
     for (const at of indexesInKeyOrder(keys)) {
@@ -119,7 +119,7 @@ export class IndexBuilder {
         const recordKey = toRecordKey(Bucket.keys, toRevisionKey(main as Revision, sub, true));
         throw corruption(recordKey, "it deletes a key that does not exist");
       }
-      this.#index.sizeLast(this.#sizes[at] as number);
+      this.#index.noteSizeOfLastChange(this.#sizes[at] as number);
     }
   }
 }

@@ -62,7 +62,7 @@ export function headSize(keySize: number, create: number, mod: number, version: 
 /**
  * Writes a record's head at the offset `at`, except for the bytes of the key. Returns the offset to which the caller copies them.
  */
-export function writeHeadAround(
+export function writeHeadExceptKey(
   bytes: Uint8Array,
   at: number,
   keySize: number,

@@ -8,8 +8,8 @@ import type { Core } from "./core.ts";
 import { FiledRows } from "./filed-rows.ts";
 import { MissingRows } from "./missing-rows.ts";
 import type { Position } from "./pins.ts";
-import { isIndexed, type RangeQuery, type RowTarget, STEP_SLOTS } from "./range.ts";
-import { encodeRecord, headSize, withoutValue, writeHeadAround } from "./record.ts";
+import { isAnsweredByIndex, type RangeQuery, type RowTarget, STEP_SLOTS } from "./range.ts";
+import { encodeRecord, headSize, withoutValue, writeHeadExceptKey } from "./record.ts";
 import { PART_BYTES, type RowFields, TAG_KVS } from "./row-fields.ts";
 import type { SelectedRow } from "./sort-rows.ts";
 import type { StoredFields } from "./stored-records.ts";
@@ -42,7 +42,7 @@ export class RowCollector implements RowTarget {
     this.#core = core;
     this.#position = position;
     this.#rows = rows;
-    this.#isBuiltFromIndex = isIndexed(query);
+    this.#isBuiltFromIndex = isAnsweredByIndex(query);
     this.#keysOnly = query.keysOnly;
   }
 
@@ -52,7 +52,7 @@ export class RowCollector implements RowTarget {
   }
 
   /**
-   * Adds the key in a slot of the index as the next row. `rows.extend` appends an empty row and returns its number. `rows.place`
+   * Adds the key in a slot of the index as the next row. `rows.addRow` appends an empty row and returns its number. `rows.place`
    * reserves that row's bytes in the buffer `rows.open`, and returns their offset.
    */
   select(
@@ -67,11 +67,11 @@ export class RowCollector implements RowTarget {
     const rows = this.#rows;
     if (this.#isBuiltFromIndex) {
       const keySize = leaf.keys.sizeAt(slot);
-      const at = rows.place(rows.extend(), headSize(keySize, create, main, version));
-      const keyAt = writeHeadAround(rows.open, at, keySize, create, main, version);
+      const at = rows.place(rows.addRow(), headSize(keySize, create, main, version));
+      const keyAt = writeHeadExceptKey(rows.open, at, keySize, create, main, version);
       leaf.keys.copyTo(slot, rows.open, keyAt);
     } else if (cached !== null) {
-      const at = rows.place(rows.extend(), cached.size);
+      const at = rows.place(rows.addRow(), cached.size);
       cached.copyTo(rows.open, at);
     } else {
       const isMissing = !this.#addUncached(main, sub);
@@ -84,9 +84,9 @@ export class RowCollector implements RowTarget {
   add({ key, main, sub, create, version, record }: SelectedRow): void {
     const rows = this.#rows;
     if (this.#isBuiltFromIndex) {
-      rows.copy(rows.extend(), encodeRecord({ key, create, mod: main, version, lease: 0n }, EMPTY));
+      rows.copy(rows.addRow(), encodeRecord({ key, create, mod: main, version, lease: 0n }, EMPTY));
     } else if (record !== null) {
-      rows.copy(rows.extend(), this.#keysOnly ? withoutValue(record) : record);
+      rows.copy(rows.addRow(), this.#keysOnly ? withoutValue(record) : record);
     } else {
       const isMissing = !this.#addUncached(main, sub);
       if (isMissing && this.#missingKeys.length < CACHE_ROWS_MAX) this.#missingKeys.push(key);
@@ -126,7 +126,7 @@ export class RowCollector implements RowTarget {
     const records = await this.#loadEach(missing, allPlaces);
     for (const [at, key] of this.#missingKeys.entries()) {
       const [main, sub] = [missing.mains[at] as number, missing.subs[at] as number];
-      this.#core.index.cacheRead(key, main, sub, records[at] as Uint8Array);
+      this.#core.index.cacheReadRecord(key, main, sub, records[at] as Uint8Array);
     }
   }
 
@@ -138,10 +138,10 @@ export class RowCollector implements RowTarget {
     const size = core.backend.values.sizeOf(main, sub);
     if (size >= 0) {
       (rows.filed ??= new FiledRows(core, this.#position)).push(main, sub);
-      rows.extendFiled(size);
+      rows.addFiledRow(size);
       return true;
     }
-    const row = rows.extend();
+    const row = rows.addRow();
     // A pending record is one that is still in memory, because it has not been written to the backend yet.
     const pending = main < core.pending.firstMain ? undefined : core.pending.record(main, sub);
     if (pending !== undefined) rows.copy(row, pending);
@@ -170,7 +170,7 @@ export class RowCollector implements RowTarget {
       // The backend leaves out the records that it cannot return as ready-made fields. Those are loaded separately.
       const leftOut: number[] = [];
       for (let at = from; at < from + order.length; at++) {
-        if (!rows.has(ordered.rows[at] as number)) leftOut.push(at);
+        if (!rows.isFilled(ordered.rows[at] as number)) leftOut.push(at);
       }
       if (leftOut.length > 0) await this.#loadEach(ordered, leftOut);
     }

@@ -68,7 +68,7 @@ export class RowFields {
   }
 
   /** Whether all rows have been taken. */
-  get isTaken(): boolean {
+  get areAllTaken(): boolean {
     return this.taken === this.count;
   }
 
@@ -77,14 +77,14 @@ export class RowFields {
   }
 
   /** Adds a row without its field, and returns its number. */
-  extend(): number {
+  addRow(): number {
     if (NUMBERS_PER_ROW * (this.count + 1) > this.#places.length) this.#growPlaces();
     this.#places[NUMBERS_PER_ROW * this.count + SIZE] = 0;
     return this.count++;
   }
 
   /** Whether the field of `row` has been filled. */
-  has(row: number): boolean {
+  isFilled(row: number): boolean {
     return this.#places[NUMBERS_PER_ROW * row + SIZE] !== 0;
   }
 
@@ -106,8 +106,8 @@ export class RowFields {
   }
 
   /** Adds a filed row, whose record has `size` bytes. The caller has just pushed the row's revision to `filed`. */
-  extendFiled(size: number): void {
-    this.#setPlace(this.extend(), FILED, size, 1 + varintSize(size) + size);
+  addFiledRow(size: number): void {
+    this.#setPlace(this.addRow(), FILED, size, 1 + varintSize(size) + size);
   }
 
   /**
@@ -146,7 +146,7 @@ export class RowFields {
     for (let to = 0; this.taken < end;) to = this.#takeInto(buffer, to, end);
     this.takenBytes += size;
     const loading = this.filed?.finish() ?? null;
-    if (this.isTaken) this.release();
+    if (this.areAllTaken) this.release();
     const part = buffer.subarray(0, size);
     return loading === null ? part : loading.then(() => part);
   }

@@ -226,7 +226,7 @@ export class Store implements History {
    * Throws "corruption".
    */
   recordNow(version: Version): Uint8Array | undefined {
-    return version.record ?? this.#core.storedRecords.now(version.main, version.sub);
+    return version.record ?? this.#core.storedRecords.loadIfCached(version.main, version.sub);
   }
 
   /** Like `recordNow`, but blocks the event loop until the disk has answered. */

@@ -54,7 +54,11 @@ export class StoredRecords {
    * Returns the record of a put without waiting for the disk, or else undefined. That works if the put is pending, or in a part
    * of a value file that is in the page cache. A record from a value file is read into `scratch` if it fits. Throws "corruption".
    */
-  now(main: number, sub: number, scratch: Uint8Array | null = null): Uint8Array | undefined {
+  loadIfCached(
+    main: number,
+    sub: number,
+    scratch: Uint8Array | null = null,
+  ): Uint8Array | undefined {
     const pending = this.#pending.record(main, sub);
     if (pending !== undefined) return pending;
     const { values } = this.#backend;

@@ -6,7 +6,7 @@
  * write. Each change is stored as a record, outside the index. A slot has the revisions of its key, and may also have the size
  * and a cached copy of the key's newest record.
  *
- * The index has a cursor, which `#seek` moves to the slot of a key. The methods `sizeLast`, `cacheLast`, and `uncacheLast` take
+ * The index has a cursor, which `#seek` moves to the slot of a key. The methods `noteSizeOfLastChange`, `cacheLast`, and `uncacheLast` take
  * no key, and work on the slot at which the previous call has left the cursor.
  *
  * Everything here is synchronous. Callers divide a long walk into slices, and continue each from the last key, because the nodes
@@ -15,7 +15,13 @@
 import { assert } from "../base/assert.ts";
 import { type Key, keyIn, successor } from "../base/bytes.ts";
 import { Generation, retainedAt } from "./key-index.ts";
-import { compactLeaf, newestAt, onlyPut, revisionsAt, slotVersionAt } from "./leaf-slot.ts";
+import {
+  compactLeaf,
+  newestAt,
+  generationOfOnlyPut,
+  countRevisionsAt,
+  slotVersionAt,
+} from "./leaf-slot.ts";
 import {
   Inner,
   INNER_MAX,
@@ -110,7 +116,7 @@ export class TreeIndex {
     if (history === null || !history.ended) {
       // The key is live, so the put continues its generation: its life from creation to deletion. A key with a single revision
       // has no `Generation` object yet.
-      const generation = history ?? onlyPut(leaf, slot);
+      const generation = history ?? generationOfOnlyPut(leaf, slot);
       generation.append(main, sub);
       generation.version++;
       if (history === null) leaf.setHistory(slot, generation);
@@ -135,7 +141,7 @@ export class TreeIndex {
     const slot = this.#slot;
     const previous = newestAt(leaf, slot, key);
     if (previous === null) return null;
-    const generation = leaf.historyAt(slot) ?? onlyPut(leaf, slot);
+    const generation = leaf.historyAt(slot) ?? generationOfOnlyPut(leaf, slot);
     generation.append(main, sub);
     generation.ended = true;
     leaf.setHistory(slot, generation);
@@ -151,13 +157,13 @@ export class TreeIndex {
   }
 
   /** Notes the size of the record of the change that was just added or restored. No other key may be looked up in between. */
-  sizeLast(bytes: number): void {
+  noteSizeOfLastChange(bytes: number): void {
     this.#leaf.sizes[this.#slot] = bytes;
     this.#leaf.historyAt(this.#slot)?.addSize(bytes);
   }
 
   /** Notes the size of a record that was read from the store, if it is still the newest one of its key. */
-  sizeRead(key: Key, main: number, sub: number, bytes: number): void {
+  noteSizeOfReadRecord(key: Key, main: number, sub: number, bytes: number): void {
     if (!this.#seek(key)) return;
     const { mains, subs, sizes } = this.#leaf;
     if (mains[this.#slot] === main && subs[this.#slot] === sub) sizes[this.#slot] = bytes;
@@ -177,7 +183,7 @@ export class TreeIndex {
   }
 
   /** Caches a record that was read from the store, if it is still the newest one of its key. */
-  cacheRead(key: Key, main: number, sub: number, record: Uint8Array): void {
+  cacheReadRecord(key: Key, main: number, sub: number, record: Uint8Array): void {
     if (!this.#seek(key)) return;
     const leaf = this.#leaf;
     const slot = this.#slot;
@@ -196,7 +202,7 @@ export class TreeIndex {
     }
     this.#insert(key, main, sub);
     this.#addLive(1);
-    this.#leaf.setOnly(this.#slot, create, version);
+    this.#leaf.setOnlyPut(this.#slot, create, version);
   }
 
   /** Like `restorePut`, for a tombstone. Returns false if the key is already deleted, which means that the store is damaged. */
@@ -232,7 +238,7 @@ export class TreeIndex {
     }
     this.#slot = leaf.count;
     leaf.append(bytes, from, end, main, sub);
-    leaf.setOnly(this.#slot, create, version);
+    leaf.setOnlyPut(this.#slot, create, version);
     this.#keyCount++;
     this.#addLive(1);
     return true;
@@ -248,7 +254,7 @@ export class TreeIndex {
   countRevisions(): number {
     let count = 0;
     this.visit(OPEN_END, OPEN_END, (leaf, from, end) => {
-      for (let slot = from; slot < end; slot++) count += revisionsAt(leaf, slot);
+      for (let slot = from; slot < end; slot++) count += countRevisionsAt(leaf, slot);
       return true;
     });
     return count;

@@ -93,7 +93,7 @@ export class Leaf implements RecordPlace {
   }
 
   /** The revision of the put that created the key. Not for deleted keys. */
-  createAt(slot: number): number {
+  createRevisionAt(slot: number): number {
     const history = this.historyAt(slot);
     if (history !== null) return history.create;
     const create = this.#origins === null ? 0 : (this.#origins[2 * slot] as number);
@@ -109,7 +109,7 @@ export class Leaf implements RecordPlace {
   }
 
   /** Drops the history of a key whose newest revision is a put. `create` and `version` are those of that put. */
-  setOnly(slot: number, create: number, version: number): void {
+  setOnlyPut(slot: number, create: number, version: number): void {
     this.setHistory(slot, null);
     const isCreatingPut = create === this.mains[slot] && version === 1;
     if (isCreatingPut && this.#origins === null) return;
@@ -213,7 +213,8 @@ export class Leaf implements RecordPlace {
       target.subs[to] = this.subs[slot] as number;
       target.sizes[to] = this.sizes[slot] as number;
       const history = this.historyAt(slot);
-      if (history === null) target.setOnly(to, this.createAt(slot), this.versionAt(slot));
+      if (history === null)
+        target.setOnlyPut(to, this.createRevisionAt(slot), this.versionAt(slot));
       else target.setHistory(to, history);
       target.setCached(to, this.cachedAt(slot));
       this.setHistory(slot, null);

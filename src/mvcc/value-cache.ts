@@ -4,7 +4,7 @@
  * written, it is written again as the newest record instead of being evicted ("second chance").
  *
  * An entry (`CachedRecord`) describes one record in the ring. The index of keys refers to it from the slot of its key, so a cache
- * hit needs no lookup. A removed entry (`live` is false) keeps its bytes until it is the oldest and they are freed (`isGone`).
+ * hit needs no lookup. A removed entry (`live` is false) keeps its bytes until it is the oldest and they are freed (`areBytesFreed`).
  *
  * The free space is [`#head`, `#freeEnd`), and the ring has one of two layouts:
  *
@@ -45,7 +45,7 @@ export class CachedRecord {
   /** Null until a slot refers to the entry. */
   place: RecordPlace | null = null;
   /** Whether its bytes in the ring were freed for other records. */
-  isGone = false;
+  areBytesFreed = false;
 
   constructor(cache: ValueCache, key: Key, size: number, used: boolean) {
     this.#cache = cache;
@@ -59,7 +59,7 @@ export class CachedRecord {
    * because it keeps a larger slab in memory.
    */
   get record(): Uint8Array | null {
-    return this.isGone ? null : this.#cache.copy(this);
+    return this.areBytesFreed ? null : this.#cache.copy(this);
   }
 
   /** Copies the record of an entry that was not removed to the offset `at` of `target`. */
@@ -216,7 +216,7 @@ export class ValueCache {
       this.#linkAsNewest(entry);
       return;
     }
-    entry.isGone = true;
+    entry.areBytesFreed = true;
     if (!entry.live) return;
     this.remove(entry);
     this.#onEvicted(entry);

@@ -97,8 +97,8 @@ export class WriteTxn {
     const record = core.buffer.beginPut(Bucket.keys, putKey, recordSize(fields, value));
     writeRecord(record, fields, value);
     core.buffer.finishPut();
-    // `sizeLast`, `cacheLast`, and `uncacheLast` apply to the change that was just added to the index.
-    core.index.sizeLast(record.length);
+    // `noteSizeOfLastChange`, `cacheLast`, and `uncacheLast` apply to the change that was just added to the index.
+    core.index.noteSizeOfLastChange(record.length);
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
     // The index does not cache a record whose value goes to a value file, since the page cache already caches those files.
     const goesToValueFile = value.length >= LARGE_VALUE_BYTES && core.backend.values.usesValueFiles;
@@ -163,7 +163,7 @@ export class WriteTxn {
     );
     writeRevisionKey(tombstoneKey, main, sub);
     const size = tombstoneSize(key);
-    core.index.sizeLast(size);
+    core.index.noteSizeOfLastChange(size);
     const payload =
       size <= tombstonePayload.length ? tombstonePayload.subarray(0, size) : Buffer.alloc(size);
     writeTombstone(payload, 0, key);

@@ -51,14 +51,19 @@ export function fitsUsage(command: Command, operands: readonly string[]): boolea
 }
 
 /** Returns the commands of a group, such as `lease grant` for `lease`. Returns all commands if `group` is empty. */
-export function within<Each extends Command>(commands: readonly Each[], group: string): Each[] {
+export function commandsInGroup<Each extends Command>(
+  commands: readonly Each[],
+  group: string,
+): Each[] {
   return commands.filter(({ words }) => group === "" || words.startsWith(`${group} `));
 }
 
 /** The words that can follow those of `group`. */
 export function nextWords(commands: readonly Command[], group: string): string[] {
   const at = group === "" ? 0 : group.split(" ").length;
-  return [...new Set(within(commands, group).flatMap(({ words }) => words.split(" ")[at] ?? []))];
+  return [
+    ...new Set(commandsInGroup(commands, group).flatMap(({ words }) => words.split(" ")[at] ?? [])),
+  ];
 }
 
 export function synopsis({ words, usage = "" }: Pick<Command, "words" | "usage">): string {

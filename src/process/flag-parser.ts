@@ -6,7 +6,7 @@
  * Parsing has two steps: `scanFlags` finds the text of each flag, and `readFlags` converts those texts to values.
  */
 import { QuorateError } from "../base/errors.ts";
-import { misspelled } from "../base/nearest.ts";
+import { suggestName } from "../base/nearest.ts";
 import type { Flag, FlagTable, FlagValues, Reading } from "./flag.ts";
 import { parseBoolean } from "./go-values.ts";
 
@@ -51,7 +51,7 @@ export const PLAIN: Dialect = {
 export function describeProblem(problem: FlagProblem): string {
   switch (problem.kind) {
     case "unknown": {
-      const guess = misspelled(problem.name, problem.known);
+      const guess = suggestName(problem.name, problem.known);
       const hint = guess === null ? "see --help" : `did you mean --${guess}?`;
       return `unknown flag ${problem.argument.split("=", 1).join("")}: ${hint}`;
     }
@@ -96,7 +96,7 @@ export function scanFlags(
   args: readonly string[],
   dialect: Dialect = PLAIN,
 ): CommandLine {
-  const names = namesOf(table);
+  const names = flagsByName(table);
   const written = new Map<string, string>();
   const operands: string[] = [];
   let operandsBeforeDashes: number | null = null;
@@ -126,7 +126,9 @@ function isDashed(argument: string): boolean {
 }
 
 /** Returns a map from each name, current or former, to its flag. */
-export function namesOf<Row extends Flag>(table: Readonly<Record<string, Row>>): Map<string, Row> {
+export function flagsByName<Row extends Flag>(
+  table: Readonly<Record<string, Row>>,
+): Map<string, Row> {
   const names = new Map(Object.entries(table));
   for (const flag of Object.values(table))
     for (const name of flag.formerNames ?? []) names.set(name, flag);
@@ -198,7 +200,7 @@ export function scanEnvironment(
   prefix: string,
 ): Map<string, string> {
   const written = new Map<string, string>();
-  for (const name of namesOf(table).keys()) {
+  for (const name of flagsByName(table).keys()) {
     const text = environment[prefix + name.toUpperCase().replaceAll("-", "_")] ?? "";
     if (text !== "") written.set(name, text);
   }
@@ -233,7 +235,7 @@ function readValue(name: string, flag: Flag, text: string, dialect: Dialect): un
 
 /** Whether the next argument is the value of this one, as after `-o` or `--output`. */
 export function takesNext(table: FlagTable, argument: string): boolean {
-  return [...namesOf(table)].some(
+  return [...flagsByName(table)].some(
     ([name, { kind, short }]) =>
       kind !== "boolean" &&
       (argument === `--${name}` || (short !== undefined && argument === `-${short}`)),

@@ -69,14 +69,14 @@ export interface FollowerRole {
   /** Reads sent to the leader and not yet answered, by request number. */
   readonly requestedReads: Map<number, RequestedReads>;
   /** Proposals of this turn, not yet forwarded. */
-  forward: Proposal[];
+  proposalsToForward: Proposal[];
 }
 
 /** Reads that a follower has sent to the leader in one request. `requests` has the numbers by which the caller knows them. */
 export interface RequestedReads {
   readonly requests: readonly number[];
   /** `Core.ticks` when they were sent. */
-  readonly since: number;
+  readonly sentTick: number;
 }
 
 export interface CandidateRole {
@@ -94,7 +94,7 @@ export interface PendingRead {
   readonly from: MemberId;
   readonly request: number;
   /** `Core.ticks` when it arrived. */
-  readonly since: number;
+  readonly arrivedTick: number;
 }
 
 export interface ReadBatch {
@@ -268,6 +268,6 @@ export function makeFollower(leader: MemberId): FollowerRole {
     contact: "connected",
     newReads: [],
     requestedReads: new Map(),
-    forward: [],
+    proposalsToForward: [],
   };
 }

@@ -68,7 +68,7 @@ function obstacleToCampaign(core: Core): StepOutcome | null {
   if (!core.promotable) return "notVoter";
   // The election needs a quorum of the newest committed membership: quorums of memberships that are two changes apart may have no
   // voter in common.
-  return core.log.hasUnappliedChange() ? "membershipPending" : null;
+  return core.log.mayHaveUnappliedMembershipChange() ? "membershipPending" : null;
 }
 
 /** Answers a request for a vote or a pre-vote. The caller has already compared the message's term with ours. */

@@ -92,7 +92,7 @@ export function onSnapshot(core: Core, message: SnapshotMessage): void {
  */
 export function forward(core: Core, role: FollowerRole, entries: readonly Proposal[]): StepOutcome {
   if (!reachesLeader(role)) return "noLeader";
-  for (const entry of entries) role.forward.push(entry);
+  for (const entry of entries) role.proposalsToForward.push(entry);
   core.dirty = true;
   return "done";
 }
@@ -100,10 +100,16 @@ export function forward(core: Core, role: FollowerRole, entries: readonly Propos
 /** Sends the leader the reads and proposals that have gathered since the last Ready. */
 export function flushFollower(core: Core, role: FollowerRole): void {
   requestReadIndex(core, role);
-  if (role.forward.length === 0) return;
+  if (role.proposalsToForward.length === 0) return;
   const { id: from, term } = core;
-  core.send.push({ kind: "propose", from, to: role.leader, term, entries: role.forward });
-  role.forward = [];
+  core.send.push({
+    kind: "propose",
+    from,
+    to: role.leader,
+    term,
+    entries: role.proposalsToForward,
+  });
+  role.proposalsToForward = [];
 }
 
 /** Acknowledges all entries up to `index`. The acknowledgements of a turn are merged into one, with the highest index. */

@@ -16,7 +16,7 @@ import { maybeCommit, sendAppends, sendHeartbeats } from "./replication.ts";
 import { quorumReached } from "./suspension.ts";
 import {
   abortTransfer,
-  checkTransfer,
+  markTransferDueIfCaughtUp,
   tickTransfer,
   transferToBest,
   sendTimeoutNow,
@@ -46,7 +46,7 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
   core.dirty = true;
   // The target of a removed leader's transfer ignores the request to campaign until it has applied that removal. So the request
   // is repeated with each heartbeat.
-  if (core.removed) checkTransfer(core, leader);
+  if (core.removed) markTransferDueIfCaughtUp(core, leader);
 }
 
 /**
@@ -140,7 +140,7 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
     if (hasNextEntry) progress.becomeReplicate();
   }
   if (!progress.isLearner) maybeCommit(core, leader);
-  if (message.from === leader.transferTarget) checkTransfer(core, leader);
+  if (message.from === leader.transferTarget) markTransferDueIfCaughtUp(core, leader);
 }
 
 /** Makes a probe of an earlier index due, unless the rejection is outdated. */

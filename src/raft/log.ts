@@ -298,7 +298,7 @@ export class Log {
   }
 
   /** Whether a committed membership change is not applied yet. Also true if that is unknown: see `#lastAtStart`. */
-  hasUnappliedChange(): boolean {
+  mayHaveUnappliedMembershipChange(): boolean {
     if (this.#applied < Math.min(this.#committed, this.#lastAtStart)) return true;
     const change = this.#membershipChanges[0];
     return change !== undefined && change <= this.#committed;

@@ -35,7 +35,7 @@ export function read(core: Core, request: number): StepOutcome {
   const { role } = core;
   switch (role.kind) {
     case "leader":
-      role.newReads.push({ from: core.id, request, since: core.ticks });
+      role.newReads.push({ from: core.id, request, arrivedTick: core.ticks });
       core.dirty = true;
       return "done";
     case "follower":
@@ -49,7 +49,7 @@ export function read(core: Core, request: number): StepOutcome {
 }
 
 export function onReadIndex(core: Core, leader: LeaderRole, message: ReadIndexMessage): void {
-  leader.newReads.push({ from: message.from, request: message.request, since: core.ticks });
+  leader.newReads.push({ from: message.from, request: message.request, arrivedTick: core.ticks });
   core.dirty = true;
 }
 
@@ -66,7 +66,7 @@ export function onReadIndexReply(core: Core, role: FollowerRole, message: ReadIn
 export function requestReadIndex(core: Core, role: FollowerRole): void {
   if (role.newReads.length === 0) return;
   const request = core.nextReadRequest++;
-  role.requestedReads.set(request, { requests: role.newReads, since: core.ticks });
+  role.requestedReads.set(request, { requests: role.newReads, sentTick: core.ticks });
   role.newReads = [];
   askLeader(core, role, request);
 }
@@ -84,7 +84,7 @@ export function repeatReadRequests(core: Core): void {
   if (role.kind !== "follower") return;
   const interval = Math.ceil(core.config.electionTicks / 2);
   for (const [request, requested] of role.requestedReads) {
-    const waitedTicks = core.ticks - requested.since;
+    const waitedTicks = core.ticks - requested.sentTick;
     if (waitedTicks % interval === 0) askLeader(core, role, request);
   }
 }
@@ -164,7 +164,7 @@ export function expireReads(core: Core): void {
   const lastExpiredTick = core.ticks - READ_TIMEOUTS_MAX * core.config.electionTicks;
   if (role.kind === "follower") {
     for (const [request, requested] of role.requestedReads) {
-      if (requested.since > lastExpiredTick) break; // they are in the order in which they were sent
+      if (requested.sentTick > lastExpiredTick) break; // they are in the order in which they were sent
       loseRequested(core, requested);
       role.requestedReads.delete(request);
     }
@@ -173,7 +173,7 @@ export function expireReads(core: Core): void {
     while (role.readBatches.length > 0) {
       const [batch] = role.readBatches;
       // A batch expires as a whole, when its newest read does.
-      if (batch === undefined || (batch.reads.at(-1)?.since ?? 0) > lastExpiredTick) break;
+      if (batch === undefined || (batch.reads.at(-1)?.arrivedTick ?? 0) > lastExpiredTick) break;
       for (const pending of batch.reads) losePending(core, pending);
       role.readBatches.shift();
     }
@@ -196,7 +196,7 @@ export function countReads(core: Core): number {
 function dropExpired(core: Core, reads: PendingRead[], lastExpiredTick: number): PendingRead[] {
   let count = 0;
   for (const pending of reads) {
-    if (pending.since > lastExpiredTick) break;
+    if (pending.arrivedTick > lastExpiredTick) break;
     losePending(core, pending);
     count++;
   }

@@ -32,7 +32,7 @@ export function transfer(core: Core, target: MemberId): StepOutcome {
     { term: core.term, target: target.toString(16) },
     "transferring leadership",
   );
-  checkTransfer(core, role);
+  markTransferDueIfCaughtUp(core, role);
   const progress = role.progress.get(target);
   if (progress !== undefined) progress.appendDue = true;
   core.dirty = true;
@@ -76,12 +76,12 @@ function isBetter(one: Progress, other: Progress): boolean {
  * Makes the message `timeoutNow` due if the target has the whole log. Called when the transfer starts, and after each
  * acknowledgement of the target.
  */
-export function checkTransfer(core: Core, leader: LeaderRole): void {
+export function markTransferDueIfCaughtUp(core: Core, leader: LeaderRole): void {
   const progress = leader.progress.get(leader.transferTarget);
   if (progress !== undefined && progress.match === core.log.last) leader.transferDue = true;
 }
 
-/** Tells the target to campaign at once, if `checkTransfer` has found it ready. */
+/** Tells the target to campaign at once, if `markTransferDueIfCaughtUp` has found it ready. */
 export function sendTimeoutNow(core: Core, leader: LeaderRole): void {
   if (!leader.transferDue) return;
   leader.transferDue = false;

@@ -12,9 +12,9 @@ import {
   type Change,
   type ChangeQuery,
   type Changes,
-  combined,
+  mergeChange,
   FIRST_WRITE,
-  isComplete,
+  hasAuthorAndTime,
   type StoredChanges,
 } from "./key-changes.ts";
 import type { Report } from "./report.ts";
@@ -43,7 +43,7 @@ export interface Stretch {
   readonly lastRevision: number;
   readonly endUnixMs: number;
   /** Whether the stretch begins the archive or follows a hole in it, so that no archived log leads up to its snapshot. */
-  readonly isFirst: boolean;
+  readonly lacksPrecedingLog: boolean;
   /**
    * Reads the key's changes, or resolves with an explanation if the stretch is damaged. Changes that only the snapshot has lack
    * their times and authors.
@@ -52,7 +52,10 @@ export interface Stretch {
 }
 
 /** Whether the archive is that of another cluster, where the same revision means other data than in the store. */
-export function isForeign(archive: KeyArchive | undefined, { clusterId }: StoredChanges): boolean {
+export function isOfOtherCluster(
+  archive: KeyArchive | undefined,
+  { clusterId }: StoredChanges,
+): boolean {
   return (archive?.clusterId ?? clusterId) !== clusterId;
 }
 
@@ -70,7 +73,7 @@ export async function withArchived(
 ): Promise<Changes & Report> {
   const { before, count } = query;
   const nothingKnown = { changes: [], completeFrom: Number.POSITIVE_INFINITY };
-  const fromStore = isForeign(archive, stored) ? nothingKnown : stored;
+  const fromStore = isOfOtherCluster(archive, stored) ? nothingKnown : stored;
   const gaps: string[] = [];
   let known: Changes = fromStore;
   // The newest revision about which the archive may still tell more.
@@ -80,7 +83,7 @@ export async function withArchived(
     wantedRevision < FIRST_WRITE ||
     (known.changes[count - 1]?.kv.modRevision ?? 0) >= wantedRevision;
   for await (const stretch of archive.stretches(archive.clusterId ?? stored.clusterId)) {
-    const { snapshotRevision, lastRevision, endUnixMs, isFirst } = stretch;
+    const { snapshotRevision, lastRevision, endUnixMs, lacksPrecedingLog: isFirst } = stretch;
     if (isDone()) break;
     // The stretch's log has only revisions after its snapshot. If no log leads up to the snapshot, the snapshot itself may have
     // changes that are missing.
@@ -121,7 +124,9 @@ export async function withArchived(
  * change that lacks its time or author, and the newest revision at which a change may be missing.
  */
 function newestWantedRevision({ changes, completeFrom }: Changes, last: number): number {
-  const lacking = changes.find((change) => change.kv.modRevision <= last && !isComplete(change));
+  const lacking = changes.find(
+    (change) => change.kv.modRevision <= last && !hasAuthorAndTime(change),
+  );
   return Math.max(lacking?.kv.modRevision ?? 0, Math.min(last, completeFrom - 1));
 }
 
@@ -141,7 +146,7 @@ function merged(known: Changes, added: Changes, count: number): Changes {
   const byRevision = new Map(added.changes.map((change) => [change.kv.modRevision, change]));
   for (const change of known.changes) {
     const other = byRevision.get(change.kv.modRevision) ?? change;
-    byRevision.set(change.kv.modRevision, combined(change, other));
+    byRevision.set(change.kv.modRevision, mergeChange(change, other));
   }
   const changes = [...byRevision.values()].toSorted((a, b) => b.kv.modRevision - a.kv.modRevision);
   const completeFrom = Math.min(known.completeFrom, added.completeFrom);

@@ -251,7 +251,7 @@ export function errorText(cause: string): string {
  * Returns the text for an event that is a lasting ("standing") state, such as a backlog. `subject` names the member, or the
  * cluster if the state is the cluster's.
  */
-export function standingText(subject: string, event: EventFacts, isOngoing: boolean): string {
+export function lastingStateText(subject: string, event: EventFacts, isOngoing: boolean): string {
   const time = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
   return `${subject} ${stateText(event, isOngoing)}. That ${time}`;
 }
@@ -312,7 +312,11 @@ function stateText(event: EventFacts, isOngoing: boolean): string {
 }
 
 function ownLastingStateText(event: EventFacts): string {
-  return standingText(isOfCluster(event) ? "This cluster" : "This member", event, event.isOngoing);
+  return lastingStateText(
+    isOfCluster(event) ? "This cluster" : "This member",
+    event,
+    event.isOngoing,
+  );
 }
 
 function descriptionOf(kind: string): Description | undefined {

@@ -8,8 +8,8 @@ import type { Client } from "../client/client.ts";
 import {
   type Change,
   type ChangeQuery,
-  combined,
-  isComplete,
+  mergeChange,
+  hasAuthorAndTime,
   readByHistory,
   type StoredChanges,
 } from "./key-changes.ts";
@@ -26,14 +26,14 @@ const ANSWER_TIMEOUT_MS = 5_000;
  * The query asks for one change more than the report lists, so that the oldest listed change has a version to be compared with.
  * That extra change may stay incomplete.
  */
-export async function withPeers(
+export async function completeFromPeers(
   client: Client,
   stored: StoredChanges,
   query: ChangeQuery,
 ): Promise<StoredChanges> {
   let { changes } = stored;
   const needsDetails = (change: Change, at: number): boolean =>
-    at < query.count - 1 && !isComplete(change);
+    at < query.count - 1 && !hasAuthorAndTime(change);
   // A server without the History service, such as etcd, records no users or times.
   if (!stored.knowsAuthors || !changes.some(needsDetails)) return stored;
   const survey = await surveyMembers(client).catch(() => null);
@@ -64,6 +64,6 @@ function mergeDetails(changes: readonly Change[], others: readonly Change[]): Ch
     const { modRevision, version, value } = change.kv;
     const other = byRevision.get(modRevision);
     const isSame = other?.kv.version === version && equalBytes(other.kv.value, value);
-    return isSame ? combined(change, other) : change;
+    return isSame ? mergeChange(change, other) : change;
   });
 }

@@ -7,17 +7,17 @@
  */
 import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";
-import { isForeign, type KeyArchive, withArchived } from "./archived-changes.ts";
-import { withPeers } from "./history-peers.ts";
+import { isOfOtherCluster, type KeyArchive, withArchived } from "./archived-changes.ts";
+import { completeFromPeers } from "./history-peers.ts";
 import type { HistoryReport, KeyVersion } from "./history-report.ts";
 import {
   type Change,
   type ChangeQuery,
   type Changes,
   FIRST_WRITE,
-  isFull,
+  exceedsBytesMax,
   isTimed,
-  readStored,
+  readStoredChanges,
   type StoredChanges,
 } from "./key-changes.ts";
 import { printable, type Report, shownKey } from "./report.ts";
@@ -54,10 +54,10 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
   const before = beforeRevision || Number.POSITIVE_INFINITY;
   // One extra change is read, so that the oldest listed version has an earlier one to be compared with.
   const query = { key, before, count: limit + 1, bytesMax, signal };
-  const stored = await withPeers(client, await readStored(client, query), query);
+  const stored = await completeFromPeers(client, await readStoredChanges(client, query), query);
   // If reading stopped early because of `bytesMax`, the last change that was read serves as that extra one.
   const keyValues = stored.changes.map(({ kv }) => kv);
-  const pageSize = isFull(keyValues, query) ? keyValues.length - 1 : limit;
+  const pageSize = exceedsBytesMax(keyValues, query) ? keyValues.length - 1 : limit;
   const archived = archive && (await withArchivedIfReadable(stored, archive, query));
   const { changes, completeFrom } = archived ?? stored;
   const versions = (await describeChanges(changes, options)).slice(0, pageSize);
@@ -98,7 +98,7 @@ async function withArchivedIfReadable(
   try {
     return await withArchived(stored, archive, query);
   } catch (thrown) {
-    if (query.signal?.aborted || stored.changes.length === 0 || isForeign(archive, stored))
+    if (query.signal?.aborted || stored.changes.length === 0 || isOfOtherCluster(archive, stored))
       throw thrown;
     const why = printable(thrown instanceof Error ? thrown.message : String(thrown));
     return { ...stored, gaps: [`The archive cannot be read: ${why}.`] };

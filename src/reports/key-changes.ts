@@ -15,7 +15,7 @@ import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
 import { assertDefined } from "../base/assert.ts";
 import type { Client } from "../client/client.ts";
 import { ClientError, CompactedError, toClientError } from "../client/error.ts";
-import { whyUntold } from "./members.ts";
+import { whyCallFailed } from "./members.ts";
 import { idText, type Report } from "./report.ts";
 
 /** The revision of the first write to a store. */
@@ -34,7 +34,7 @@ export interface ChangeQuery {
   /** Only changes below this revision; may be infinite. */
   readonly before: number;
   readonly count: number;
-  /** Reading stops once the values exceed this size. See `isFull`. */
+  /** Reading stops once the values exceed this size. See `exceedsBytesMax`. */
   readonly bytesMax?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -57,12 +57,15 @@ export interface StoredChanges extends Changes, Report {
   readonly knowsAuthors: boolean;
 }
 
-export async function readStored(client: Client, query: ChangeQuery): Promise<StoredChanges> {
+export async function readStoredChanges(
+  client: Client,
+  query: ChangeQuery,
+): Promise<StoredChanges> {
   try {
     return await readByHistory(client, query);
   } catch (thrown) {
     if (toClientError(thrown).code !== "unimplemented") throw thrown;
-    const gap = `Could not get the times and users of the changes from the member: ${whyUntold(thrown)}.`;
+    const gap = `Could not get the times and users of the changes from the member: ${whyCallFailed(thrown)}.`;
     return { ...(await readByRange(client, query)), gaps: [gap], knowsAuthors: false };
   }
 }
@@ -71,7 +74,10 @@ export async function readStored(client: Client, query: ChangeQuery): Promise<St
  * Whether reading stops because the values of these versions exceed `bytesMax`. The limit applies only from the second version
  * on: a page of a report must list one change, and needs the version before it to show a diff.
  */
-export function isFull(rows: readonly KeyValue[], { bytesMax = Infinity }: ChangeQuery): boolean {
+export function exceedsBytesMax(
+  rows: readonly KeyValue[],
+  { bytesMax = Infinity }: ChangeQuery,
+): boolean {
   return rows.length > 1 && rows.reduce((sum, { value }) => sum + value.length, 0) > bytesMax;
 }
 
@@ -81,7 +87,7 @@ export function isTimed({ unixMs, earliestUnixMs }: KeyChange): boolean {
 }
 
 /** Whether both the author and the time of the change are known, so that no other source needs to be asked. */
-export function isComplete(change: KeyChange): boolean {
+export function hasAuthorAndTime(change: KeyChange): boolean {
   return change.author !== null && isTimed(change);
 }
 
@@ -91,7 +97,7 @@ export function isComplete(change: KeyChange): boolean {
  * - `other` has exact times.
  * - `other` has an upper bound, and `change` has a later one or none. A `unixMs` of 0 means none.
  */
-export function combined(change: Change, other: KeyChange): Change {
+export function mergeChange(change: Change, other: KeyChange): Change {
   const isOtherCloser =
     isTimed(other) || (other.unixMs > 0 && other.unixMs < (change.unixMs || Infinity));
   const { unixMs, earliestUnixMs } = !isTimed(change) && isOtherCloser ? other : change;
@@ -110,7 +116,7 @@ export function bareChange(kv: KeyValue, source: Change["source"]): Change {
  * - With fewer, the store has no older ones, so the list is complete from the compaction, or from its oldest change if that is
  *   earlier.
  */
-export function withExtent(
+export function withCompleteFrom(
   changes: readonly Change[],
   count: number,
   compactRevision: number,
@@ -139,13 +145,13 @@ export async function readByHistory(
         source: "store",
       });
     const rows = changes.map(({ kv }) => kv);
-    if (page.more && rows.length < count && !isFull(rows, query)) continue;
+    if (page.more && rows.length < count && !exceedsBytesMax(rows, query)) continue;
     const gaps = page.isStale
       ? [
           "The newest changes may be missing, because the member that answered cannot reach a majority of the members.",
         ]
       : [];
-    const extent = withExtent(changes, count, page.compactRevision);
+    const extent = withCompleteFrom(changes, count, page.compactRevision);
     return { ...extent, ...originOf(page.header), gaps, knowsAuthors: true };
   }
 }
@@ -167,19 +173,20 @@ async function readByRange(client: Client, query: ChangeQuery): Promise<Changes 
   const origin = originOf((await client.call(KV.range, request, "read", { signal })).header);
   const rows: KeyValue[] = [];
   let newestUnread = Math.min(before - 1, origin.revision);
-  while (rows.length < count && newestUnread >= FIRST_WRITE && !isFull(rows, query)) {
+  while (rows.length < count && newestUnread >= FIRST_WRITE && !exceedsBytesMax(rows, query)) {
     const row = await rowAt(client, query, newestUnread);
     if (row === null) break;
     rows.push(row);
     newestUnread = row.modRevision - 1;
   }
-  const isDone = rows.length === count || newestUnread < FIRST_WRITE || isFull(rows, query);
+  const isDone =
+    rows.length === count || newestUnread < FIRST_WRITE || exceedsBytesMax(rows, query);
   const remainingQuery = { ...query, before: newestUnread + 1, count: count - rows.length };
   const older = isDone
     ? { rows: [], compactRevision: 0 }
     : await readByWatch(client, remainingQuery, 0);
   const changes = [...rows, ...older.rows].map((kv) => bareChange(kv, "store"));
-  return { ...withExtent(changes, count, older.compactRevision), ...origin };
+  return { ...withCompleteFrom(changes, count, older.compactRevision), ...origin };
 }
 
 /** Returns the key's version at `revision`; null if the key did not exist, or if the revision was compacted. */

@@ -13,7 +13,7 @@ import type { Client, KeyValue } from "../client/client.ts";
 import type { ShownVitals } from "./events-report.ts";
 import type { Contender, Locks } from "./holders-report.ts";
 import { findLeases, gatherPermitted } from "./leases.ts";
-import { askEach, type Survey, surveyMembers, whyUntold } from "./members.ts";
+import { askEach, type Survey, surveyMembers, whyCallFailed } from "./members.ts";
 import { idText, printable, type Report, shownKey } from "./report.ts";
 
 /** The most locks in a report. Even if each has `WAITERS_MAX` waiters, one request can ask about all of their leases. */
@@ -126,7 +126,7 @@ export async function longestLockWaitMs(
     const waiters = locks.flatMap((lock) => lock.waiters).filter(({ value }) => value === "");
     return Math.max(0, ...waiters.map(({ queuedUnixMs }) => nowMs - (queuedUnixMs ?? nowMs)));
   } catch (thrown) {
-    gaps.push(`Could not list the locks: ${whyUntold(thrown)}.`);
+    gaps.push(`Could not list the locks: ${whyCallFailed(thrown)}.`);
     return 0;
   }
 }

@@ -174,7 +174,7 @@ export async function askEach<Request, Response>(
     try {
       return { member, response: await client.call(method, request, "local", { endpoint }) };
     } catch (thrown) {
-      return `Could not get ${what} from ${label}: ${whyUntold(thrown)}.`;
+      return `Could not get ${what} from ${label}: ${whyCallFailed(thrown)}.`;
     }
   };
   const results = await Promise.all(reached.map(ask));
@@ -188,7 +188,7 @@ export async function askEach<Request, Response>(
 }
 
 /** Returns why a call has failed, as the end of a sentence in `gaps`. */
-export function whyUntold(thrown: unknown): string {
+export function whyCallFailed(thrown: unknown): string {
   const error = toClientError(thrown);
   if (error.code === "unimplemented") return "it runs etcd or an older release of Quorate";
   if (error.is("permissionDenied")) return "this user lacks the permission";

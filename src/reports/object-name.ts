@@ -7,7 +7,7 @@ import type { KeyRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
 import { MESSAGES } from "./gen/kubernetes-types.ts";
-import { readStored } from "./key-changes.ts";
+import { readStoredChanges } from "./key-changes.ts";
 import { printable } from "./report.ts";
 import { resourcePrefix } from "./resource-key.ts";
 
@@ -31,7 +31,7 @@ export async function resolveKey(client: Client, text: string): Promise<string> 
   const [key, ...others] = await findCandidateKeys(client, plural, knownGroup, path);
   if (key === undefined) return text;
   const query = { key: Buffer.from(text), before: Number.POSITIVE_INFINITY, count: 1 };
-  const literalKeyHistory = await readStored(client, query).catch(nullIfDenied);
+  const literalKeyHistory = await readStoredChanges(client, query).catch(nullIfDenied);
   if (literalKeyHistory !== null && literalKeyHistory.changes.length > 0) return text;
   if (others.length === 0) return key;
   const all = [key, ...others].map((each) => printable(each)).join(", ");

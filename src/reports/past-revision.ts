@@ -12,7 +12,7 @@ import type { Client } from "../client/client.ts";
 import { CompactedError, toClientError } from "../client/error.ts";
 import type { WatchOptions } from "../client/watch.ts";
 import { bareChange, type Change, isTimed } from "./key-changes.ts";
-import { SKEW_MS_MAX, wrongClock } from "./version-at.ts";
+import { SKEW_MS_MAX, wrongClockText } from "./version-at.ts";
 
 /** What is searched: `range`, which is a key or a prefix, up to `revision`, which is normally the store's current revision. */
 export interface Scope {
@@ -154,7 +154,7 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
         `the member does not know whether revision ${revision + 1} was written before ${timeText(unixMs)}. ${advice}`,
       );
     const isInFuture = firstAfter.unixMs > Date.now() + SKEW_MS_MAX;
-    if (isInFuture) throw notFound(wrongClock(firstAfter));
+    if (isInFuture) throw notFound(wrongClockText(firstAfter));
   }
   const wasCompacted = oldest > 1;
   if (lastBefore === null && wasCompacted && !(await isHistoryCompleteSince(scope, oldest, unixMs)))
@@ -193,7 +193,7 @@ async function findChangesAround(
     }
     const clockWentBack: boolean =
       lastBefore !== null && lastBefore.unixMs > change.unixMs + SKEW_MS_MAX;
-    if (clockWentBack) throw notFound(wrongClock(change));
+    if (clockWentBack) throw notFound(wrongClockText(change));
     lastBefore = change;
     low = change.kv.modRevision + 1;
   }

@@ -1,5 +1,5 @@
 /**
- * Decodes stored values for `quorate ctl` and the console. `showValue` formats any value as text for people. `applicable`
+ * Decodes stored values for `quorate ctl` and the console. `showValue` formats any value as text for people. `applicableForm`
  * prepares an old value for being written back, and turns a Kubernetes object into a manifest for `kubectl apply`. Neither
  * function rejects, whatever the bytes are.
  *
@@ -47,7 +47,7 @@ export async function showValue(
 /**
  * Returns the form in which a user can write the value back: a manifest or the raw bytes, or else the reason why there is none.
  */
-export async function applicable(
+export async function applicableForm(
   key: Uint8Array,
   value: Uint8Array,
   options: ValueOptions = {},

@@ -9,13 +9,13 @@
 import { QuorateError } from "../base/errors.ts";
 import { timeText } from "../base/time-text.ts";
 import type { Client } from "../client/client.ts";
-import { type HistoryPoint, isForeign, type KeyArchive } from "./archived-changes.ts";
+import { type HistoryPoint, isOfOtherCluster, type KeyArchive } from "./archived-changes.ts";
 import {
   type Change,
   type ChangeQuery,
   FIRST_WRITE,
   isTimed,
-  readStored,
+  readStoredChanges,
   type StoredChanges,
 } from "./key-changes.ts";
 import { printable, type Report } from "./report.ts";
@@ -57,9 +57,9 @@ export async function readVersion(
     point.kind === "time"
       ? { key, before: Number.POSITIVE_INFINITY, count: PAGE_CHANGES, signal }
       : { key, before: point.revision + 1, count: 1, signal };
-  const stored = await readStored(client, query);
+  const stored = await readStoredChanges(client, query);
   let answer: Answer = "the store is that of another cluster";
-  if (!isForeign(archive, stored))
+  if (!isOfOtherCluster(archive, stored))
     answer =
       point.kind === "time"
         ? await findByTime(client, query, stored, point.unixMs)
@@ -108,7 +108,7 @@ async function findByTime(
         const isMisdated = page.changes
           .slice(at)
           .some((older) => older.unixMs > change.unixMs + SKEW_MS_MAX);
-        return isMisdated ? wrongClock(change) : (futureDateError(oldestLaterChange) ?? change);
+        return isMisdated ? wrongClockText(change) : (futureDateError(oldestLaterChange) ?? change);
       }
       // The time of this change is known only as a wide interval, and `unixMs` lies within it.
       if (!isTimed(change) && change.earliestUnixMs <= unixMs)
@@ -120,17 +120,17 @@ async function findByTime(
     // A page that is not full has the oldest changes that the store still has.
     if (page.changes.length < query.count)
       return `the key did not exist, or that version was compacted. ${ARCHIVE_HINT}`;
-    page = await readStored(client, { ...query, before: page.completeFrom });
+    page = await readStoredChanges(client, { ...query, before: page.completeFrom });
   }
 }
 
 /** Returns an explanation if the change is dated in the future, since it may then have been made at any time; otherwise null. */
 function futureDateError(change: Change | undefined): string | null {
   const isAhead = change !== undefined && change.unixMs > Date.now() + SKEW_MS_MAX;
-  return isAhead ? wrongClock(change) : null;
+  return isAhead ? wrongClockText(change) : null;
 }
 
-export function wrongClock({ kv }: Change): string {
+export function wrongClockText({ kv }: Change): string {
   return `the member's clock was wrong at or before revision ${kv.modRevision}, or this machine's is. Use --revision`;
 }
 

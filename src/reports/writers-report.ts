@@ -63,7 +63,7 @@ export function rejectedText({ rejectedPerSecond, writesPerSecond }: Writer): st
 }
 
 /** Describes where the client writes, such as "/registry/pods/ (mostly prod/)". */
-export function placeOf({ prefix, mostlyUnder }: Writer): string {
+export function prefixTextOf({ prefix, mostlyUnder }: Writer): string {
   if (prefix.text === "") return "(other)";
   if (mostlyUnder === null) return prefix.text;
   return `${prefix.text} (mostly ${mostlyUnder.text.slice(prefix.text.length)})`;

@@ -1,6 +1,6 @@
 /**
  * Applies one revision of an etcd that this cluster follows during a live migration. The revision arrives as the events of a
- * watch on all of etcd's keys. `differenceOf` checks that the events fit the local store, and `applyRevision` then writes them.
+ * watch on all of etcd's keys. `whyEventsDoNotFit` checks that the events fit the local store, and `applyRevision` then writes them.
  */
 import type { FollowedRevision } from "../api/gen/command.ts";
 import { EventType, type KeyValue } from "../api/gen/mvcc.ts";
@@ -31,7 +31,7 @@ type KeyState = Pick<Version, "create" | "version">;
  * The event of a put has the key's create revision and version, and both must follow from the stored ones. A lost event is
  * therefore noticed at the next event of the same key.
  */
-export function* differenceOf(
+export function* whyEventsDoNotFit(
   { revision, events }: FollowedRevision,
   store: Pick<Store, "current">,
 ): Generator<undefined, string | null> {

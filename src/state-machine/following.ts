@@ -93,7 +93,7 @@ export class Following {
   }
 
   /** The ID of the alarm by which a third cluster has frozen the source, according to the source's log; null if there is none. */
-  get rivalFreeze(): bigint | null {
+  get rivalFreezeId(): bigint | null {
     const { alarms, freezeId } = this.#record;
     const rival = alarms.find((each) => isFreeze(each) && each.memberId !== freezeId);
     return this.isActive ? (rival?.memberId ?? null) : null;
@@ -174,7 +174,7 @@ export class Following {
    * If an entry of the source changes the source's alarms or version, records that change and returns true. Returns false for
    * other entries. The change is made only in memory, and the `advance` for the same entry stores it.
    */
-  note(kind: CommandKind): boolean {
+  recordAlarmOrVersion(kind: CommandKind): boolean {
     if (kind.kind === "clusterVersion") {
       this.#record = { ...this.#record, sourceVersion: kind.value.version };
       return true;

@@ -37,13 +37,13 @@ import { Alarms } from "./alarms.ts";
 import { applyAuth, AUTH_CODECS } from "./auth-commands.ts";
 import { Authorizer } from "./authorize.ts";
 import { readRequestId, type RequestId } from "./command.ts";
-import { applyRevision, differenceOf, missingLeaseOf } from "./followed-revision.ts";
+import { applyRevision, whyEventsDoNotFit, missingLeaseOf } from "./followed-revision.ts";
 import { type ChangePoint, Following } from "./following.ts";
 import { Members, type Member, type Roles } from "./members.ts";
 import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.ts";
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
 import { RunningEntry } from "./running-entry.ts";
-import { Executor, keepsContent, needsRecords, putsOf, type Work } from "./txn.ts";
+import { Executor, keepsValueOrLease, needsRecords, putsOf, type Work } from "./txn.ts";
 import { type Rules, Versions } from "./versions.ts";
 
 const KEYS_REVOKED_PER_SLICE = 4_000;
@@ -410,7 +410,7 @@ export class StateMachine {
         return null;
       default:
     }
-    if (this.following.note(kind)) return null; // the source's alarms and version are only recorded
+    if (this.following.recordAlarmOrVersion(kind)) return null; // the source's alarms and version are only recorded
     this.#command = command;
     const error =
       this.#permissionError(this.#sourceAuthorizer, command, kind) ??
@@ -432,7 +432,7 @@ export class StateMachine {
   }
 
   *#writeRevision(followed: FollowedRevision): Work<Reply> {
-    const difference = yield* differenceOf(followed, this.store);
+    const difference = yield* whyEventsDoNotFit(followed, this.store);
     if (difference !== null) {
       this.following.diverge(difference);
       this.#events?.onFollowState();
@@ -467,12 +467,14 @@ export class StateMachine {
   #put(kind: Extract<CommandKind, { kind: "put" }>): Reply | Work<Reply> {
     const error = this.#executor.checkPut(kind.value);
     if (error !== null) return this.#error(error);
-    return keepsContent(kind.value) ? this.#loadAndPut(kind.value) : this.#writePut(kind.value);
+    return keepsValueOrLease(kind.value)
+      ? this.#loadAndPut(kind.value)
+      : this.#writePut(kind.value);
   }
 
   /** A put with `ignoreValue` or `ignoreLease` keeps the key's value or lease, which must be loaded first. */
   *#loadAndPut(request: PutRequest): Work<Reply> {
-    yield* this.#executor.loadKept([request]);
+    yield* this.#executor.loadKeptContent([request]);
     return this.#writePut(request);
   }
 
@@ -498,7 +500,7 @@ export class StateMachine {
     const branch = yield* executor.loadBranch(request, executor.currentPosition());
     const error = executor.check(branch, rules);
     if (error !== null) return this.#error(error);
-    yield* executor.loadKept(putsOf(branch));
+    yield* executor.loadKeptContent(putsOf(branch));
     return yield* this.#write((txn) => executor.run(txn, branch, this.#wantsRows));
   }
 

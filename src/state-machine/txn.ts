@@ -70,7 +70,7 @@ export class Executor {
   readonly #lessor: Lessor;
   /**
    * A put with `ignoreValue` or `ignoreLease` keeps the key's stored value or lease, which must be loaded before the put runs.
-   * This map has the value and lease that each such put will write. `loadKept` adds an item, and the put removes it.
+   * This map has the value and lease that each such put will write. `loadKeptContent` adds an item, and the put removes it.
    */
   readonly #loadedContent = new Map<PutRequest, Content>();
 
@@ -112,8 +112,8 @@ export class Executor {
    * Loads the stored value or lease for each put with `ignoreValue` or `ignoreLease`. All of the puts must run afterward, because
    * only running a put removes it from `#loadedContent`.
    */
-  *loadKept(puts: readonly PutRequest[]): Loading<void> {
-    for (const put of puts.filter(keepsContent)) {
+  *loadKeptContent(puts: readonly PutRequest[]): Loading<void> {
+    for (const put of puts.filter(keepsValueOrLease)) {
       const version = this.#store.current(toKey(put.key));
       if (version !== null)
         this.#loadedContent.set(put, contentOf(put, yield* this.#loadRecord(version)));
@@ -156,7 +156,7 @@ export class Executor {
 
   put(txn: WriteTxn, request: PutRequest, isClientWaiting: boolean): PutReply {
     const key = toKey(request.key);
-    const { value, lease } = keepsContent(request)
+    const { value, lease } = keepsValueOrLease(request)
       ? this.#takeLoadedContent(txn, key, request)
       : request;
     const previous = txn.put(key, value, lease);
@@ -170,7 +170,7 @@ export class Executor {
   }
 
   /**
-   * Returns the value and lease for a put that keeps one of them. Usually, that is what `loadKept` has loaded. But an earlier
+   * Returns the value and lease for a put that keeps one of them. Usually, that is what `loadKeptContent` has loaded. But an earlier
    * operation of this transaction may have changed the key since:
    * - If it has deleted the key, there is nothing to keep, and the put writes the value and lease of its request.
    * - If it has rewritten the key, the put keeps what that operation wrote.
@@ -408,7 +408,7 @@ export function needsRecords({ compare, success, failure }: TxnRequest): boolean
 }
 
 function opNeedsRecords({ request }: RequestOp): boolean {
-  if (request?.kind === "requestPut") return keepsContent(request.value);
+  if (request?.kind === "requestPut") return keepsValueOrLease(request.value);
   return request?.kind === "requestTxn" && needsRecords(request.value);
 }
 
@@ -416,7 +416,7 @@ function comparesRecords({ target }: Compare): boolean {
   return target === CompareTarget.value || target === CompareTarget.lease;
 }
 
-export function keepsContent(put: PutRequest): boolean {
+export function keepsValueOrLease(put: PutRequest): boolean {
   return put.ignoreValue || put.ignoreLease;
 }
 

@@ -12,7 +12,7 @@ import {
   HEADER_SIZE,
   MAGIC,
   TERM_FOLLOWS,
-  toBlocks,
+  roundUpToBlock,
   VERSION,
 } from "./format.ts";
 
@@ -87,7 +87,7 @@ export function tornSize(bytes: Uint8Array, location: BatchLocation, sequence: n
   // Of these five fields, a leftover batch of an older generation agrees in three: the magic, the salt, and the offset. A batch
   // of this generation with one damaged field agrees in four.
   if (agreeingFields < 4) return 0;
-  return Math.min(toBlocks(HEADER_SIZE + view.getUint32(12, true)), location.room);
+  return Math.min(roundUpToBlock(HEADER_SIZE + view.getUint32(12, true)), location.room);
 }
 
 /** The error for a batch with a valid checksum but an invalid layout, which means a bug or a forged checksum. */

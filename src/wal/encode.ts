@@ -14,7 +14,7 @@ import {
   MAGIC,
   putU64,
   TERM_FOLLOWS,
-  toBlocks,
+  roundUpToBlock,
   VERSION,
 } from "./format.ts";
 
@@ -98,7 +98,7 @@ export class BatchEncoder {
    */
   finish(head: BatchHeader, offset: number): EncodedBatch {
     const view = this.#view;
-    const size = toBlocks(this.#end);
+    const size = roundUpToBlock(this.#end);
     assert(size <= this.#bytes.length, "a batch fits the buffer it is built in");
     assert((head.flags & FLAG_OPENS) === 0 || offset === 0, "a segment is opened at its start");
     view.setUint32(4, MAGIC, true);

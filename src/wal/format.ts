@@ -90,7 +90,7 @@ export interface BatchSummary {
 }
 
 /** Rounds a size in bytes up to a multiple of `BLOCK`. The result is in bytes too. */
-export function toBlocks(size: number): number {
+export function roundUpToBlock(size: number): number {
   return Math.ceil(size / BLOCK) * BLOCK;
 }
 

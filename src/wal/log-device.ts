@@ -4,7 +4,7 @@
  */
 
 /** Paces `LogDevice.create`: returns the fraction of the new file that should be filled with zeros by now, from 0 to 1. */
-export type Needed = () => number | Promise<number>;
+export type FillPace = () => number | Promise<number>;
 
 /** A directory of files of fixed size, each open for writing. The caller chooses the names. */
 export interface LogDevice {
@@ -29,7 +29,7 @@ export interface LogDevice {
    * fills the first quarter of the file at full speed, and the rest slowly, between the log's writes. If `needed` throws, the
    * file is given up.
    */
-  create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void>;
+  create(name: string, size: number, recycled: string | null, needed: FillPace): Promise<void>;
   /** Removes the file durably, without blocking the event loop. */
   remove(name: string): Promise<void>;
   /** Memory from which `write` does not have to copy. Invalidates the buffer returned before. */

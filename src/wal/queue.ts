@@ -96,7 +96,7 @@ export function hardStateAfter(
 }
 
 /** Returns the index of the entry before a group. A group with neither entries nor a reset follows `lastLogIndex`. */
-export function baseOf(group: readonly QueuedAppend[], lastLogIndex: Index): Index {
+export function indexBeforeGroup(group: readonly QueuedAppend[], lastLogIndex: Index): Index {
   for (const { entries, reset } of group) {
     if (reset !== null) return reset.index;
     const first = entries[0];

@@ -55,7 +55,7 @@ export class SegmentReader {
    * Whether the last call of `bytes` returned fewer bytes than requested. If `batch` returns null, this tells a batch that the
    * source does not have from one that is invalid.
    */
-  hasMissed = false;
+  wasReadShort = false;
 
   /** `memory` is used as the window whenever it is large enough. */
   constructor(
@@ -82,12 +82,12 @@ export class SegmentReader {
       this.#windowStart = offset;
       start = 0;
     }
-    this.hasMissed = start + length > this.#window.length;
+    this.wasReadShort = start + length > this.#window.length;
     return this.#window.subarray(start, start + length);
   }
 
   /** Returns the location that the header of a batch at `offset` must agree with. */
-  placeOf(offset: number, salt: number | null): BatchLocation {
+  locationAt(offset: number, salt: number | null): BatchLocation {
     return { salt, generation: this.generation, offset, room: this.size - offset };
   }
 
@@ -95,11 +95,11 @@ export class SegmentReader {
   batch(offset: number, salt: number | null): ParsedBatch | null {
     if (offset + BLOCK > this.size) return null;
     const header = this.bytes(offset, HEADER_SIZE);
-    if (this.hasMissed) return null;
-    const head = parseHeader(header, this.placeOf(offset, salt));
+    if (this.wasReadShort) return null;
+    const head = parseHeader(header, this.locationAt(offset, salt));
     if (head === null) return null;
     const bytes = this.bytes(offset, head.size);
-    if (this.hasMissed) return null;
+    if (this.wasReadShort) return null;
     if (!hasValidChecksum(bytes, head)) return null;
     assertVersion(this.name, head);
     return { head, bytes };
@@ -170,7 +170,7 @@ export function readRange(
       reader = new SegmentReader(device, name, generation, READ_WINDOW_BYTES, memory?.window);
     }
     const batch = reader.batch(span.offset, salt);
-    if (reader.hasMissed) return found;
+    if (reader.wasReadShort) return found;
     if (batch === null) throw corruptionAt(reader.name, span.offset, "a batch fails its check");
     // The batch is copied, because an entry would otherwise keep the whole window in memory.
     const bytes = memory?.copy(batch.bytes) ?? new Uint8Array(batch.bytes);

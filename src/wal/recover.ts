@@ -10,7 +10,7 @@ import { equalBytes } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { HardState, Index, MemberId, Term } from "../raft/types.ts";
 import { readSummary, readMetadata, tornSize } from "./decode.ts";
-import { BLOCK, FLAG_OPENS, generationOf, HEADER_SIZE, toBlocks } from "./format.ts";
+import { BLOCK, FLAG_OPENS, generationOf, HEADER_SIZE, roundUpToBlock } from "./format.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE, VOTE_SIZE } from "./format.ts";
 import type { LogDevice } from "./log-device.ts";
 import { LogMap } from "./log-map.ts";
@@ -202,7 +202,7 @@ class Scan {
       const batch = reader.batch(offset, this.salt);
       if (batch === null) return offset > 0;
       this.#addBatch(reader, offset, batch);
-      offset += toBlocks(batch.head.size);
+      offset += roundUpToBlock(batch.head.size);
     }
   }
 
@@ -234,7 +234,7 @@ class Scan {
     this.salt = head.salt;
     this.sequence = head.sequence + 1;
     this.hardState = head.hardState;
-    this.last = { name: reader.name, offset, size: toBlocks(head.size), crc: head.crc };
+    this.last = { name: reader.name, offset, size: roundUpToBlock(head.size), crc: head.crc };
   }
 
   /** Where the next batch would have been written. */
@@ -281,6 +281,6 @@ class Scan {
   #tornBytesAt(reader: SegmentReader, offset: number): number {
     if (offset + BLOCK > reader.size) return 0;
     const bytes = reader.bytes(offset, HEADER_SIZE);
-    return tornSize(bytes, reader.placeOf(offset, this.salt), this.sequence);
+    return tornSize(bytes, reader.locationAt(offset, this.salt), this.sequence);
   }
 }

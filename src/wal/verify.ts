@@ -8,7 +8,7 @@
  */
 import type { QuorateError } from "../base/errors.ts";
 import { type ParsedHeader, hasValidChecksum, parseHeader } from "./decode.ts";
-import { BLOCK, HEADER_SIZE, toBlocks } from "./format.ts";
+import { BLOCK, HEADER_SIZE, roundUpToBlock } from "./format.ts";
 import { corruptionAt } from "./reader.ts";
 
 /** The durable part of the log at one moment. */
@@ -109,7 +109,7 @@ class SegmentWalk {
   }
 
   skip(header: ParsedHeader): void {
-    this.offset += toBlocks(header.size);
+    this.offset += roundUpToBlock(header.size);
   }
 
   takeReadBytes(): number {

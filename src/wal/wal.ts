@@ -11,14 +11,14 @@ import { deferred, type Deferred } from "../base/deferred.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Entry, HardState, Index, Term } from "../raft/types.ts";
 import { BatchEncoder, type EncodedBatch } from "./encode.ts";
-import { FLAG_OPENS, FLAG_RESET, HEADER_SIZE, toBlocks } from "./format.ts";
+import { FLAG_OPENS, FLAG_RESET, HEADER_SIZE, roundUpToBlock } from "./format.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE } from "./format.ts";
 import type { LogDevice } from "./log-device.ts";
 import type { LogMap } from "./log-map.ts";
 import type { WalOptions, WalRecovery } from "./options.ts";
 import {
   AppendQueue,
-  baseOf,
+  indexBeforeGroup,
   GROUP_BYTES_MAX,
   hardStateAfter,
   type QueuedAppend,
@@ -393,13 +393,13 @@ export class Wal {
     const { count, size: entryBytes } = this.#queue.group();
     // The batch that opens a segment also holds the metadata, after a 4-byte length.
     const metadataBytes = 4 + this.#options.metadata.length;
-    const openingBatchBytes = toBlocks(HEADER_SIZE + entryBytes + metadataBytes);
+    const openingBatchBytes = roundUpToBlock(HEADER_SIZE + entryBytes + metadataBytes);
     if (openingBatchBytes > this.#segmentBytes) {
       this.#segmentBytes = roundUpToPowerOfTwo(openingBatchBytes);
       this.#allocator.growTo(this.#segmentBytes);
     }
     const room = this.#tail === null ? 0 : this.#tail.size - this.#tail.offset;
-    const ordinaryBatchBytes = toBlocks(HEADER_SIZE + entryBytes);
+    const ordinaryBatchBytes = roundUpToBlock(HEADER_SIZE + entryBytes);
     if (ordinaryBatchBytes > room) {
       const next = this.#allocator.take(openingBatchBytes);
       if (next === null) return this.#awaitSegment();
@@ -412,7 +412,7 @@ export class Wal {
     const fits = batchBytes <= tail.size - tail.offset;
     assert(fits || tail.size < this.#segmentBytes, "an entry fits a whole segment");
     const group = fits ? this.#queue.take(count) : [];
-    this.#resizeBuffer(fits ? batchBytes : toBlocks(HEADER_SIZE + metadataBytes));
+    this.#resizeBuffer(fits ? batchBytes : roundUpToBlock(HEADER_SIZE + metadataBytes));
     this.#send(tail, group);
   }
 
@@ -438,7 +438,7 @@ export class Wal {
   /** Encodes the group as one batch, and starts to write it at `tail`. */
   #send(tail: Tail, group: readonly QueuedAppend[]): void {
     const reset = group[0]?.reset ?? null;
-    const previousIndex = baseOf(group, this.#map.last);
+    const previousIndex = indexBeforeGroup(group, this.#map.last);
     const first = (previousIndex + 1) as Index;
     const previousTerm =
       reset?.term ??

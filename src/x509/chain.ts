@@ -18,7 +18,7 @@ import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { decodePem } from "./pem.ts";
 import { readRestrictions } from "./restrictions.ts";
-import { keepChain, leafOf, takeShown } from "./shown.ts";
+import { overridePeerCertificate, leafOf, takeShownCertificates } from "./shown.ts";
 
 export type Role = "server" | "client";
 
@@ -40,7 +40,7 @@ const SHOWN_CAS_MAX = 16;
 /** The most signatures that are verified for one chain, for the same reason. */
 const SIGNATURES_MAX = 32;
 /**
- * Because of a bug in Node.js, reading the shown certificates (`takeShown`) leaks the memory of all but the leaf. This is the
+ * Because of a bug in Node.js, reading the shown certificates (`takeShownCertificates`) leaks the memory of all but the leaf. This is the
  * most memory that rejected chains may leak. Beyond it, `verifyShown` reads only the leaf.
  */
 const LEAK_BYTES_MAX = 32 * 2 ** 20;
@@ -103,7 +103,7 @@ function verifyShown(
   // Reading the shown CAs leaks their memory, so that stops when too much has leaked.
   const readsShownCas = leakedBytes < LEAK_BYTES_MAX;
   const [leaf = null, ...shownCas] = readsShownCas
-    ? takeShown(socket)
+    ? takeShownCertificates(socket)
     : [leafOf(socket)].filter((each) => each !== null);
   if (leaf === null) return { reason: "no certificate was shown", isUnknownIssuer: false };
   // A parsed certificate takes about three times its size plus 4 KiB.
@@ -121,7 +121,7 @@ function verifyShown(
     leakedBytes -= chainLeakBytes;
     for (const each of path.slice(1, -1)) knownIntermediates.set(each.fingerprint256, each);
     // From now on, the socket's `getPeerCertificate` returns this chain.
-    keepChain(socket, leaf, [...path.slice(1), ...shownCas]);
+    overridePeerCertificate(socket, leaf, [...path.slice(1), ...shownCas]);
     return null;
   }
   if (firstRejection !== null) return firstRejection;
@@ -147,7 +147,7 @@ export function keepAccepted(
   socket: TLSSocket,
   trusted: readonly X509Certificate[],
 ): string | null {
-  const chain = takeShown(socket);
+  const chain = takeShownCertificates(socket);
   const [leaf] = chain;
   if (leaf === undefined) return "no certificate was shown";
   for (const each of chain) {
@@ -160,7 +160,7 @@ export function keepAccepted(
     );
     if (issuer !== undefined && !chain.includes(issuer)) chain.push(issuer);
   }
-  keepChain(socket, leaf, chain.slice(1));
+  overridePeerCertificate(socket, leaf, chain.slice(1));
   return null;
 }
 
@@ -238,8 +238,10 @@ function findPathError(
       findPositionError(certificate, depth, above);
     if (error !== null) return rejectAt(depth, error);
   }
-  // `hasOthers` means constraints or critical extensions that this file does not check.
-  const constrainedDepth = path.findIndex(({ raw }) => readRestrictions(raw).hasOthers);
+  // `hasUncheckedRestrictions` means constraints or critical extensions that this file does not check.
+  const constrainedDepth = path.findIndex(
+    ({ raw }) => readRestrictions(raw).hasUncheckedRestrictions,
+  );
   if (constrainedDepth < 0) return null;
   return rejectAt(
     constrainedDepth,

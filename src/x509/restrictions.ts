@@ -15,7 +15,7 @@ export interface Restrictions {
    * Whether it has restrictions that chain.ts does not check: constraints on names or policies, or a critical extension that is
    * not among `UNDERSTOOD_EXTENSIONS`.
    */
-  readonly hasOthers: boolean;
+  readonly hasUncheckedRestrictions: boolean;
   readonly hasExtendedUsage: boolean;
   /** The encoded names, in hexadecimal. */
   readonly issuer: string;
@@ -97,7 +97,7 @@ export function readRestrictions(der: Uint8Array): Restrictions {
     isVersion1: startsWithSerial && extensions === undefined,
     hasStrongSignature: signature !== undefined && STRONG_SIGNATURES.has(hex(signature.whole)),
     pathLengthMax: pathLengthOf(valuesById.get(BASIC_CONSTRAINTS)),
-    hasOthers,
+    hasUncheckedRestrictions: hasOthers,
     hasExtendedUsage: valuesById.has(EXTENDED_USAGE),
     issuer: hex(issuer.whole),
     subject: hex(subject.whole),

@@ -30,7 +30,7 @@ export function leafOf(socket: TLSSocket & SocketHandle): X509Certificate | null
 }
 
 /** Returns all shown certificates in the order in which they were sent. Works only once for each socket, and leaks memory. */
-export function takeShown(socket: TLSSocket): X509Certificate[] {
+export function takeShownCertificates(socket: TLSSocket): X509Certificate[] {
   const shown: X509Certificate[] = [];
   for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate)
     shown.push(at);
@@ -42,7 +42,7 @@ export function takeShown(socket: TLSSocket): X509Certificate[] {
  * chain of issuers. The caller must have checked the curve of the leaf's key, because the leaf goes through `toLegacyObject`. The
  * others do not: they get only their raw bytes and their serial numbers, which the check for revoked certificates needs.
  */
-export function keepChain(
+export function overridePeerCertificate(
   socket: TLSSocket,
   leaf: X509Certificate,
   others: readonly X509Certificate[],

@@ -10,7 +10,11 @@ import type { Key } from "../../src/base/bytes.ts";
 import type { Scheduler } from "../../src/mvcc/scheduler.ts";
 import { Store } from "../../src/mvcc/store.ts";
 import { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
-import type { WatchRequest, WatchResponseParts, WatchSink } from "../../src/mvcc/watch/watcher.ts";
+import type {
+  WatchRequest,
+  WatchResponseContent,
+  WatchSink,
+} from "../../src/mvcc/watch/watcher.ts";
 
 const STREAMS = 100;
 const WATCHERS = 100;
@@ -35,7 +39,7 @@ class CountingSink implements WatchSink {
     this.#encode = encode;
   }
 
-  deliver({ kind, watchId, revision, events, fragment }: WatchResponseParts): void {
+  deliver({ kind, watchId, revision, events, fragment }: WatchResponseContent): void {
     if (kind !== "events") return;
     this.events += events.length;
     if (!this.#encode) return;

@@ -14,7 +14,7 @@ import {
   pairOf,
 } from "../../operator/cluster/model/certificates.ts";
 import { buildView, type ClusterView } from "../../operator/cluster/model/cluster-view.ts";
-import { refusedCertificate } from "../../operator/cluster/model/external-certificate.ts";
+import { suppliedCertificateProblem } from "../../operator/cluster/model/external-certificate.ts";
 import type { Secret } from "../../operator/cluster/model/kube-types.ts";
 import { CLIENT_PORT, clusterNames } from "../../operator/cluster/model/names.ts";
 import { buildArguments } from "../../operator/cluster/objects/arguments.ts";
@@ -122,7 +122,7 @@ async function startStore(cluster: QuorateCluster): Promise<void> {
   const { name } = cluster.metadata;
   const pki = new Pki(join(home, name));
   const view = viewOf(cluster, pki);
-  assert.equal(refusedCertificate(view), null);
+  assert.equal(suppliedCertificateProblem(view), null);
   const server = managedCertificatesOf(view)[0] ?? assert.fail();
   const pair = pairOf(view.observed, server) ?? assert.fail();
   pki.replace("server.pem", pair.certificate);

@@ -14,7 +14,7 @@ import { Client } from "../../src/client/client.ts";
 import { MESSAGES } from "../../src/reports/gen/kubernetes-types.ts";
 import { type Encoding, decodeObject } from "../../src/reports/kubernetes/object.ts";
 import { type Fields, fieldsAt } from "../../src/reports/kubernetes/tree.ts";
-import { applicable, showValue } from "../../src/reports/value.ts";
+import { applicableForm, showValue } from "../../src/reports/value.ts";
 import { Cluster } from "../support/cluster.ts";
 import { run, tool, until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
@@ -174,7 +174,7 @@ for (const [custom, flags] of IS_LONG ? SETUPS : SETUPS.slice(-1)) {
       const uids = (await served("-f -", all)).map(({ metadata }) => fieldsAt(metadata)["uid"]);
       const manifests = new Map<unknown, string>();
       for (const { key, value } of await stored()) {
-        const manifest = await applicable(key, value, { showsSecrets: true });
+        const manifest = await applicableForm(key, value, { showsSecrets: true });
         if (manifest.kind !== "manifest") continue;
         const shown = await showValue(key, value);
         const { uid } = fieldsAt(parse(shown.text) as Fields, "metadata");
@@ -215,7 +215,7 @@ for (const [custom, flags] of IS_LONG ? SETUPS : SETUPS.slice(-1)) {
       assert.equal((await plane.call("POST", path, widget)).status, 201);
       const found = (await stored()).find(({ key }) => Buffer.from(key).includes("default/texts"));
       assert.ok(found !== undefined);
-      const manifest = await applicable(found.key, found.value);
+      const manifest = await applicableForm(found.key, found.value);
       assert.ok(manifest.kind === "manifest");
       const read = await kubectl("create --dry-run=client -o json -f -", manifest.text);
       assert.deepEqual(fieldsAt(JSON.parse(read) as Fields, "spec", "free"), free);

@@ -46,7 +46,7 @@ export async function eventsOf(client: Client): Promise<string[]> {
 export async function usageOf(folder: string): Promise<string[]> {
   const dataDir = new DataDir(join(folder, "solo"), null);
   const file = await UsageFile.open(dataDir.usagePath, dataDir.readIdentity().clusterId);
-  const counts = [file.last, file.earlier(0, (file.last?.unixMs ?? 0) + 1)];
+  const counts = [file.last, file.nearestSample(0, (file.last?.unixMs ?? 0) + 1)];
   return counts.flatMap((count) =>
     (count?.rows ?? []).map(({ name, keys, liveBytes, historyBytes }) =>
       [count?.unixMs, Buffer.from(name).toString(), keys, liveBytes, historyBytes].join(" "),

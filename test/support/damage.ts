@@ -17,7 +17,7 @@ import { checkedPayload } from "../../src/backend/record.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { keyOf } from "../../src/mvcc/record.ts";
 import { hasValidChecksum, parseHeader } from "../../src/wal/decode.ts";
-import { BLOCK, generationOf, HEADER_SIZE, toBlocks } from "../../src/wal/format.ts";
+import { BLOCK, generationOf, HEADER_SIZE, roundUpToBlock } from "../../src/wal/format.ts";
 
 export const KINDS = ["table", "manifest", "current", "log"] as const;
 export type Kind = (typeof KINDS)[number];
@@ -96,7 +96,7 @@ function logByte(directory: string, random: Prng): Place | null {
       if (head === null || !hasValidChecksum(bytes.subarray(offset, offset + head.size), head))
         break;
       batches.push({ path, offset, size: head.size });
-      offset += toBlocks(head.size);
+      offset += roundUpToBlock(head.size);
     }
   }
   const batch = batches[random.between(0, batches.length)];

@@ -30,7 +30,7 @@ export class MemoryBackend implements Backend {
   /** It has no value files. Tests put a `ValueBackend` above it for those. */
   readonly values = {
     usesValueFiles: false,
-    isUsed: false,
+    mayHaveFiles: false,
     isConverted: true,
     pauseConversion: () => {},
     sizeOf: () => -1,

@@ -4,7 +4,7 @@ import { basename, resolve } from "node:path";
 import { type Plugin, build } from "esbuild";
 import { bundlePage } from "../../console/bundle-page.ts";
 import { type Addon, LOADER, START, assetOfPackage } from "../../executable/names.ts";
-import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "../bundling.ts";
+import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "../bundling.ts";
 import { plainMembers } from "../plain-members.ts";
 
 /**
@@ -63,7 +63,7 @@ export interface Scripts {
 
 export async function bundleScripts(): Promise<Scripts> {
   const common = {
-    ...MODULES,
+    ...ESBUILD_OPTIONS,
     // The target of tsconfig.json, so that this program has the same code as the package.
     target: "es2024",
     outdir: "assets",

@@ -16,7 +16,7 @@ interface Lock {
  * Returns the files at `paths` in a package, in the version that package-lock.json names. The package comes from npm's cache or
  * registry.
  */
-export function readLocked<Key extends string>(
+export function readLockedPackageFiles<Key extends string>(
   name: string,
   paths: Readonly<Record<Key, string>>,
 ): Record<Key, Buffer> {

@@ -21,7 +21,7 @@ export interface Processor {
   /** The register of a system call's result. */
   readonly result: number;
   /** The register in which the dynamic linker passes a function to the entry point. */
-  readonly passed: number;
+  readonly linkerArgumentRegister: number;
   /** Two registers that system calls do not change. */
   readonly spare: readonly [number, number];
   readonly systemCall: Code;
@@ -45,7 +45,7 @@ export const X64: Processor = {
   calls: { close: 3, fcntl: 72, memfd_create: 319, mmap: 9, munmap: 11, write: 1 },
   registers: [0, 7, 6, 2, 10, 8, 9], // rax, rdi, rsi, rdx, r10, r8, r9
   result: 0,
-  passed: 2,
+  linkerArgumentRegister: 2,
   spare: [12, 13],
   systemCall: [0x0f, 0x05],
   set: (register, value) => [0x40 | (register >> 3), 0xb8 | (register & 7), ...word(value)], // mov
@@ -64,7 +64,7 @@ export const ARM64: Processor = {
   calls: { close: 57, fcntl: 25, memfd_create: 279, mmap: 222, munmap: 215, write: 64 },
   registers: [8, 0, 1, 2, 3, 4, 5],
   result: 0,
-  passed: 0,
+  linkerArgumentRegister: 0,
   spare: [19, 20],
   systemCall: word(0xd400_0001),
   set: (register, value) => [
@@ -120,7 +120,7 @@ export function buildPrologue(
     NO_EXECUTABLE_MEMORY.length,
   );
   const code = [
-    cpu.copy(linkerArgument, cpu.passed),
+    cpu.copy(linkerArgument, cpu.linkerArgumentRegister),
     // Tries to map one byte, at any address, that is both writable and executable.
     call("mmap", 0, 1, READ_WRITE_EXECUTE, PRIVATE_ANONYMOUS),
     keepResult,
@@ -134,7 +134,7 @@ export function buildPrologue(
       call("fcntl", "kept", F_DUPFD_CLOEXEC, STANDARD_ERROR + 1),
       call("close", "kept"),
     ]),
-    cpu.copy(cpu.passed, linkerArgument),
+    cpu.copy(cpu.linkerArgumentRegister, linkerArgument),
     cpu.set(kept, nodeEntry),
     cpu.jump(kept),
   ];

@@ -13,11 +13,11 @@ export interface Greeting {
   readonly clientFlags: readonly string[] | null;
   readonly dataDir: string;
   /** The closing sentence, which says how to stop the members. */
-  readonly stop: string;
+  readonly howToStop: string;
 }
 
 export function greetingText(greeting: Greeting): string {
-  const { ready, clientUrls, clientFlags, dataDir, stop } = greeting;
+  const { ready, clientUrls, clientFlags, dataDir, howToStop: stop } = greeting;
   const example = clientFlags === null ? "" : exampleText(clientUrls[0] ?? "", clientFlags);
   return `${ready}. Clients connect to ${clientUrls.join(",")}\n${example}The data is in ${dataDir}. ${stop}\n`;
 }

@@ -1,5 +1,5 @@
 /** Suggests what to try instead of an unknown command. */
-import { misspelled } from "../../../src/base/nearest.ts";
+import { suggestName } from "../../../src/base/nearest.ts";
 import { asCalled } from "../../runtime/program.ts";
 
 /** Maps command words of other tools, and of etcdctl's API version 2, to the Quorate command that the user probably means. */
@@ -27,7 +27,7 @@ const ABSENT_COMMANDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** If `word` is a command of etcd that Quorate lacks, returns advice for the end of an error message. Otherwise returns null. */
-export function absence(word: string): string | null {
+export function missingCommandAdvice(word: string): string | null {
   const advice = ABSENT_COMMANDS.get(word);
   return advice === undefined ? null : `Quorate does not have it; ${advice}`;
 }
@@ -51,10 +51,10 @@ export function meantBy(words: string): string | null {
 }
 
 /** Returns the one of `names` that `word` is a synonym or a misspelling of, or null if none is close. */
-export function similar(word: string, names: readonly string[]): string | null {
+export function similarName(word: string, names: readonly string[]): string | null {
   const sameVerbs = SYNONYMS.find((verbs) => verbs.includes(word));
   const synonym = sameVerbs?.find((verb) => names.includes(verb));
-  return synonym ?? misspelled(word, names);
+  return synonym ?? suggestName(word, names);
 }
 
 /**

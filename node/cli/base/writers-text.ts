@@ -2,7 +2,7 @@
 import { age, columns, size } from "../../../src/base/columns.ts";
 import {
   busiestWriters,
-  placeOf,
+  prefixTextOf,
   rejectedText,
   type WritersReport,
 } from "../../../src/reports/writers-report.ts";
@@ -17,7 +17,7 @@ export function writersText({ writers, windowMs }: WritersReport, width: number 
     [`CLIENT (LAST ${age(windowMs)})`, "WRITES TO", ...rates, "MEMBERS"],
     shown.map((writer) => [
       writer.client,
-      placeOf(writer),
+      prefixTextOf(writer),
       writer.writesPerSecond < 0.1 ? "<0.1" : writer.writesPerSecond.toFixed(1),
       size(Math.round(writer.bytesPerSecond)),
       ...(hasRejected ? [rejectedText(writer)] : []),

@@ -157,8 +157,8 @@ async function outputOf(
   shown: KeyVersion["value"],
   asManifest: boolean,
 ): Promise<string | Uint8Array> {
-  const { applicable } = await import("../../../src/reports/value.ts");
-  // A hidden value takes this branch only to fail: `applicable` reports it as unavailable, with the reason.
+  const { applicableForm: applicable } = await import("../../../src/reports/value.ts");
+  // A hidden value takes this branch only to fail: `applicableForm` reports it as unavailable, with the reason.
   if (asManifest || shown?.isHidden) {
     const found = await applicable(kv.key, kv.value, { showsSecrets: ctl.flags["show-secrets"] });
     if (found.kind === "unavailable") {

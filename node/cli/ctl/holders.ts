@@ -14,7 +14,7 @@ import { clientText } from "../../../src/reports/lease-text.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs } from "./exit.ts";
-import { leaseOf } from "./kv-requests.ts";
+import { parseLeaseId } from "./kv-requests.ts";
 import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 
 const NONE = "-";
@@ -79,7 +79,8 @@ export const HOLDERS_COMMANDS = [
       const reasons = END_REASONS.filter((one) => one === reason);
       if (reason !== null && reasons.length === 0)
         throw badArgs(`--reason must be one of ${END_REASONS.join(", ")}`);
-      const id = ctl.flags.id === null ? undefined : leaseOf(ctl.flags.id, "bad lease ID in --id");
+      const id =
+        ctl.flags.id === null ? undefined : parseLeaseId(ctl.flags.id, "bad lease ID in --id");
       if (id === 0n) throw badArgs("--id is 0, which names no lease");
       if (key === "") throw badArgs("the key is empty");
       const isPrefix = key !== undefined && (ctl.flags.prefix || key.endsWith("/"));

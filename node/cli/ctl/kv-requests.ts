@@ -166,7 +166,7 @@ export async function putRequestOf(
   return putRequest({
     key: bytesOfWord(key),
     value,
-    lease: leaseOf(flags.lease, "bad lease ID"),
+    lease: parseLeaseId(flags.lease, "bad lease ID"),
     prevKv: flags["prev-kv"],
     ignoreValue,
     ignoreLease: flags["ignore-lease"],
@@ -174,7 +174,7 @@ export async function putRequestOf(
 }
 
 /** Parses a lease ID in hexadecimal. If it is invalid, throws an error that begins with `message`. */
-export function leaseOf(text: string, message: string): bigint {
+export function parseLeaseId(text: string, message: string): bigint {
   try {
     return parseInt64(text, 16);
   } catch (thrown) {

@@ -27,7 +27,7 @@ function rawText(bytes: Uint8Array): string {
 }
 
 /** Returns the UTF-8 bytes of `text` as latin1 text, so that it can be joined with the other text of this file. */
-export function latin(text: string): string {
+export function toLatin1(text: string): string {
   return rawText(Buffer.from(text));
 }
 

@@ -12,8 +12,8 @@ import { FIELD_FORMATS } from "./globals.ts";
 import { bytesJson, headerJson, stringJson } from "./go-json.ts";
 import { parseInt64, quote } from "./go-text.ts";
 import { HOLDERS_FLAGS, listHolders } from "./holders.ts";
-import { leaseOf } from "./kv-requests.ts";
-import { bytesOf, latin } from "./kv-text.ts";
+import { parseLeaseId } from "./kv-requests.ts";
+import { bytesOf, toLatin1 } from "./kv-text.ts";
 import { REPORT_FORMATS } from "./report.ts";
 
 const BAD_ID_MESSAGE = "bad lease ID arg";
@@ -96,7 +96,7 @@ export const LEASE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "lease revoke command needs 1 argument",
     async run(ctl, [text]) {
-      const id = leaseOf(text, BAD_ID_MESSAGE);
+      const id = parseLeaseId(text, BAD_ID_MESSAGE);
       const client = await ctl.client();
       const answer = await client
         .call(Lease.leaseRevoke, { id }, "write")
@@ -118,7 +118,7 @@ export const LEASE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "lease timetolive command needs lease ID as argument",
     async run(ctl, [text]) {
-      const id = leaseOf(text, BAD_ID_MESSAGE);
+      const id = parseLeaseId(text, BAD_ID_MESSAGE);
       const wantsKeys = ctl.flags.keys;
       const client = await ctl.client();
       const request = { id, keys: wantsKeys };
@@ -134,7 +134,7 @@ export const LEASE_COMMANDS = [
           const texts = keys.map((key) => Buffer.from(key).toString("latin1")).join(" ");
           const attached = wantsKeys ? `, attached keys([${texts}])` : "";
           return bytesOf(
-            latin(
+            toLatin1(
               `lease ${hex16(answer.id)} granted with TTL(${grantedTtl}s), remaining(${ttl}s)`,
             ) + `${attached}\n`,
           );
@@ -185,7 +185,7 @@ export const LEASE_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "lease keep-alive command needs lease ID as argument",
     async run(ctl, [text]) {
-      const id = leaseOf(text, BAD_ID_MESSAGE);
+      const id = parseLeaseId(text, BAD_ID_MESSAGE);
       const client = await ctl.client();
       const show = (answer: LeaseKeepAliveResponse): void => showRenewal(ctl, answer);
       if (ctl.flags.once) {

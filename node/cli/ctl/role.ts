@@ -12,7 +12,7 @@ import { badArgs } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { quote } from "./go-text.ts";
 import { RANGE_FLAGS } from "./kv-requests.ts";
-import { bytesOf, latin } from "./kv-text.ts";
+import { bytesOf, toLatin1 } from "./kv-text.ts";
 
 const TYPE_NAMES = ["READ", "WRITE", "READWRITE"];
 const ROOT = "root";
@@ -35,7 +35,7 @@ export function roleText(role: string, answer: AuthRoleGetResponse, isHex: boole
 
 /** Formats a role as etcdctl does. Keys need not be UTF-8, so the result is latin1 text, with one character for each byte. */
 function simpleRole(role: string, permissions: readonly Permission[]): string {
-  const begin = latin(`Role ${role}\n`);
+  const begin = toLatin1(`Role ${role}\n`);
   if (role === ROOT && permissions.length === 0)
     return `${begin}KV Read:\n\t[, <open ended>\nKV Write:\n\t[, <open ended>\n`;
   const granted = (type: number): string =>
@@ -77,8 +77,8 @@ function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string
 }
 
 function revokedText(role: string, key: string, { rangeEnd }: WireRange): string {
-  const from = latin(`${key}`);
-  const suffix = latin(` is revoked from role ${role}\n`);
+  const from = toLatin1(`${key}`);
+  const suffix = toLatin1(` is revoked from role ${role}\n`);
   const end = Buffer.from(rangeEnd).toString("latin1");
   if (end === "") return `Permission of key ${from}${suffix}`;
   if (end === "\0") return `Permission of range [${from}, <open ended>${suffix}`;

@@ -8,11 +8,11 @@ import {
   flagLines,
   HELP_FLAG,
   nextWords,
-  within,
+  commandsInGroup,
 } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { asCalled } from "../../runtime/program.ts";
-import { absence, hint, meantBy, similar } from "../base/hints.ts";
+import { missingCommandAdvice, hint, meantBy, similarName } from "../base/hints.ts";
 import type { CtlCommand } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { parseLine, takeWord } from "./flags.ts";
@@ -84,7 +84,9 @@ function takeNextWord(
   group: string,
   args: readonly string[],
 ): ReturnType<typeof takeWord> {
-  const commandFlags = within(commands, group).flatMap((each) => Object.entries(each.flags ?? {}));
+  const commandFlags = commandsInGroup(commands, group).flatMap((each) =>
+    Object.entries(each.flags ?? {}),
+  );
   return takeWord({ ...Object.fromEntries(commandFlags), ...flags }, args);
 }
 
@@ -98,10 +100,10 @@ function descend(tool: Tool, group: string, word: string, args: readonly string[
     // The word matches no command, or several. This is an error even within a group, where etcdctl prints the help and exits with
     // 0, which a script mistakes for success.
     const parent = `${tool.name} ${group}`.trim();
-    const guess = meantBy(`${group} ${word}`.trim()) ?? similar(word, names);
+    const guess = meantBy(`${group} ${word}`.trim()) ?? similarName(word, names);
     throw new CtlError(
       Exit.error,
-      `unknown command ${quote(word)} for ${quote(parent)}: ${absence(word) ?? hint(guess, parent)}`,
+      `unknown command ${quote(word)} for ${quote(parent)}: ${missingCommandAdvice(word) ?? hint(guess, parent)}`,
     );
   }
   const words = `${group} ${name}`.trim();
@@ -113,7 +115,7 @@ function descend(tool: Tool, group: string, word: string, args: readonly string[
   const next = takeNextWord(tool, words, args);
   if (next.word !== undefined && next.word !== "help")
     return descend(tool, words, next.word, next.rest);
-  return `usage: ${tool.name} ${words} COMMAND [ARGUMENTS]\n\nCommands:\n${commandLines(within(tool.commands, words))}`;
+  return `usage: ${tool.name} ${words} COMMAND [ARGUMENTS]\n\nCommands:\n${commandLines(commandsInGroup(tool.commands, words))}`;
 }
 
 function helpOf({ name }: Tool, command: CtlCommand): string {

@@ -1,5 +1,5 @@
 /** Implements `quorate ctl usage`, which shows what fills the store. */
-import { whyUntold } from "../../../src/reports/members.ts";
+import { whyCallFailed } from "../../../src/reports/members.ts";
 import { readUsage } from "../../../src/reports/usage.ts";
 import type { WritersReport } from "../../../src/reports/writers-report.ts";
 import { readWriters } from "../../../src/reports/writers.ts";
@@ -44,6 +44,6 @@ export const USAGE_COMMAND: CtlCommand = command({
 
 /** Lets the command show the usage without the writers. `gaps` are the sentences that tell the user what could not be read. */
 function failedWritersReport(thrown: unknown): WritersReport {
-  const gaps = [`Could not get the list of writers: ${whyUntold(thrown)}.`];
+  const gaps = [`Could not get the list of writers: ${whyCallFailed(thrown)}.`];
   return { writers: [], windowMs: 0, fullInMs: null, limits: [], gaps };
 }

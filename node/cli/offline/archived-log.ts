@@ -72,10 +72,10 @@ export class ArchivedLog {
     const neededFiles: SegmentFile[] = [];
     for (const file of files) {
       // Stop once no later segment can change whether the target is restorable.
-      if (point.isSettled) break;
+      if (point.hasReadEnough) break;
       // Once a mark beyond the target was read, later segments serve only to check that mark's time. The restore does not need
       // their entries, so damage in them is no error.
-      const isNeeded = !point.isPassed;
+      const isNeeded = !point.hasPassedTarget;
       try {
         point.add(await readNext(file, chain, point));
       } catch (error) {
@@ -85,7 +85,7 @@ export class ArchivedLog {
       if (isNeeded) neededFiles.push(file);
       progress.add(file.bytes);
     }
-    const tail = point.isPassed ? null : await readTail(join(folder, TAIL_NAME), chain);
+    const tail = point.hasPassedTarget ? null : await readTail(join(folder, TAIL_NAME), chain);
     if (tail !== null) point.add(tail);
     const lastRead = chain.position.index;
     const afterGap = allFiles.find(({ first }) => first > lastRead + 1) ?? null;
@@ -99,7 +99,7 @@ export class ArchivedLog {
     { files, tail }: { readonly files: readonly SegmentFile[]; readonly tail: Continuation | null },
     base: Base,
     target: RestoreTarget,
-    { lastIndex, before: markBefore, after: markAfter }: RestorePoint,
+    { lastIndex, markBefore, markAfter }: RestorePoint,
     io: CommandIo,
   ) {
     this.#files = files;
@@ -181,7 +181,7 @@ async function readSegment(path: string): Promise<Segment> {
 async function readNext(
   { path }: SegmentFile,
   chain: SegmentChain,
-  { before: markBefore }: RestorePoint,
+  { markBefore }: RestorePoint,
 ): Promise<Continuation> {
   try {
     return chain.add(decodeSegment(await readFile(path)));
@@ -223,7 +223,7 @@ async function explain(
   lastRead: number,
   afterGap: SegmentFile | null,
 ): Promise<string> {
-  const { before: markBefore } = point;
+  const { markBefore } = point;
   const wanted = describe(target);
   if (shortfall.kind === "untimed")
     return `${wanted} cannot be restored: ${untimedText(shortfall)}`;
@@ -260,7 +260,7 @@ function describe(target: RestoreTarget): string {
   }
 }
 
-function restorableFrom({ after: markAfter }: RestorePoint): string {
+function restorableFrom({ markAfter }: RestorePoint): string {
   // Rounded up, since the text has no fractions of a second.
   return markAfter === null
     ? "wait until more of the log is archived"

@@ -7,7 +7,11 @@ import type { Member } from "../../../src/state-machine/members.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
 import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
-import { beginRestore, endRestore, unfinishedLog } from "../../storage/unfinished-restore.ts";
+import {
+  beginRestore,
+  endRestore,
+  unfinishedRestoreWalDir,
+} from "../../storage/unfinished-restore.ts";
 import { createMember, takeLock } from "../../boot/open-member.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 
@@ -44,7 +48,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
   // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below.
   // `interruptedWalDir` is null if no restore was interrupted.
-  const interruptedWalDir = unfinishedLog(dataDir);
+  const interruptedWalDir = unfinishedRestoreWalDir(dataDir);
   if (interruptedWalDir === null) assertEmpty("data-dir", dataDir.root);
   if (config.walDir !== null && interruptedWalDir !== resolve(config.walDir))
     assertEmpty("wal-dir", config.walDir);

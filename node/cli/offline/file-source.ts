@@ -5,8 +5,8 @@ import { openStore } from "../../../src/backend/open-store.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
-import { bumped } from "../../etcd-database/bump.ts";
-import { following } from "../../etcd-database/following.ts";
+import { withBumpedRevision } from "../../etcd-database/bump.ts";
+import { recordsForFollowing } from "../../etcd-database/following.ts";
 import type { EtcdFacts, EtcdReading, ImportedRecord } from "../../etcd-database/import.ts";
 import { thawed } from "../../etcd-database/thaw.ts";
 import type { CommandIo } from "../base/command-io.ts";
@@ -85,12 +85,12 @@ export class FileSource implements MemberSource {
 
   /**
    * Adapts the snapshot's records to the new cluster:
-   * - For a cluster that is to follow the one that the snapshot comes from, `following` sets that up.
-   * - For any other, `bumped` raises the revision, and `thawed` removes the alarm with which a frozen cluster rejects writes.
+   * - For a cluster that is to follow the one that the snapshot comes from, `recordsForFollowing` sets that up.
+   * - For any other, `withBumpedRevision` raises the revision, and `thawed` removes the alarm with which a frozen cluster rejects writes.
    */
   #prepare(reading: EtcdReading, bump: number): AsyncIterable<readonly ImportedRecord[]> {
-    if (this.#followSource !== null) return following(reading, this.#followSource);
-    return thawed(bump === 0 ? reading.records() : bumped(reading, bump));
+    if (this.#followSource !== null) return recordsForFollowing(reading, this.#followSource);
+    return thawed(bump === 0 ? reading.records() : withBumpedRevision(reading, bump));
   }
 
   async close(): Promise<void> {
@@ -113,7 +113,7 @@ export async function copyRecords(
         store.add(recordKey, payload);
         progress.add(payload.length);
       }
-      await store.drain();
+      await store.writeBatchIfFull();
     }
   });
 }

@@ -5,7 +5,7 @@ import { FIRST_REVISION } from "../../../src/mvcc/revision.ts";
 import * as flag from "../../../src/process/flag.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { EtcdFile } from "../../etcd-database/import.ts";
-import { indexOf } from "../../etcd-database/key-index.ts";
+import { readKeyIndex } from "../../etcd-database/key-index.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 import { command, usageError } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
@@ -89,7 +89,7 @@ async function hashOfDatabase(
   using progress = new Progress(io, "hashing", 2 * database.bytes);
   const progressCallbacks = { onBucket() {}, onRow: rowCounter(progress) };
   const firstPass = await database.read(progressCallbacks);
-  const index = await indexOf(firstPass);
+  const index = await readKeyIndex(firstPass);
   const stored = firstPass.facts();
   // A flag that is not set is 0.
   const compactRevision =

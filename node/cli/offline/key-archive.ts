@@ -75,7 +75,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
         const read = (query: ChangeQuery): Promise<Changes | string> =>
           this.#readStretch({ span, base, manifest }, query);
         const isFirst = base === span.run.bases[0];
-        yield { ...end, snapshotRevision: manifest.revision, isFirst, read };
+        yield { ...end, snapshotRevision: manifest.revision, lacksPrecedingLog: isFirst, read };
         end = { lastRevision: manifest.revision, endUnixMs: Date.parse(manifest.created) };
       }
     }
@@ -96,7 +96,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
       if (revision > stretch.lastRevision) break;
       // An earlier revision belongs to an older stretch. But the first snapshot of a span has no log before it, so the revision
       // is looked up in the old versions that the snapshot itself contains.
-      if (revision < stretch.snapshotRevision && !stretch.isFirst) continue;
+      if (revision < stretch.snapshotRevision && !stretch.lacksPrecedingLog) continue;
       const result = await stretch.read({ key, before: revision + 1, count: 1 });
       if (typeof result === "string") throw new TransferError("SnapshotDamaged", result);
       // Before `completeFrom`, changes may be missing, so the newest change that was found might not be the right one.

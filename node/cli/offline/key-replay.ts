@@ -16,7 +16,7 @@ import {
   type Change,
   type ChangeQuery,
   type Changes,
-  withExtent,
+  withCompleteFrom,
 } from "../../../src/reports/key-changes.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import type { Version } from "../../../src/mvcc/version.ts";
@@ -41,7 +41,7 @@ export class KeyReplay implements ReplayObserver {
 
   get result(): Changes {
     const changes = this.#changes.map((change) => ({ ...change, ...this.#periodOf(change.kv) }));
-    return withExtent(changes, this.#query.count, this.#compactRevision);
+    return withCompleteFrom(changes, this.#query.count, this.#compactRevision);
   }
 
   onSnapshot(store: Store): void {

@@ -1,7 +1,7 @@
 /** `quorate snapshot status FILE`: checks a snapshot and prints a summary. */
 import { crc32c } from "../../../src/base/checksum.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { indexOf } from "../../etcd-database/key-index.ts";
+import { readKeyIndex } from "../../etcd-database/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
@@ -54,7 +54,7 @@ async function examine(file: SnapshotFile, io: CommandIo): Promise<Summary> {
       },
     });
     // Building the index of keys reads the database to its end, which runs the callbacks above.
-    const index = await indexOf(reading);
+    const index = await readKeyIndex(reading);
     const { revision, storageVersion } = reading.facts();
     return { hash, keys: index.liveCount, revision, version: storageVersion };
   });

@@ -8,7 +8,7 @@ import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { assert } from "../../../src/base/assert.ts";
 import type { EtcdFile } from "../../etcd-database/import.ts";
-import { indexOf } from "../../etcd-database/key-index.ts";
+import { readKeyIndex } from "../../etcd-database/key-index.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
 import { command } from "./command.ts";
@@ -53,7 +53,7 @@ async function measureUsage(
     onBucket: () => {},
     onRow: (key, value) => progress.add(key.length + value.length),
   });
-  const index = await indexOf(contents);
+  const index = await readKeyIndex(contents);
   const endOf = (prefix: Key): Key => prefixEnd(prefix) ?? OPEN_END;
   // Unless the options choose a grouping, `usageQuery` may count keys to see whether most of them are Kubernetes objects.
   const query = await usageQuery(options, (prefix) => index.countLive(prefix, endOf(prefix)));

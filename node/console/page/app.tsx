@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "./base/icon.tsx";
-import { chosen, PERIOD, PERIOD_MS } from "./base/parts.tsx";
+import { chosenValue, PERIOD, PERIOD_MS } from "./base/parts.tsx";
 import { linkTo, type Page, PAGES, type Route, useRoute } from "./base/route.ts";
 import { Empty } from "./base/states.tsx";
 import { store, stored } from "./base/stored.ts";
@@ -25,7 +25,7 @@ const THEMES = ["system", "light", "dark"] as const;
 export function App(): VNode {
   const route = useRoute();
   // Only the cluster page lets the user choose, in the URL, how far back the doctor looks. The other pages use the default.
-  const period = chosen(PERIOD, route.page === "cluster" ? route.query : {});
+  const period = chosenValue(PERIOD, route.page === "cluster" ? route.query : {});
   // The pulse has the members' status and the doctor's findings.
   const pulse = usePulse(PERIOD_MS[period]);
   const health = healthOf(pulse);

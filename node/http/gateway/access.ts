@@ -36,7 +36,7 @@ export class Access {
   }
 
   /** Returns the response to a request that must not reach a route: an error, a CORS preflight, or a redirect. Otherwise null. */
-  findError(head: HttpHead): HttpResponse | null {
+  findEarlyResponse(head: HttpHead): HttpResponse | null {
     const host = hostOf(head);
     if (!head.secure && !this.#isAllowedHost(host)) {
       return { status: 421, headers: PLAIN_TEXT_HEADERS, body: describeForbiddenHost(host) };

@@ -50,7 +50,7 @@ export interface RelayedStream extends StreamReceiver {
 
 export class Forwarder {
   /** Calls and streams that this member has forwarded. */
-  count = 0;
+  forwardedCount = 0;
   /** Calls and streams that peers have forwarded to this member, and that are still open. host.ts counts them. */
   hostedCount = 0;
   readonly #context: ForwarderContext;
@@ -158,7 +158,7 @@ export class Forwarder {
   }
 
   #open(peer: MemberId, listener: RelayListener): Relay {
-    this.count++;
+    this.forwardedCount++;
     return new Relay(this.#pool, peer, this.#context.peers.clientOf(peer), listener);
   }
 

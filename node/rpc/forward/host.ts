@@ -17,7 +17,7 @@ import {
 } from "../../../src/grpc/service.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import type { RpcContext } from "../context.ts";
-import { refusePeer } from "../refuse-peer.ts";
+import { reasonToRejectPeer } from "../refuse-peer.ts";
 import { ALL_RPCS } from "../rpcs.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -89,7 +89,7 @@ export class HostedCall implements StreamReceiver {
     const method = head === null ? undefined : this.#clientRouter.get(head.path);
     if (head?.handshake == null || method === undefined || !PORTABLE_PATHS.has(head.path))
       return this.#reject("this call cannot be forwarded");
-    const refusal = refusePeer(this.#context, head.handshake);
+    const refusal = reasonToRejectPeer(this.#context, head.handshake);
     if (refusal !== "") return this.#reject(refusal);
     if (this.#context.admission.isApart(head.handshake.from))
       return this.#reject("the two members have different histories");

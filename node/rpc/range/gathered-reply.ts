@@ -11,7 +11,7 @@ import type { UnaryCall } from "../../../src/grpc/service.ts";
  */
 export function replyGathered(call: UnaryCall, append: (writer: Writer) => void): number {
   const writer = openWriter();
-  writer.gather();
+  writer.keepLongFieldsApart();
   append(writer);
   const { size } = writer;
   if (writer.isWhole) call.reply(writer.finish());

@@ -121,7 +121,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
       call.reply(writer.finish());
       if (first !== null) giveBuffer(first);
       this.abort();
-    } else if (rows.isTaken) {
+    } else if (rows.areAllTaken) {
       // `first` is the only part.
       call.replyWhole([Buffer.from(writer.finish()), first]);
       call.onSent(() => giveBuffer(first));
@@ -161,7 +161,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
   #passOn(part: Buffer): Buffer {
     this.#queuedBytes -= part.length;
     this.#sendingBytes = part.length;
-    if (this.rows.isTaken && this.#queuedParts.length === 0) this.abort();
+    if (this.rows.areAllTaken && this.#queuedParts.length === 0) this.abort();
     else this.#updateBudget();
     return part;
   }
@@ -174,7 +174,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     const { rows } = this;
     // The rows are lost if a snapshot from a peer has replaced the store. Without the abort, they would keep the whole index of
     // the old store in memory.
-    if (rows.filed?.isLost === true) this.abort();
+    if (rows.filed?.isStoreClosed === true) this.abort();
     if (rows.filed?.delaysCompaction !== true) return;
     this.#compactionWaitMs += COMPACTION_CHECK_MS;
     const fitsIntoBudget = rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes;
@@ -190,7 +190,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.#expectedBytes = this.#budgetBytes + rows.bytes - rows.takenBytes;
     this.#updateBudget();
     try {
-      while (!this.#isReleased && !rows.isTaken) {
+      while (!this.#isReleased && !rows.areAllTaken) {
         const part = this.#take();
         this.#queuedParts.push(part);
         await part;

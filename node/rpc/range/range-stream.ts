@@ -15,7 +15,7 @@ import { fail, failWith } from "../../consensus/fail.ts";
 import { corruptError, linearize, takeoverError } from "../../consensus/propose.ts";
 import type { KvContext } from "../context.ts";
 import type { Principal } from "../principal.ts";
-import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";
+import { failIfAuthChanged, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
 import type { RequestStream } from "../row.ts";
 
@@ -28,7 +28,7 @@ const NO_ROWS: Batch = {
   bytes: 0,
   rows: 0,
   isLast: true,
-  rest: null,
+  keyAfterLimit: null,
 };
 /** The next message is read once at most this many bytes are still queued, so that the socket stays busy meanwhile. */
 const WAITING_BYTES_MAX = 256 * 1024;
@@ -65,7 +65,7 @@ export class RangeStream implements RequestStream {
     try {
       const error = await this.#awaitReadable(serializable);
       if (error !== null) throw toError(error);
-      if (this.#call.ended || failOutdated(this.#context, this.#call, principal)) return;
+      if (this.#call.ended || failIfAuthChanged(this.#context, this.#call, principal)) return;
       if (query.countOnly) await this.#sendCount(query);
       else await this.#sendRows(query, principal);
     } catch (error) {
@@ -111,7 +111,7 @@ export class RangeStream implements RequestStream {
       const readRevision = query.revision > 0 ? query.revision : reader.revision;
       const revisionError = machine.store.revisionError(readRevision);
       const batch = revisionError ?? (await reader.take(rowsMax, responses.nextAheadBytes()));
-      if (failOutdated(this.#context, this.#call, principal)) return;
+      if (failIfAuthChanged(this.#context, this.#call, principal)) return;
       if (batch.kind !== "batch") {
         failRevision(this.#call, batch);
         return;
@@ -119,10 +119,12 @@ export class RangeStream implements RequestStream {
       sentRows += batch.rows;
       if (batch.isLast) {
         const { revision } = reader;
-        // The last message has the count of the whole range. If the limit has cut the range short, `rest` is the key at which it
+        // The last message has the count of the whole range. If the limit has cut the range short, `keyAfterLimit` is the key at which it
         // continues, and the keys from there on must be counted too.
         const keysBeyondLimit =
-          batch.rest === null ? 0 : await this.#countFrom(batch.rest, query, revision);
+          batch.keyAfterLimit === null
+            ? 0
+            : await this.#countFrom(batch.keyAfterLimit, query, revision);
         if (keysBeyondLimit !== null) this.#finish(batch, revision, sentRows + keysBeyondLimit);
         return;
       }
@@ -161,7 +163,7 @@ export class RangeStream implements RequestStream {
   }
 
   #finish(batch: Batch, revision: number, count: number): void {
-    const { parts, bytes, rest } = batch;
+    const { parts, bytes, keyAfterLimit: rest } = batch;
     const end = { header: this.#context.header(revision), more: rest !== null, count };
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, end)), ...parts]);
     this.#call.onSent(() => freeBatch(batch));

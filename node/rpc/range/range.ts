@@ -23,7 +23,7 @@ import { toKey } from "../../../src/base/bytes.ts";
 import type { ServerCall, UnaryCall } from "../../../src/grpc/service.ts";
 import { toRangeEnd } from "../../../src/state-machine/range-end.ts";
 import {
-  isIndexed,
+  isAnsweredByIndex,
   type RangeOutcome,
   type RangeQuery,
   type RangeSummary,
@@ -38,7 +38,7 @@ import { takeoverError } from "../../consensus/propose.ts";
 import { describeRange } from "../../consensus/describe-request.ts";
 import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
-import { outdated, type Principal } from "../principal.ts";
+import { authRevisionError, type Principal } from "../principal.ts";
 import { RangeReply } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 
@@ -89,7 +89,7 @@ export class RangeCall extends ReadCall<RangeQuery> {
       return;
     }
     // The permission may have been revoked by an entry that this read must see.
-    if (context.machine.auth.enabled && failOutdated(context, call, principal)) return;
+    if (context.machine.auth.enabled && failIfAuthChanged(context, call, principal)) return;
     serveRange(context, call, query, principal);
   }
 
@@ -143,7 +143,7 @@ export function serveRange(
   if (whenReady !== null) {
     call.trace ??= new SerializableRangeTrace(query);
     whenReady(() => {
-      if (!failOutdated(context, call, principal))
+      if (!failIfAuthChanged(context, call, principal))
         serveRange(context, call, query, principal, knownBytes);
     });
     return;
@@ -216,7 +216,7 @@ async function answerLater(
   principal: Principal | null,
 ): Promise<void> {
   const outcome = await reading;
-  if (failOutdated(context, call, principal)) return;
+  if (failIfAuthChanged(context, call, principal)) return;
   if (outcome.kind !== "rows") {
     failRevision(call, outcome);
     return;
@@ -258,7 +258,7 @@ function serveList(
   const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {
     const summary = await listing;
     if (isShort) context.diskReads.onRead(reply.rows.bytes);
-    if (failOutdated(context, call, principal)) reply.abort();
+    if (failIfAuthChanged(context, call, principal)) reply.abort();
     else await send(summary);
   };
   const onError = (error: unknown): Promise<never> => {
@@ -289,12 +289,12 @@ export function recordDuration(stats: MemberStats, warnMs: number, range: Promis
 }
 
 /** Ends the call with an error and returns true if users or roles have changed since the caller was authorized. */
-export function failOutdated(
+export function failIfAuthChanged(
   context: KvContext,
   call: ServerCall,
   principal: Principal | null,
 ): boolean {
-  const error = outdated(context, principal);
+  const error = authRevisionError(context, principal);
   if (error !== null) fail(call, error);
   return error !== null;
 }
@@ -307,7 +307,7 @@ export function cancelRange(call: ServerCall): void {
 /** Whether a short range certainly needs no record from disk, so that it does not have to wait for reads that do. */
 function isInMemory(context: KvContext, query: RangeQuery): boolean {
   // The key index is in memory, and suffices for queries that need no values.
-  if (query.countOnly || isIndexed(query)) return true;
+  if (query.countOnly || isAnsweredByIndex(query)) return true;
   // The index also caches the current `record` of some keys. A null record is only on disk, as older versions may be.
   if (query.revision > 0) return false;
   const { store } = context.machine;

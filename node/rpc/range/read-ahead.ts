@@ -35,7 +35,7 @@ export interface Batch {
   /** Whether these are the last rows within the limit. */
   readonly isLast: boolean;
   /** In the last batch, the key at which the range continues beyond the limit. Null if the range ends there. */
-  readonly rest: Key | null;
+  readonly keyAfterLimit: Key | null;
 }
 
 /** Frees the memory of a batch that was sent. */
@@ -145,23 +145,30 @@ export class ReadAhead {
           this.#following ??= this.#open(page.next, rowsReadSoFar, aheadRows, bytesMax);
       }
 
-      // Moves rows from the window to the batch, until the batch is full or all rows of the window are taken (`isTaken`).
+      // Moves rows from the window to the batch, until the batch is full or all rows of the window are taken (`areAllTaken`).
       const { taken: takenBefore, takenBytes: takenBytesBefore } = window.rows;
       const takenMax = takenBefore + missingRows;
-      while (!window.rows.isTaken && window.rows.taken < takenMax) {
+      while (!window.rows.areAllTaken && window.rows.taken < takenMax) {
         parts.push(await window.rows.take(takenMax - window.rows.taken));
       }
       bytes += window.rows.takenBytes - takenBytesBefore;
       rows += window.rows.taken - takenBefore;
       this.#takenRows = window.rowsBefore + window.rows.taken;
-      if (window.rows.isTaken) this.#leaveWindow(window);
+      if (window.rows.areAllTaken) this.#leaveWindow(window);
 
-      const isLast = isLastWindow && window.rows.isTaken;
+      const isLast = isLastWindow && window.rows.areAllTaken;
       // The window has ended before the batch is full, so the next window supplies the other rows.
       if (!isLast && rows < rowsMax) continue;
       const rest = isLast ? page.next : null;
       this.#previousKey = isLast ? null : lastKeyOf(parts);
-      return (this.#previousBatch = { kind: "batch", parts, bytes, rows, isLast, rest });
+      return (this.#previousBatch = {
+        kind: "batch",
+        parts,
+        bytes,
+        rows,
+        isLast,
+        keyAfterLimit: rest,
+      });
     }
   }
 

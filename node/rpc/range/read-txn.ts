@@ -12,7 +12,7 @@ import { takeoverError } from "../../consensus/propose.ts";
 import { describeTxn } from "../../consensus/describe-request.ts";
 import type { KvContext } from "../context.ts";
 import { whenFresh, whenNewEnough } from "../fresh-reads.ts";
-import { outdated, type Principal } from "../principal.ts";
+import { authRevisionError, type Principal } from "../principal.ts";
 import { ReadCall } from "./read-call.ts";
 import { replyOp } from "./txn-response.ts";
 
@@ -91,7 +91,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
     const { context, call, request } = this;
     // Fails if users or roles have changed since the caller was authorized. An empty transaction needs no user.
     const checkAuthUnchanged = (): ApiError | null =>
-      isEmptyTxn(request) ? null : outdated(context, this.principal);
+      isEmptyTxn(request) ? null : authRevisionError(context, this.principal);
     // Only a call that has waited for a read index has `times`.
     const isLinearizable = this.times !== null;
     // A linearizable transaction fails if it could miss the writes of another cluster, for example because this one is frozen.

@@ -5,13 +5,13 @@ import type { Json, JsonObject, Node, ObjectNode } from "./node.ts";
  * Which defaults to fill in. A field's schema can have two kinds: `value`, which the API server stores in the object, and
  * `implied`, which only the operator uses. "kept" selects the first kind, and "all" selects both.
  */
-export type Extent = "kept" | "all";
+export type WhichDefaults = "kept" | "all";
 
 /**
  * Returns a copy of `given` with the defaults filled in. Unknown fields stay unchanged. As in the API server, the fields of a
  * nested object get their defaults only if that object is present or has a default itself.
  */
-export function fillIn(node: ObjectNode, given: JsonObject, extent: Extent): JsonObject {
+export function fillIn(node: ObjectNode, given: JsonObject, extent: WhichDefaults): JsonObject {
   const filled: Record<string, Json> = { ...given };
   for (const [name, field] of Object.entries(node.fields)) {
     const value = given[name] ?? defaultOf(field, extent);
@@ -20,11 +20,11 @@ export function fillIn(node: ObjectNode, given: JsonObject, extent: Extent): Jso
   return filled;
 }
 
-function defaultOf({ value, implied }: Node, extent: Extent): Json | undefined {
+function defaultOf({ value, implied }: Node, extent: WhichDefaults): Json | undefined {
   return extent === "all" ? (value ?? implied) : value;
 }
 
-function fillInside(node: Node, value: Json, extent: Extent): Json {
+function fillInside(node: Node, value: Json, extent: WhichDefaults): Json {
   if (node.kind === "object" && isObject(value)) return fillIn(node, value, extent);
   if (node.kind === "list" && Array.isArray(value))
     return (value as readonly Json[]).map((item) => fillInside(node.item, item, extent));

@@ -9,7 +9,7 @@ import { durationMs } from "../../../src/process/duration.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { ArchivedState, BackupStorage } from "../../cluster/model/backup-port.ts";
-import { stamped } from "../../cluster/model/drift.ts";
+import { withAppliedDigest } from "../../cluster/model/drift.ts";
 import { inheritedFrom } from "../../cluster/model/inherited.ts";
 import { COMPONENT_LABEL } from "../../cluster/model/names.ts";
 import { overlayMetadata, overlaySpec } from "../../cluster/objects/overlay.ts";
@@ -23,7 +23,7 @@ import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 import {
   MEMORY_LIMIT,
   type SourceCluster,
-  TRANSFER,
+  TRANSFER_OWN_FIELDS,
   type TransferImage,
   buildJob,
   buildPod,
@@ -166,12 +166,12 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
       },
     ],
   };
-  // Merges the cluster's `jobTemplate` into the pod. `TRANSFER` lists the container's fields that a template cannot change in a
+  // Merges the cluster's `jobTemplate` into the pod. `TRANSFER_OWN_FIELDS` lists the container's fields that a template cannot change in a
   // Job, and the archiver protects two more. `activeDeadlineSeconds` is dropped: the template may set it for Jobs, but a
   // Deployment's pods must not have it.
   const { activeDeadlineSeconds: _, ...podSpec } = overlaySpec(archiverPod, template, {
-    ...TRANSFER,
-    fields: [...TRANSFER.fields, "ports", "livenessProbe"],
+    ...TRANSFER_OWN_FIELDS,
+    fields: [...TRANSFER_OWN_FIELDS.fields, "ports", "livenessProbe"],
   });
   const labels = transferLabels(archiveSelector(name), attached);
   const annotations = { [SECRETS_ANNOTATION]: input.secrets };
@@ -237,7 +237,7 @@ function buildOwnedObject(
     },
     spec,
   };
-  return { resource, object: stamped(object) };
+  return { resource, object: withAppliedDigest(object) };
 }
 
 /**
@@ -290,6 +290,6 @@ function limitsDisk({ spec }: JobTemplateSpec): boolean {
     readonly name?: string;
     readonly resources?: { readonly limits?: Readonly<Record<string, unknown>> };
   }[];
-  const transferContainer = containers.find(({ name }) => name === TRANSFER.name);
+  const transferContainer = containers.find(({ name }) => name === TRANSFER_OWN_FIELDS.name);
   return transferContainer?.resources?.limits?.["ephemeral-storage"] !== undefined;
 }

@@ -230,7 +230,7 @@ export interface JobInput {
 }
 
 /** The fields of the transfer container that a cluster's template cannot change. */
-export const TRANSFER: OwnContainer = {
+export const TRANSFER_OWN_FIELDS: OwnContainer = {
   name: TRANSFER_CONTAINER,
   fields: ["name", "command", "args", "terminationMessagePath", "terminationMessagePolicy"],
   volumes: [],
@@ -294,7 +294,7 @@ export function buildJob(input: JobInput): Job {
         spec: overlaySpec(
           { restartPolicy: "Never", ...buildPod(input, [program, ...input.args], RESULT_FLAGS) },
           input.template,
-          TRANSFER,
+          TRANSFER_OWN_FIELDS,
         ) as PodSpec,
       },
     },

@@ -36,7 +36,7 @@ export function buildRelayJob({ place, ...rest }: RelayJobInput): Job {
 }
 
 /** Pins the Job to `node`, the only node that can mount the claim now. If `node` is null, the scheduler chooses. */
-export function onNode(job: Job, node: string | null): Job {
+export function pinToNode(job: Job, node: string | null): Job {
   if (node === null) return job;
   const { metadata, spec } = job.spec.template;
   const template = { metadata, spec: { ...spec, affinity: affinityTo(node) } };

@@ -34,13 +34,13 @@ import { certificateSecret, createdCa, passwordSecret, rotatedCa } from "./issue
 import { JOURNAL_KEY, JOURNAL_REVISION, type Observer, readBootFiles } from "../observe/observe.ts";
 import { claimName, clusterNames } from "../model/names.ts";
 import { resizePatch } from "../model/pod-resources.ts";
-import { claimPatch, type ClaimChange, withClass } from "../model/volumes.ts";
+import { claimPatch, type ClaimChange, withStorageClass } from "../model/volumes.ts";
 import type { ConfigMap, Secret, StatefulSet } from "../model/kube-types.ts";
 import { RESTORE_HANDLERS } from "./restore-jobs.ts";
 import { taskStatus } from "../model/task-status.ts";
 import { isSameAddress } from "../model/transport.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { savedAmong, rootPasswordIn, savedPasswords } from "../model/passwords.ts";
+import { savedPasswordsFrom, rootPasswordIn, savedPasswords } from "../model/passwords.ts";
 import { journalText } from "../model/stored-journal.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 import { buildClaim } from "../objects/stateful-set.ts";
@@ -114,7 +114,7 @@ const HANDLERS: Handlers = {
     // The operator saves each password that root may have. The user's Secret can yield several candidates, for example its text
     // with and without a line ending. Keep only one of them: the one that root has, or else the first, which is the most likely.
     // Saved passwords that came from earlier Secrets are kept too.
-    const candidates = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
+    const candidates = savedPasswordsFrom(observed.secrets.get(rootSecretName(observed)), saved);
     const chosen = (await admin.rootPasswordAmong(candidates)) ?? candidates[0];
     const kept = saved.filter((each) => each === chosen || !candidates.includes(each));
     await savePasswords(actor, kept);
@@ -203,7 +203,7 @@ async function createNewVolume(
   const spec = specOf(cluster);
   const { size, volumeAttributesClassName, storageClassName } = spec.storage;
   const accepted = (journal?.document.accepted.spec ?? spec).storage;
-  const storage = withClass(
+  const storage = withStorageClass(
     { ...spec.storage, accessMode: accepted.accessMode },
     storageClassName ?? accepted.storageClassName,
   );

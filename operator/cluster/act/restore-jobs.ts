@@ -42,7 +42,7 @@ import type {
   VolumeCopy,
 } from "../model/backup-port.ts";
 import { peerUrlOf } from "../model/cluster-view.ts";
-import { readReach } from "../observe/volumes.ts";
+import { readVolumeNodeTerms } from "../observe/volumes.ts";
 import { incarnationOf } from "../plan/restore-job.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
@@ -142,7 +142,7 @@ async function nodesOfFirstVolume(
 ): Promise<readonly NodeTerm[]> {
   const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
   const volume = claim?.spec?.volumeName;
-  const nodeTerms = volume === undefined ? null : await readReach(kube, volume);
+  const nodeTerms = volume === undefined ? null : await readVolumeNodeTerms(kube, volume);
   return nodeTerms ?? onlyNode(node);
 }
 

@@ -249,7 +249,7 @@ export interface BackupPort {
    * Returns the progress of the check Job. If there is no Job, looks up `source`, unless its `origin` is known already. An intact
    * snapshot still fails the check if it does not fit into `freeBytes`, the free space on the first member's volume.
    */
-  checked(
+  checkProgress(
     job: ObjectRef,
     source: RestoreSource,
     origin: SnapshotLocation | null,
@@ -268,7 +268,7 @@ export interface BackupPort {
   /** Creates the Job that restores a snapshot. */
   start(request: RestoreRequest): Promise<void>;
   /** Returns the progress of the relay Job. */
-  relayed(job: ObjectRef, now: number): Promise<RelayProgress>;
+  relayProgress(job: ObjectRef, now: number): Promise<RelayProgress>;
   /** Creates the relay, or its missing parts. */
   relay(request: RelayRequest): Promise<void>;
   /** Deletes a Job. */

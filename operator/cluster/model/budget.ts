@@ -29,13 +29,13 @@ export function podsToKeep(view: ClusterView, stopping: MemberSlot | null = null
     member === null || isFencedByUser(journal, name);
   // The pods that Kubernetes counts, but that are lost to the quorum or about to be.
   const lost = slots.filter(
-    (slot) => slot === stopping || (isCounted(slot) && servesNothing(slot)),
+    (slot) => slot === stopping || (countsAsHealthy(slot) && servesNothing(slot)),
   );
   return quorumOf(voterCount) + lost.length;
 }
 
 /** Whether the pod counts as healthy for the budget. The budget's status may still lag behind this. */
-export function isCounted({ pod }: MemberSlot): boolean {
+export function countsAsHealthy({ pod }: MemberSlot): boolean {
   return pod !== null && isReady(pod) && !isTerminating(pod);
 }
 

@@ -4,7 +4,7 @@ import { MEMBER_STATES, type StateTraits, toMemberState } from "../../../src/api
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { MemberEntry, MemberState } from "../../members/port.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
-import { type ObservedState, valueOf, isFollowing, isOutdatedReplica } from "./observed-state.ts";
+import { type ObservedState, valueOf, isFollowing, isStaleReplica } from "./observed-state.ts";
 import { copySeconds } from "./copy-time.ts";
 import { isFrozen } from "./freeze.ts";
 import type { Journal } from "./journal.ts";
@@ -203,7 +203,7 @@ function buildSlot(
  * read replica whose data is too old is unready although nothing is wrong with the member.
  */
 function mayBeUnready(observed: ObservedState, journal: Journal, boot: BootReport | null): boolean {
-  return boot?.isImpaired === true || isOutdatedReplica(observed, journal.pinned.follow);
+  return boot?.isImpaired === true || isStaleReplica(observed, journal.pinned.follow);
 }
 
 /** Whether healthy members can fail linearizable reads. A following cluster needs its source, and a frozen one rejects them. */
@@ -226,7 +226,7 @@ export function isDistant({ boot }: MemberSlot): boolean {
 }
 
 /** The members to which leadership may be transferred. */
-export function successorsOf({ slots, leader }: ClusterView): MemberSlot[] {
+export function leadershipCandidatesOf({ slots, leader }: ClusterView): MemberSlot[] {
   return slots.filter((slot) => slot.isHealthy && slot !== leader && traitsOf(slot.boot).mayLead);
 }
 
@@ -350,7 +350,7 @@ export function updateRevision(view: ClusterView): string | null {
 }
 
 /** Whether the pod does not match the newest template. That includes a pod whose CPU and memory are still being changed. */
-export function isOutdated(view: ClusterView, { pod }: MemberSlot): boolean {
+export function hasOutdatedPod(view: ClusterView, { pod }: MemberSlot): boolean {
   const revision = updateRevision(view);
   if (pod === null || revision === null) return false;
   return (

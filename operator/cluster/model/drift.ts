@@ -31,7 +31,7 @@ export function belongsTo(object: KubeObject, cluster: KubeObject, label?: strin
 }
 
 /** Adds a digest of the object as an annotation. On the live object, it later shows which version the operator applied last. */
-export function stamped<T extends KubeObject>(object: T): T {
+export function withAppliedDigest<T extends KubeObject>(object: T): T {
   const { metadata } = object;
   const annotations = { ...metadata.annotations, [APPLIED_ANNOTATION]: digestOf(object) };
   return { ...object, metadata: { ...metadata, annotations } };
@@ -42,7 +42,7 @@ export function stamped<T extends KubeObject>(object: T): T {
  * too, in case another client has changed them. The pod template is not compared: the API server may store it in another
  * notation, and it would then be applied again and again.
  */
-export function differs(desired: KubeObject, live: KubeObject): boolean {
+export function needsApply(desired: KubeObject, live: KubeObject): boolean {
   return !wasApplied(desired, live) || changedField(desired, live) !== null;
 }
 

@@ -31,11 +31,11 @@ export interface Exit {
    * Changes to the journal that are written together with the interruption, so that the work begins again later. Most operations
    * need none, because the state of the cluster shows what is left to do.
    */
-  readonly beside?: Partial<Journal>;
+  readonly journalChanges?: Partial<Journal>;
   /** Begins to remove what the operation has added, if that would be in the way of the next operation. */
   readonly undo?: (why: string) => Action;
 }
 
-export function yields({ yieldsTo }: Exit, cause: Cause): boolean {
+export function isInterruptedBy({ yieldsTo }: Exit, cause: Cause): boolean {
   return yieldsTo !== null && CAUSES.indexOf(cause) <= CAUSES.indexOf(yieldsTo);
 }

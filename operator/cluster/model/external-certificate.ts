@@ -27,7 +27,7 @@ import { REMEDIES } from "./remedies.ts";
 const CHAIN_MAX = 8;
 
 /** Returns why a supplied certificate cannot be used. Returns null if all are valid, or if none is supplied. */
-export function refusedCertificate(view: ClusterView): string | null {
+export function suppliedCertificateProblem(view: ClusterView): string | null {
   if (!isWithTls(view)) return null;
   for (const leaf of managedCertificatesOf(view)) {
     const problem = problemWith(view, leaf);
@@ -38,7 +38,7 @@ export function refusedCertificate(view: ClusterView): string | null {
 
 /** Which certificate is missing before the first member can serve TLS; null if none is. */
 export function missingCertificate(view: ClusterView): string | null {
-  const refused = refusedCertificate(view);
+  const refused = suppliedCertificateProblem(view);
   if (refused !== null) return refused;
   const missing = managedCertificatesOf(view).find(
     ({ secret }) => !view.observed.secrets.has(secret),

@@ -181,6 +181,6 @@ export function isOverdue({ metadata }: KubeObject, now: number): boolean {
 }
 
 /** Whether a finalizer keeps an overdue pod. Such a pod remains until a person acts, even if its deletion is forced. */
-export function isKept(pod: Pod, now: number): boolean {
+export function isKeptByFinalizer(pod: Pod, now: number): boolean {
   return isOverdue(pod, now) && (pod.metadata.finalizers ?? []).length > 0;
 }

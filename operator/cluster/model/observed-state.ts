@@ -190,7 +190,7 @@ export function isFollowing({ following }: Pick<ObservedState, "following">): bo
  * Whether the members reject reads because their data is older than `maxStaleness` allows. Such members are not ready, although
  * nothing is wrong with them. An unknown lag counts as too large.
  */
-export function isOutdatedReplica(
+export function isStaleReplica(
   observed: Pick<ObservedState, "following">,
   followed: FollowedCluster | undefined,
 ): boolean {

@@ -25,7 +25,7 @@ export interface GivenPassword {
  * kept: earlier releases set the value verbatim, and applications log in with that.
  */
 export function givenPassword(secret: Secret | undefined, inUse: readonly string[]): GivenPassword {
-  const [passwordInUse] = savedAmong(secret, inUse);
+  const [passwordInUse] = savedPasswordsFrom(secret, inUse);
   if (passwordInUse !== undefined) return { password: passwordInUse, problem: null };
   try {
     const where = `the key "password" of the Secret ${secret?.metadata.name ?? ""}`;
@@ -41,7 +41,7 @@ export function passwordsIn(secret: Secret | undefined): readonly string[] {
 }
 
 /** Returns the passwords of `passwordsIn` that are also in `saved`. */
-export function savedAmong(
+export function savedPasswordsFrom(
   secret: Secret | undefined,
   saved: readonly string[],
 ): readonly string[] {

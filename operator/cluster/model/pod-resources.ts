@@ -98,7 +98,7 @@ export function resizedContainers(pod: Pod, template: object): readonly Containe
  * Whether a container of the pod has a request or a limit for a resource that the template does not set. A resize cannot remove
  * it. The amounts are not compared. A limit in the template also stands for a request, because Kubernetes defaults to that.
  */
-export function hasOtherResources(pod: Pod, template: object): boolean {
+export function hasResourcesNotInTemplate(pod: Pod, template: object): boolean {
   return (template as Template).spec.containers.some(({ name, resources }) => {
     const held = pod.spec?.containers?.find((each) => each.name === name)?.resources;
     const { limits = {}, requests = {} } = resources ?? {};

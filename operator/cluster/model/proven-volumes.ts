@@ -12,9 +12,15 @@ import { quantityOf } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "./cluster-view.ts";
 import type { Claim } from "./kube-types.ts";
 import { specOf } from "./observed-state.ts";
-import { SPACE_LOW, isDiskLow } from "./space.ts";
+import { SPACE_LOW_SHARE, isDiskLow } from "./space.ts";
 import { isSurge } from "./surge.ts";
-import { type Storage, capacityOf, changeKey, withClass, withEarlierVolumes } from "./volumes.ts";
+import {
+  type Storage,
+  capacityOf,
+  changeKey,
+  withStorageClass,
+  withEarlierVolumes,
+} from "./volumes.ts";
 
 /** The settings that only a new volume can provide. An absent field is not required. */
 interface Demand {
@@ -28,7 +34,7 @@ interface Demand {
  * - A provider may round a request of 5Gi up to a capacity of 8Gi.
  * - After a failed expansion, a claim may request 20Gi and still have 10Gi.
  */
-export function meets(claim: Claim, { storageClassName, size }: Demand): boolean {
+export function meetsDemand(claim: Claim, { storageClassName, size }: Demand): boolean {
   const bytes = Math.min(
     capacityOf(claim),
     quantityOf(claim.spec?.resources?.requests?.storage ?? 0),
@@ -70,11 +76,15 @@ export function withProvenVolumes(
   // A return to the class from before a move needs no proof (see `fallbackClassOf`).
   const returnsToFallbackClass =
     demand?.size === undefined && demand?.storageClassName === fallbackClass;
-  if (demand !== null && !returnsToFallbackClass && !bound.some((claim) => meets(claim, demand)))
+  if (
+    demand !== null &&
+    !returnsToFallbackClass &&
+    !bound.some((claim) => meetsDemand(claim, demand))
+  )
     return withEarlierVolumes(asked, current);
   // The default class is not known to work, so a spec without a class keeps the current class.
   const { storageClassName = current.storage.storageClassName } = asked.storage;
-  return { ...asked, storage: withClass(asked.storage, storageClassName) };
+  return { ...asked, storage: withStorageClass(asked.storage, storageClassName) };
 }
 
 /**
@@ -130,7 +140,7 @@ export function sizeOfExcessData({ observed, slots }: ClusterView): number | nul
   const states = slots.flatMap(({ state }) => state ?? []);
   const bytes = Math.max(0, ...states.map(({ dbSize, disk }) => disk?.quotaUsedBytes ?? dbSize));
   const lowersQuota = states.some(({ dbSizeQuota }) => dbSizeQuota > quota);
-  return lowersQuota && bytes >= SPACE_LOW * quota ? bytes : null;
+  return lowersQuota && bytes >= SPACE_LOW_SHARE * quota ? bytes : null;
 }
 
 /**
@@ -158,7 +168,10 @@ export function crampedMember(view: ClusterView): MemberSlot | undefined {
 export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
   const { cluster, refusedClaimChanges } = view.observed;
   const asked = specOf(cluster).storage;
-  const storage = withClass(asked, asked.storageClassName ?? view.spec.storage.storageClassName);
+  const storage = withStorageClass(
+    asked,
+    asked.storageClassName ?? view.spec.storage.storageClassName,
+  );
   const cannotGrow = (claim: Claim): boolean =>
     capacityOf(claim) < quantityOf(storage.size) &&
     refusedClaimChanges.has(changeKey({ kind: "expandClaim", name: claim.metadata.name }));
@@ -168,6 +181,6 @@ export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
       slot.ordinal < memberCount &&
       !isSurge(view, slot) &&
       slot.claim?.status?.phase === "Bound" &&
-      (!meets(slot.claim, storage) || cannotGrow(slot.claim)),
+      (!meetsDemand(slot.claim, storage) || cannotGrow(slot.claim)),
   );
 }

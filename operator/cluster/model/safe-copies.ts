@@ -91,7 +91,7 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
  * Returns why this voter may not be removed yet, or null if it may be removed. A voter with a safe copy is removed only when all
  * other voters have a safe copy too.
  */
-export function unsafeWithout(view: ClusterView, slot: MemberSlot): string | null {
+export function whyRemovalIsUnsafe(view: ClusterView, slot: MemberSlot): string | null {
   if (slot.member?.isLearner !== false || isUnsafe(view, slot)) return null;
   const other = view.slots.find((each) => isUnsafe(view, each));
   return other === undefined

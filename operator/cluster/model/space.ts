@@ -3,7 +3,7 @@ import { FULL_BELOW, workBytes } from "../../../src/api/disk-room.ts";
 import type { MemberState } from "../../members/port.ts";
 
 /** Share of the quota, or of a volume, at which the condition and the alert warn. */
-export const SPACE_LOW = 0.8;
+export const SPACE_LOW_SHARE = 0.8;
 /** The member's default quota, for members that report none. */
 const DEFAULT_QUOTA = 2 * 2 ** 30;
 
@@ -24,5 +24,5 @@ export function isDiskLow({ disk, dbSizeInUse }: MemberState, volumeBytes: numbe
   if (disk?.size == null) return false;
   const { freeBytes, totalBytes } = disk.size;
   const roomBytes = freeBytes - FULL_BELOW * workBytes(dbSizeInUse);
-  return roomBytes < (1 - SPACE_LOW) * Math.min(totalBytes, volumeBytes);
+  return roomBytes < (1 - SPACE_LOW_SHARE) * Math.min(totalBytes, volumeBytes);
 }

@@ -19,7 +19,7 @@ import { type ClusterView, type MemberSlot, catchUpMs } from "./cluster-view.ts"
 export const STEP_MS = 600_000;
 
 /**
- * What a planner provides to start an operation: an `Operation` without the properties that `started` fills in. The conditional
+ * What a planner provides to start an operation: an `Operation` without the properties that `buildOperation` fills in. The conditional
  * type applies `Omit` to each type of the union separately, so that each keeps its own properties.
  */
 export type OperationStart = Operation extends infer One
@@ -45,12 +45,12 @@ export function begin(
   return write(view, {
     ...changes,
     counter,
-    operation: started(start, journal, observed.now, task),
+    operation: buildOperation(start, journal, observed.now, task),
   });
 }
 
 /** Builds the record of a new operation. The caller must also increase the journal's `counter`, which numbers the operations. */
-export function started(
+export function buildOperation(
   start: OperationStart,
   journal: Pick<Journal, "counter" | "accepted">,
   now: number,
@@ -148,7 +148,7 @@ export function endTask(
 }
 
 /** Returns the boot files without this member's boot ticket. The member's fence, which says which disk it may run with, stays. */
-export function revoked(view: ClusterView, name: string): Journal["boot"] {
+export function bootFilesWithoutTicket(view: ClusterView, name: string): Journal["boot"] {
   const file = view.journal.boot[name];
   if (file === undefined || file.ticket === null) return view.journal.boot;
   return withBootFile(view.journal, name, { ...file, ticket: null });

@@ -59,7 +59,7 @@ export function unscheduledMs({ observed }: ClusterView, { pod }: MemberSlot): n
  * Always false during a move to other volumes, which is when `formerClass` is set. An unscheduled replacement then usually lacks
  * a volume rather than a node, so removing the surge member would cost a voter for nothing.
  */
-export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
+export function mayBlockReplacementPod(view: ClusterView, slot: MemberSlot): boolean {
   const patienceMs = durationMs(view.spec.repair.notReadyAfter);
   return (
     isSurge(view, slot) &&

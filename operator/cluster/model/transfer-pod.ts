@@ -16,7 +16,9 @@ export const TRANSFER_NAME = "quorate-transfer";
 export const JOB_NAME_LABEL = "batch.kubernetes.io/job-name";
 
 /** Whether the transfer has ended while another container keeps the pod running, and with it the pod's volumes and its Job. */
-export function isHeld(pod: Pick<Pod, "apiVersion" | "kind" | "metadata" | "status">): boolean {
+export function isHeldBySidecar(
+  pod: Pick<Pod, "apiVersion" | "kind" | "metadata" | "status">,
+): boolean {
   const containers = pod.status?.containerStatuses ?? [];
   const hasEnded = ({ state }: (typeof containers)[number]): boolean =>
     state?.terminated !== undefined;
@@ -50,7 +52,7 @@ export function heldJobs(
   const blockingPods = pods.filter(
     (pod) =>
       pod.metadata.labels?.["app.kubernetes.io/name"] === TRANSFER_NAME &&
-      (isHeld(pod) || (!isTerminating(pod) && keepsDeletedClaim(pod, claims))),
+      (isHeldBySidecar(pod) || (!isTerminating(pod) && keepsDeletedClaim(pod, claims))),
   );
   return [
     ...new Set(blockingPods.flatMap(({ metadata }) => metadata.labels?.[JOB_NAME_LABEL] ?? [])),

@@ -68,8 +68,8 @@ export function wantedTransport(spec: {
   return spec.unsafe.acceptPlaintext ? "PlaintextAccepted" : "Tls";
 }
 
-export const ACCEPT_CLIENTS = "--client-allow-plaintext=true";
-export const ACCEPT_PEERS = "--peer-allow-plaintext=true";
+export const PLAINTEXT_CLIENTS_FLAG = "--client-allow-plaintext=true";
+export const PLAINTEXT_PEERS_FLAG = "--peer-allow-plaintext=true";
 
 /** Returns the transport of a member with this command line; null if it has no peer URL. */
 export function transportOfArguments(args: readonly string[]): Transport | null {
@@ -78,9 +78,9 @@ export function transportOfArguments(args: readonly string[]): Transport | null 
   const peerScheme = schemeInFlag("listen-peer-urls");
   if (peerScheme === undefined) return null;
   if (peerScheme === "http") return "Plaintext";
-  if (args.includes(ACCEPT_PEERS))
+  if (args.includes(PLAINTEXT_PEERS_FLAG))
     return schemeInFlag("advertise-client-urls") === "http" ? "MixedHttp" : "MixedHttps";
-  return args.includes(ACCEPT_CLIENTS) ? "PlaintextAccepted" : "Tls";
+  return args.includes(PLAINTEXT_CLIENTS_FLAG) ? "PlaintextAccepted" : "Tls";
 }
 
 /** Returns the transport of a pod or of a pod template; null if the container is not found. */

@@ -33,7 +33,7 @@ export function claimPatch(change: ClaimChange): object {
 }
 
 /** Returns `storage` with the StorageClass `name`, or without a StorageClass if `name` is undefined. */
-export function withClass(storage: Storage, name: string | undefined): Storage {
+export function withStorageClass(storage: Storage, name: string | undefined): Storage {
   const { storageClassName: _before, ...rest } = storage;
   return name === undefined ? rest : { ...rest, storageClassName: name };
 }
@@ -67,7 +67,7 @@ export function withEarlierVolumes(
       askedQuota > earlierQuota ? String(askedQuota) : earlier.server.quotaBackend;
     server = quotaBackend === undefined ? rest : { ...rest, quotaBackend };
   }
-  return { ...asked, server, storage: withClass(storage, storageClassName) };
+  return { ...asked, server, storage: withStorageClass(storage, storageClassName) };
 }
 
 /**
@@ -160,7 +160,7 @@ export function quotaOf({ spec, pinned }: TemplateSource): number {
  *
  * `smallestVolumeBytes` is null without volumes. `currentQuota` is the members' quota, or 0 without members.
  */
-export function withQuota(
+export function withPinnedQuota(
   { spec, pinned }: TemplateSource,
   smallestVolumeBytes: number | null,
   currentQuota: number,
@@ -181,9 +181,9 @@ export function withQuota(
   return { ...withoutOverride, quotaBytes: currentQuota === 0 ? defaultQuota : currentQuota };
 }
 
-/** Returns the result of `withQuota` for the volumes and the current quota of a running cluster. */
+/** Returns the result of `withPinnedQuota` for the volumes and the current quota of a running cluster. */
 export function withPossibleQuota(view: ClusterView, source: TemplateSource): PinnedSettings {
   const { accepted, pinned } = view.journal;
   const current = quotaOf({ spec: accepted.spec, pinned });
-  return withQuota(source, smallestVolume(memberClaims(view)), current);
+  return withPinnedQuota(source, smallestVolume(memberClaims(view)), current);
 }

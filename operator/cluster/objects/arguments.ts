@@ -7,8 +7,8 @@ import { durationMs } from "../../../src/process/duration.ts";
 import type { PinnedSettings } from "../model/journal.ts";
 import { CLIENT_PORT, type ClusterKey, PEER_PORT, PROBE_PORT, podHost } from "../model/names.ts";
 import {
-  ACCEPT_CLIENTS,
-  ACCEPT_PEERS,
+  PLAINTEXT_CLIENTS_FLAG,
+  PLAINTEXT_PEERS_FLAG,
   type Transport,
   advertisedBy,
   hasCertificates,
@@ -62,7 +62,7 @@ export function knowsPrefixLimits(version: string): boolean {
  * Whether a prefix limit is below the minimum. The API server cannot check the minimum if the size is a string. For example,
  * "100m" is a tenth of a byte, and would block all writes to the prefix.
  */
-export function isTooSmall({ size }: { readonly size: string | number }): boolean {
+export function isPrefixLimitTooSmall({ size }: { readonly size: string | number }): boolean {
   return quantityOf(size) < PREFIX_LIMIT_BYTES_MIN;
 }
 
@@ -70,7 +70,7 @@ export const PREFIX_LIMITS_FLAG = "--prefix-limits=";
 
 function limitArguments({ server: { prefixLimits = [] } }: DefaultedClusterSpec): string[] {
   const limits = prefixLimits
-    .filter((limit) => !isTooSmall(limit))
+    .filter((limit) => !isPrefixLimitTooSmall(limit))
     .map(({ prefix, size }) => `${prefix}=${Math.min(quantityOf(size), Number.MAX_SAFE_INTEGER)}`);
   return limits.length === 0 ? [] : [`${PREFIX_LIMITS_FLAG}${limits.toSorted().join(",")}`];
 }
@@ -89,7 +89,7 @@ function tlsArguments({ tls }: DefaultedClusterSpec, transport: Transport): stri
     // address, because a pod has no reverse DNS entry before it is ready.
     "--peer-skip-client-san-verification=true",
     // These flags make the TLS ports accept plaintext too.
-    ...(servesClients(transport, "http") ? [ACCEPT_CLIENTS] : []),
-    ...(servesPeers(transport, "http") ? [ACCEPT_PEERS] : []),
+    ...(servesClients(transport, "http") ? [PLAINTEXT_CLIENTS_FLAG] : []),
+    ...(servesPeers(transport, "http") ? [PLAINTEXT_PEERS_FLAG] : []),
   ];
 }

@@ -13,7 +13,7 @@ import { buildPodMonitor, buildRules } from "./monitors.ts";
 import { buildBudget, buildNetworkPolicy, buildServiceAccount } from "./policies.ts";
 import { buildClientService, buildPeerService } from "./services.ts";
 import { buildStatefulSet } from "./stateful-set.ts";
-import { withClass } from "../model/volumes.ts";
+import { withStorageClass } from "../model/volumes.ts";
 
 /** Builds all objects except the StatefulSet. An object of an optional kind is left out if the API server lacks that kind. */
 export function desiredObjects(view: ClusterView): AppliedObject[] {
@@ -61,7 +61,7 @@ export function desiredStatefulSet({ observed, spec, journal }: ClusterView): Ap
   const { storageClassName } = liveClaim?.spec ?? spec.storage;
   return buildStatefulSet({
     cluster,
-    spec: { ...templateSpec, storage: withClass(templateSpec.storage, storageClassName) },
+    spec: { ...templateSpec, storage: withStorageClass(templateSpec.storage, storageClassName) },
     pinned,
     replicas: statefulSet?.spec.replicas ?? journal.size,
     restartedAt: lastRestartRequest(observed),

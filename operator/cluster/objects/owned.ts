@@ -4,7 +4,7 @@ import { apiVersion } from "../../kube/resources.ts";
 import type { AddedMetadata, QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeObject, ObjectMeta, OwnerReference, Resource } from "../../kube/api.ts";
 import { type AppliedObject } from "../model/action.ts";
-import { stamped } from "../model/drift.ts";
+import { withAppliedDigest } from "../model/drift.ts";
 import { inheritedFrom } from "../model/inherited.ts";
 import { labelsOf } from "../model/names.ts";
 
@@ -40,7 +40,7 @@ export function metadataOf(
 }
 
 /**
- * Builds an object that the cluster owns. `stamped` adds the object's digest as an annotation, from which the operator later sees
+ * Builds an object that the cluster owns. `withAppliedDigest` adds the object's digest as an annotation, from which the operator later sees
  * whether the object must be applied again.
  */
 export function owned(
@@ -56,5 +56,5 @@ export function owned(
     metadata: metadataOf(cluster, name, metadata),
     ...content,
   };
-  return { resource, object: stamped(object) };
+  return { resource, object: withAppliedDigest(object) };
 }

@@ -8,7 +8,7 @@ import type { Actions } from "../model/action.ts";
 import {
   type ClusterView,
   type MemberSlot,
-  isOutdated,
+  hasOutdatedPod,
   revisionOf,
   updateRevision,
   isDown,
@@ -16,7 +16,7 @@ import {
 import { templateSource } from "../model/journal.ts";
 import { type Pod, isTerminating } from "../model/kube-types.ts";
 import {
-  hasOtherResources,
+  hasResourcesNotInTemplate,
   isResizable,
   mayResize,
   resizedContainers,
@@ -45,7 +45,7 @@ export function resizableRevision({ journal, observed }: ClusterView): string | 
 /** Returns the members whose outdated pods can be resized instead of restarted, unhealthy members first. */
 export function resizableSlots(view: ClusterView): MemberSlot[] {
   const { now, refusedResizes } = view.observed;
-  const outdated = view.slots.filter((slot) => isOutdated(view, slot));
+  const outdated = view.slots.filter((slot) => hasOutdatedPod(view, slot));
   if (outdated.length === 0 || view.spec.update.strategy === "Manual") return [];
   const revision = resizableRevision(view);
   if (revision === null) return [];
@@ -72,7 +72,7 @@ function hasOrAwaitsRevision(pod: Pod, revision: string): boolean {
 function hasLeftoverResources(view: ClusterView, pod: Pod): boolean {
   const target = pod.metadata.annotations?.[RESIZING_ANNOTATION];
   if (target === undefined || target === updateRevision(view)) return false;
-  return hasOtherResources(pod, buildNewestTemplate(view));
+  return hasResourcesNotInTemplate(pod, buildNewestTemplate(view));
 }
 
 function buildNewestTemplate({ observed, journal }: ClusterView): object {

@@ -49,7 +49,7 @@ import { belongsTo } from "../model/drift.ts";
 import { CLUSTER_LABEL, claimOrdinalOf, clusterNames, ordinalOf } from "../model/names.ts";
 import type { Claim, ConfigMap, Node, Pod, Secret, StatefulSet } from "../model/kube-types.ts";
 import type { BackupPorts } from "../model/backup-port.ts";
-import { SPACE_LOW, shareOf } from "../model/space.ts";
+import { SPACE_LOW_SHARE, shareOf } from "../model/space.ts";
 import { heldJobs } from "../model/transfer-pod.ts";
 import { findFollowed } from "./followed.ts";
 import { findIdleBackups } from "./idle-backups.ts";
@@ -431,7 +431,7 @@ function findLargestPrefix(
 ): ObservedState["largestPrefix"] {
   const isFull = valueOf(alarms)?.some(({ alarm }) => alarm === "NOSPACE") === true;
   const lowMember = [...members].find(
-    ([, { state }]) => state.known && (isFull || shareOf(state.value) >= SPACE_LOW),
+    ([, { state }]) => state.known && (isFull || shareOf(state.value) >= SPACE_LOW_SHARE),
   );
   if (lowMember === undefined) return null;
   const [name] = lowMember;

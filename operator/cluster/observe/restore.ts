@@ -47,7 +47,7 @@ export async function readRestore(
   const backups = restores(kube);
   const jobRef = (job: string): ObjectRef => ({ namespace, name: job });
   const relay = isRelayed
-    ? { relay: await backups.relayed(jobRef(relayJobName(name, nonce)), now()) }
+    ? { relay: await backups.relayProgress(jobRef(relayJobName(name, nonce)), now()) }
     : {};
   const observed = { ...noJobs, jobs, ...relay };
   if (!isBeforeStop(journal.document, operation)) {
@@ -59,5 +59,5 @@ export async function readRestore(
   const freeBytes = (): Promise<number | null> =>
     admin.freeBytes(podName(name, 0)).catch(() => null);
   const job = jobRef(checkJobName(name, nonce));
-  return { ...observed, check: await backups.checked(job, source, origin, now(), freeBytes) };
+  return { ...observed, check: await backups.checkProgress(job, source, origin, now(), freeBytes) };
 }

@@ -48,7 +48,7 @@ export async function strandedClaims(
  * Resolves to the terms that select the nodes that can mount the volume. The list is empty if every node can mount it. Resolves
  * to null if the volume is missing, or if the operator may not read it.
  */
-export async function readReach(
+export async function readVolumeNodeTerms(
   kube: KubeApi,
   volume: string,
 ): Promise<readonly NodeTerm[] | null> {
@@ -63,7 +63,7 @@ export async function readReach(
 
 /** Whether the volume's node affinity allows only certain hosts, and none of those hosts is a node any more. */
 async function isStranded(kube: KubeApi, volume: string): Promise<boolean> {
-  const terms = (await readReach(kube, volume)) ?? [];
+  const terms = (await readVolumeNodeTerms(kube, volume)) ?? [];
   // A node needs to match only one of the terms, so every term must be limited to hosts that are gone.
   const hostRequirements = terms.map(({ matchExpressions }) =>
     matchExpressions?.find(({ key, operator }) => key === HOSTNAME_LABEL && operator === "In"),

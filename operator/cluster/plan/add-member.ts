@@ -14,7 +14,15 @@ import { withBootFile, type Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { awaitReplacement, neededMembers } from "../model/safe-copies.ts";
 import { wipe } from "./wipe.ts";
-import { STEP_MS, extendDeadline, finish, isLate, proceed, revoked, write } from "../model/step.ts";
+import {
+  STEP_MS,
+  extendDeadline,
+  finish,
+  isLate,
+  proceed,
+  bootFilesWithoutTicket,
+  write,
+} from "../model/step.ts";
 import { advertisedBy } from "../model/transport.ts";
 import {
   type MemberSlot,
@@ -38,7 +46,7 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
   if (operation.abandoned !== null)
     return planJoinRollback(view, operation, slot, operation.abandoned);
   if (slot?.member != null && !slot.member.isLearner) {
-    const withoutTicket = revoked(view, slot.name);
+    const withoutTicket = bootFilesWithoutTicket(view, slot.name);
     return finish(view, "Done", `${slot.name} is a voter`, { boot: withoutTicket });
   }
   // Copying a large database may take a learner longer than the deadline of a step allows.
@@ -184,7 +192,12 @@ function planPromotion(
   }
   // The learner has started, so its ticket is revoked.
   if (ticket !== null)
-    return proceed(view, operation, { step: "CatchUp" }, { boot: revoked(view, slot.name) });
+    return proceed(
+      view,
+      operation,
+      { step: "CatchUp" },
+      { boot: bootFilesWithoutTicket(view, slot.name) },
+    );
   if (slot.state === null || !isCaughtUp(view, slot)) {
     const at = slot.state?.appliedIndex ?? boot.appliedIndex ?? 0;
     const end = view.leader?.state?.raftIndex ?? 0;

@@ -15,7 +15,7 @@ import type { BootFile } from "../../../src/api/boot.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import type { Journal, Operation } from "../model/journal.ts";
 import { withBootFile } from "../model/journal.ts";
-import { begin, finish, isLate, proceed, revoked, write } from "../model/step.ts";
+import { begin, finish, isLate, proceed, bootFilesWithoutTicket, write } from "../model/step.ts";
 import {
   type MemberSlot,
   type ClusterView,
@@ -24,10 +24,10 @@ import {
   slotOf,
 } from "../model/cluster-view.ts";
 import { podName } from "../model/names.ts";
-import { emptyCopy, planCopiedPodDeletion, planCopyRecovery } from "./namespace-copy.ts";
+import { reportEmptyCopy, planCopiedPodDeletion, planCopyRecovery } from "./namespace-copy.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { incarnationReached, recoveryCommand } from "./quorum-recovery.ts";
-import { firstRestore, firstSource } from "./restore.ts";
+import { initialRestore, initialDataSource } from "./restore.ts";
 import { planRecoveryTask } from "./tasks.ts";
 import { planUnboundClaims } from "./unbound-claims.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -51,10 +51,10 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
       "AwaitSeed",
       `${first.name} is not ready to start the cluster yet: ${describePod(view, first)}`,
     );
-  const initialData = firstSource(view.observed.cluster);
+  const initialData = initialDataSource(view.observed.cluster);
   if (initialData === null) return issueFirstTicket(view, operation, first);
   // All prior claims are empty, so the initial data can be restored. The pods stop, because the restore's Job needs the disk.
-  return begin(view, firstRestore(view.observed, initialData, view.journal.size), { size: 0 });
+  return begin(view, initialRestore(view.observed, initialData, view.journal.size), { size: 0 });
 }
 
 /** Decides what to do about the prior claims. Returns null if all of them are empty and none is a copy. */
@@ -97,7 +97,7 @@ function planPriorClaims(
       `the claim ${claim} is older than the cluster, and the operator does not know yet whether it contains data: ${describePod(view, unreported)}`,
     );
   }
-  if (!hasData && copyOf !== undefined) return emptyCopy(view, copyOf);
+  if (!hasData && copyOf !== undefined) return reportEmptyCopy(view, copyOf);
   const whose = copyOf === undefined ? "an earlier cluster" : `the cluster in namespace ${copyOf}`;
   return stalled(
     "AwaitQuorum",
@@ -177,7 +177,7 @@ function rebuildFromMembers(view: ClusterView): Partial<Journal> | null {
   const incarnations = members.map(({ boot }) => boot?.incarnation ?? 1);
   const incarnation = Math.max(1, ...incarnations);
   // No member has an empty name, so this copies the boot files unchanged.
-  const boot: Record<string, BootFile> = { ...revoked(view, "") };
+  const boot: Record<string, BootFile> = { ...bootFilesWithoutTicket(view, "") };
   for (const { name, member } of view.slots) {
     if (member === null) continue;
     boot[name] = { ticket: null, fence: { incarnation, clusterId, memberId: member.id } };

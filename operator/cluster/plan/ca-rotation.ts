@@ -66,7 +66,7 @@ export function planCaRotationStart(view: ClusterView): Action | null {
 export function exitOfCaRotation(view: ClusterView): Exit {
   const hasNewCa = nextRotationPhase(view) !== null;
   const journalChanges = hasNewCa ? {} : { rotated: null };
-  return { yieldsTo: "otherWork", beside: journalChanges };
+  return { yieldsTo: "otherWork", journalChanges };
 }
 
 /** Returns the next phase of a rotation and the time at which that phase may start, or null if no rotation is in progress. */

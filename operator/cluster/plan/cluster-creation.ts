@@ -20,10 +20,16 @@ import { hasImageIds } from "../objects/pod-security.ts";
 import { layoutOf } from "../objects/scheduling.ts";
 import { ROTATE_ANNOTATION } from "./ca-rotation.ts";
 import { withPullPolicy } from "./pull-policy.ts";
-import { firstRestore, firstSource } from "./restore.ts";
-import { type OperationStart, started } from "../model/step.ts";
+import { initialRestore, initialDataSource } from "./restore.ts";
+import { type OperationStart, buildOperation } from "../model/step.ts";
 import { type Transport, argumentsOf, transportOf, wantedTransport } from "../model/transport.ts";
-import { QUOTA_FLAG, smallestVolume, templateOf, withClass, withQuota } from "../model/volumes.ts";
+import {
+  QUOTA_FLAG,
+  smallestVolume,
+  templateOf,
+  withStorageClass,
+  withPinnedQuota,
+} from "../model/volumes.ts";
 import { withProvenVolumes } from "../model/proven-volumes.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 
@@ -63,7 +69,7 @@ export function planClusterCreation(observed: ObservedState): Action {
     size: start.type === "Restore" ? 0 : size,
     wakeSize: null,
     boot: {},
-    operation: started(start, { counter: 0, accepted }, observed.now, null),
+    operation: buildOperation(start, { counter: 0, accepted }, observed.now, null),
     counter: 1,
     recreates: {},
     rootPassword: null,
@@ -101,7 +107,7 @@ function firstSpecAndSettings(
   const volumeBytes = smallestVolume(observed.claims.values());
   return {
     accepted: { ...accepted, spec },
-    pinned: withQuota({ spec, pinned }, volumeBytes, templateQuota(observed.statefulSet)),
+    pinned: withPinnedQuota({ spec, pinned }, volumeBytes, templateQuota(observed.statefulSet)),
   };
 }
 
@@ -153,7 +159,7 @@ function withExistingVolumes({
   const template = templateOf(statefulSet);
   const size = template?.resources?.requests?.storage;
   if (size === undefined) return asked;
-  const storage = withClass({ ...asked.storage, size }, template?.storageClassName);
+  const storage = withStorageClass({ ...asked.storage, size }, template?.storageClassName);
   return withProvenVolumes(asked, { ...asked, storage }, [...claims.values()]);
 }
 
@@ -227,8 +233,8 @@ function firstOperation(
   priorClaims: readonly string[],
   size: number,
 ): OperationStart {
-  const source = firstSource(observed.cluster);
+  const source = initialDataSource(observed.cluster);
   if (source === null || priorClaims.length > 0)
     return { type: "Bootstrap", step: "AwaitPods", priorClaims, nonce: null };
-  return firstRestore(observed, source, size);
+  return initialRestore(observed, source, size);
 }

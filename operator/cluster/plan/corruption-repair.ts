@@ -54,7 +54,7 @@ function recentlyFoundNoMajority({ journal: { history }, observed }: ClusterView
 }
 
 /** Returns the message for the cluster's status if the alarm remains and the last repair has failed. Otherwise returns null. */
-export function corruptionRefusal(view: ClusterView): string | null {
+export function corruptionRepairFailure(view: ClusterView): string | null {
   if (corruptAlarms(view).length === 0) return null;
   const lastRepair = view.journal.history.findLast(({ type }) => type === "RepairCorruption");
   return lastRepair?.outcome === "Failed" ? lastRepair.message : null;

@@ -6,14 +6,14 @@
  * `podsKeptBy` returns the value that a budget has, and `podsToKeep` the value that it should have.
  */
 import { type Action, wait } from "../model/action.ts";
-import { isCounted, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
+import { countsAsHealthy, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
 import {
   type ClusterView,
   type MemberSlot,
   buildView,
   isFencedByUser,
 } from "../model/cluster-view.ts";
-import { differs } from "../model/drift.ts";
+import { needsApply } from "../model/drift.ts";
 import { type Budget, isTerminating } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { buildBudget } from "../objects/policies.ts";
@@ -48,7 +48,7 @@ export function planWithinBudget(observed: ObservedState, admit: Admit): Action 
 
 /** Whether the budget differs from the one that the operator would write for the same `minAvailable`. */
 function isEdited(cluster: ObservedState["cluster"], budget: Budget): boolean {
-  return differs(buildBudget(cluster, podsKeptBy(budget)).object, budget);
+  return needsApply(buildBudget(cluster, podsKeptBy(budget)).object, budget);
 }
 
 function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberSlot): boolean {
@@ -100,7 +100,7 @@ function planReservation(
  */
 function hasUnseenEviction(view: ClusterView, { metadata, status }: Budget): boolean {
   if (status === undefined) return false;
-  const readySlots = view.slots.filter(isCounted);
+  const readySlots = view.slots.filter(countsAsHealthy);
   // The API server lists a pod in `disruptedPods` as soon as it allows the pod's eviction.
   if (readySlots.some(({ name }) => status.disruptedPods?.[name] !== undefined)) return true;
   // If Kubernetes counts fewer healthy pods than the operator sees, one of them may have been evicted already.
@@ -112,7 +112,7 @@ function hasUnseenEviction(view: ClusterView, { metadata, status }: Budget): boo
 function planRelease(view: ClusterView, budget: Budget, admit: Admit): Action | null {
   const needed = podsToKeep(view);
   if (needed === null || podsKeptBy(budget) <= needed) return null;
-  if ((budget.status?.currentHealthy ?? 0) > view.slots.filter(isCounted).length) return null;
+  if ((budget.status?.currentHealthy ?? 0) > view.slots.filter(countsAsHealthy).length) return null;
   const lower = admit(setMinAvailable(view, needed));
   return lower.kind === "wait" ? null : lower;
 }

@@ -11,7 +11,7 @@ import {
   awaitReplacement,
   isOnDeletedClaim,
   neededMembers,
-  unsafeWithout,
+  whyRemovalIsUnsafe,
   votersOnDeletedClaims,
   isReplacementManual,
 } from "../model/safe-copies.ts";
@@ -45,12 +45,12 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   if (step.kind !== "memberRemove") return null;
   const slot = view.slots.find(({ member }) => member?.id === step.id);
   if (slot === undefined) return null;
-  if (operation.type !== "ReplaceMember") return unsafeWithout(view, slot);
+  if (operation.type !== "ReplaceMember") return whyRemovalIsUnsafe(view, slot);
   // Data that differs from the majority's is not a copy worth keeping.
   if (operation.reason === "Diverged") return null;
   // A member that has a safe copy and may still serve is replaced only after the voters that have none. A member that is down
   // does not wait for them, because their replacements may in turn be waiting for it.
-  const unsafeCopyMessage = mayServe(view, slot) ? unsafeWithout(view, slot) : null;
+  const unsafeCopyMessage = mayServe(view, slot) ? whyRemovalIsUnsafe(view, slot) : null;
   // `awaitReplacement` objects while the cluster is short of a voter, or while an abandoned surge member still has its pod.
   return unsafeCopyMessage ?? awaitReplacement(view, slot)?.message ?? null;
 }

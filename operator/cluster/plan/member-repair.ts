@@ -5,7 +5,13 @@
  * means that the disk is empty, and `Fenced` means that the member may not run with this disk.
  */
 import { type Action, stalled } from "../model/action.ts";
-import { endOf, hasOtherHistory, isOomKilled, isStranded, saysDamage } from "./pod-diagnosis.ts";
+import {
+  lastContainerEndOf,
+  hasOtherHistory,
+  isOomKilled,
+  isStranded,
+  indicatesDamagedData,
+} from "./pod-diagnosis.ts";
 import { keepsFailedTemplate } from "./rollout-rollback.ts";
 import { isBeingRestored, isTerminating, unreadySince } from "../model/kube-types.ts";
 import { awaitReplacement, isOnDeletedClaim } from "../model/safe-copies.ts";
@@ -18,14 +24,14 @@ import {
   canRemove,
   canRestart,
   isFencedByUser,
-  isOutdated,
+  hasOutdatedPod,
   catchUpMs,
   containerOf,
   mayServe,
 } from "../model/cluster-view.ts";
 import { type MemberReplacement, isDiskInDoubt } from "../model/journal.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { isOutdatedReplica } from "../model/observed-state.ts";
+import { isStaleReplica } from "../model/observed-state.ts";
 
 /** Failed restarts of a container before its member is replaced. */
 const FAILURES_MIN = 3;
@@ -135,21 +141,21 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   if (isStranded(view, slot)) return "NodeGone";
   // The remaining reasons apply to a member that does not answer because its container has exited.
   if (pod === null || boot !== null || hasOtherHistory(slot)) return null;
-  const lastExit = endOf(pod);
+  const lastExit = lastContainerEndOf(pod);
   if (lastExit === null || isOomKilled(pod) || lastExit.exitCode === 0) return null;
-  if (saysDamage(lastExit)) return "DiskCorrupt";
+  if (indicatesDamagedData(lastExit)) return "DiskCorrupt";
   const recreates = view.journal.recreates[slot.name]?.count ?? 0;
   const keepsExiting = (containerOf(pod)?.restartCount ?? 0) >= FAILURES_MIN;
   const hasNoRecreatesLeft = recreates >= view.spec.repair.maxRecreates;
   // A member with an outdated pod is not replaced, because the new template may repair it.
-  return keepsExiting && hasNoRecreatesLeft && !isOutdated(view, slot) ? "KeepsFailing" : null;
+  return keepsExiting && hasNoRecreatesLeft && !hasOutdatedPod(view, slot) ? "KeepsFailing" : null;
 }
 
 /** Recreates a pod that was unready for too long, a limited number of times. Members that ran out of memory are only reported. */
 function planPodRecreationStart(view: ClusterView): Action | null {
   const { observed, spec, journal } = view;
   // The pods of a read replica are unready while its data is too old. New pods would not change that.
-  if (isOutdatedReplica(observed, journal.pinned.follow)) return null;
+  if (isStaleReplica(observed, journal.pinned.follow)) return null;
   const afterMs = durationMs(spec.repair.notReadyAfter);
   for (const slot of view.slots) {
     const { pod, member } = slot;

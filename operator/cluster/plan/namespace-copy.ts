@@ -8,7 +8,12 @@
  */
 import { parsePodUrl } from "../../../src/api/boot.ts";
 import { type Action, stalled } from "../model/action.ts";
-import { type ClusterView, type MemberSlot, isOutdated, quorumOf } from "../model/cluster-view.ts";
+import {
+  type ClusterView,
+  type MemberSlot,
+  hasOutdatedPod,
+  quorumOf,
+} from "../model/cluster-view.ts";
 import { finished } from "../model/journal.ts";
 import { isBeingRestored, isTerminating } from "../model/kube-types.ts";
 import { CONTAINER, clusterNames } from "../model/names.ts";
@@ -107,7 +112,7 @@ export function planCopiedPodDeletion(view: ClusterView): Action | null {
     if (pod === null || isTerminating(pod) || isBeingRestored(pod) || isOnDeletedClaim(view, slot))
       continue;
     const isCopied = advertisedNamespace(pod) !== view.observed.cluster.metadata.namespace;
-    if (isCopied && isOutdated(view, slot))
+    if (isCopied && hasOutdatedPod(view, slot))
       return { kind: "deletePod", name: slot.name, uid: pod.metadata.uid ?? "" };
   }
   return null;
@@ -134,7 +139,7 @@ export function planCopyRecovery(view: ClusterView): Action | null {
 }
 
 /** Reports a copy whose volumes are empty. Starting an empty cluster would hide that the volumes were not copied. */
-export function emptyCopy({ observed }: ClusterView, copyOf: string): Action {
+export function reportEmptyCopy({ observed }: ClusterView, copyOf: string): Action {
   const { journal: journalName } = clusterNames(observed.cluster.metadata.name);
   return stalled(
     "DataLost",

@@ -14,7 +14,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import type { OperationType } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
-import { type Cause, type Exit, yields } from "../model/exit.ts";
+import { type Cause, type Exit, isInterruptedBy } from "../model/exit.ts";
 import type { Operation } from "../model/journal.ts";
 import { finish } from "../model/step.ts";
 import { exitOfJoin, planAddMemberStep } from "./add-member.ts";
@@ -84,10 +84,10 @@ export function interrupt<Type extends OperationType>(
   why: string,
 ): Action | null {
   const exit = planOf(operation).exit(view, operation);
-  if (!yields(exit, cause)) return null;
+  if (!isInterruptedBy(exit, cause)) return null;
   // Some operations first remove what they have added, such as a member that was joining. That needs a quorum, so it is skipped
   // in an outage.
   const undo = cause === "outage" ? undefined : exit.undo?.(why);
-  // `exit.beside` has further changes to the journal, which make the abandoned work begin again later.
-  return undo ?? finish(view, "Abandoned", why, exit.beside);
+  // `exit.journalChanges` has further changes to the journal, which make the abandoned work begin again later.
+  return undo ?? finish(view, "Abandoned", why, exit.journalChanges);
 }

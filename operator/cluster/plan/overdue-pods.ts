@@ -5,7 +5,7 @@
 import { durationMs } from "../../../src/process/duration.ts";
 import { hasTrait } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
-import { type Pod, isKept, isOverdue, unreadySince } from "../model/kube-types.ts";
+import { type Pod, isKeptByFinalizer, isOverdue, unreadySince } from "../model/kube-types.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { isOnSilentNode } from "./pod-diagnosis.ts";
@@ -21,7 +21,7 @@ export function planForcedDeletion(view: ClusterView): Action | null {
   for (const { member, pod, peerUrl } of view.slots) {
     if (member !== null || pod === null) continue;
     // A forced deletion would not remove a pod that a finalizer keeps.
-    if (!isOverdue(pod, observed.now) || isKept(pod, observed.now)) continue;
+    if (!isOverdue(pod, observed.now) || isKeptByFinalizer(pod, observed.now)) continue;
     const { name, uid = "" } = pod.metadata;
     // `vacated` forces the deletion, after a last check that no member has this peer URL.
     return { kind: "deletePod", name, uid, vacated: peerUrl };
@@ -34,7 +34,7 @@ export function overduePodsMessage(view: ClusterView): string | null {
   const messages = view.slots.flatMap((slot) => {
     const { pod, member } = slot;
     if (pod === null || !isLongOverdue(view, pod)) return [];
-    if (isKept(pod, view.observed.now)) return [describeFinalizers(pod)];
+    if (isKeptByFinalizer(pod, view.observed.now)) return [describeFinalizers(pod)];
     // If the pod has no member, the operator forces its deletion, so no person has to act.
     return member === null && view.memberList !== null ? [] : [describeNode(view, slot, pod)];
   });

@@ -19,18 +19,24 @@ import {
 import type { Resource } from "../../kube/api.ts";
 import { routeProblems } from "../objects/listeners.ts";
 import { desiredObjects, desiredStatefulSet } from "../objects/objects.ts";
-import { belongsTo, changedField, differs, isOwned, withAssignedFamily } from "../model/drift.ts";
+import {
+  belongsTo,
+  changedField,
+  needsApply,
+  isOwned,
+  withAssignedFamily,
+} from "../model/drift.ts";
 import { BOOT_ANNOTATION, ROLE_LABEL, SURGE_LABEL, clusterNames } from "../model/names.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
 import { isSurge } from "../model/surge.ts";
-import { deleteDown } from "./pod-diagnosis.ts";
+import { deleteDownPod } from "./pod-diagnosis.ts";
 import { keepsFailedTemplate } from "./rollout-rollback.ts";
 import {
   type ClusterView,
   bootFileOf,
   isFencedByUser,
-  isOutdated,
+  hasOutdatedPod,
   isDown,
 } from "../model/cluster-view.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -96,7 +102,7 @@ function planApply(view: ClusterView, wanted: readonly AppliedObject[]): Action[
     else if (!belongsTo(live, view.observed.cluster)) {
       const message = `${kind} ${metadata.name} already exists and belongs to another owner: ${REMEDIES.deleteForeignObject()}`;
       foreignWaits.push(stalled("ForeignObject", message));
-    } else if (differs(desired.object, live)) {
+    } else if (needsApply(desired.object, live)) {
       const field = changedField(desired.object, live);
       const object = withAssignedFamily(desired.object, live);
       toApply.push({ ...desired, object, ...(field === null ? {} : { changedField: field }) });
@@ -180,7 +186,7 @@ export function planStuckPodDeletion(view: ClusterView): Action | null {
   const isRolloutRestartingPod = operation?.type === "Roll" && operation.current !== null;
   const stuck = view.slots.find(
     (slot) =>
-      isOutdated(view, slot) &&
+      hasOutdatedPod(view, slot) &&
       // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
       !keepsFailedTemplate(view, slot) &&
       // If a voter's claim is being deleted, its data would be lost with the pod.
@@ -189,5 +195,5 @@ export function planStuckPodDeletion(view: ClusterView): Action | null {
       (isDown(slot) || (!isRolloutRestartingPod && slot.boot?.refusal !== undefined)),
   );
   if (stuck?.pod == null) return null;
-  return deleteDown(stuck.pod);
+  return deleteDownPod(stuck.pod);
 }

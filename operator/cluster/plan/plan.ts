@@ -24,7 +24,11 @@ import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
 import { isLate, proceed } from "../model/step.ts";
 import { planSpecAcceptance } from "./spec-acceptance.ts";
-import { planPasswordMeanwhile, planPasswordRecord, planRootPassword } from "./root-password.ts";
+import {
+  planPasswordDuringOperation,
+  planPasswordRecord,
+  planRootPassword,
+} from "./root-password.ts";
 import { planForcedDeletion } from "./overdue-pods.ts";
 import { planInheritedMetadata } from "./inherited-metadata.ts";
 import { planCaRotationStart } from "./ca-rotation.ts";
@@ -305,7 +309,7 @@ function planDuringOperation(walk: PlanWalk, operation: Operation): Action {
     () => planRepairPreemption(view, operation, next),
     planForcedDeletion,
     planClaimChange,
-    () => planPasswordMeanwhile(view, operation),
+    () => planPasswordDuringOperation(view, operation),
     // A stuck operation makes room before its deadline only if its wait is `stalled`, which means that waiting will not help.
     () => planTurnOfAnother(view, operation, next, isStuck && next.stalled),
   ];

@@ -24,7 +24,7 @@ const OUTPUT_LENGTH_MAX = 600;
 /** Returns why the member is unhealthy, as the second half of a sentence. */
 export function describePod(view: ClusterView, slot: MemberSlot): string {
   const { pod, boot } = slot;
-  if (pod === null) return `it has no pod${rejectionOf(view, slot)}`;
+  if (pod === null) return `it has no pod${podRejectionText(view, slot)}`;
   if (isOverdue(pod, view.observed.now))
     return `its pod was deleted, and ${pod.spec?.nodeName ?? "its node"} has not confirmed that the pod has stopped`;
   if (isOnSilentNode(view, slot)) return `its node ${pod.spec?.nodeName ?? ""} does not answer`;
@@ -79,7 +79,7 @@ function describeAnsweringMember(view: ClusterView, slot: MemberSlot, boot: Boot
 }
 
 /** Continues a sentence which says that the member has no pod; empty if no cause is known. */
-export function rejectionOf({ observed }: ClusterView, { name }: MemberSlot): string {
+export function podRejectionText({ observed }: ClusterView, { name }: MemberSlot): string {
   const error = observed.rejectedPods.get(name);
   return error === undefined ? "" : `, because Kubernetes rejects the pod: ${error}`;
 }
@@ -155,7 +155,7 @@ export function isFaulty(slot: MemberSlot): boolean {
   if (boot !== null) return boot.refusal !== undefined;
   if (pod === null) return false;
   if (containerOf(pod)?.state?.waiting !== undefined) return cannotStart(slot);
-  const end = endOf(pod);
+  const end = lastContainerEndOf(pod);
   return end !== null && !isEndedByNode(pod, end);
 }
 
@@ -194,13 +194,13 @@ export function isOnSilentNode({ observed }: ClusterView, { pod, boot }: MemberS
 }
 
 /** Returns the action that deletes a pod in which nothing runs. The pod is not deleted if it has changed since it was read. */
-export function deleteDown(pod: Pod): Action {
+export function deleteDownPod(pod: Pod): Action {
   const { name, uid = "", resourceVersion = "" } = pod.metadata;
   return { kind: "deletePod", name, uid, resourceVersion };
 }
 
 /** Returns how the member's container last ended, or null if it never has. */
-export function endOf(pod: Pod): ContainerEnd | null {
+export function lastContainerEndOf(pod: Pod): ContainerEnd | null {
   const container = containerOf(pod);
   return container?.state?.terminated ?? container?.lastState?.terminated ?? null;
 }
@@ -212,7 +212,7 @@ const HEAP_FULL = /JavaScript heap out of memory|FatalProcessOutOfMemory|ERR_WOR
 
 /** Whether the member's container last ended for lack of memory, whether the kernel or Node.js ended it. */
 export function isOomKilled(pod: Pod): boolean {
-  const end = endOf(pod);
+  const end = lastContainerEndOf(pod);
   return end?.reason === "OOMKilled" || HEAP_FULL.test(end?.message ?? "");
 }
 
@@ -221,7 +221,7 @@ const OUT_OF_MEMORY_MS = 3_600_000;
 
 export function ranOutOfMemory({ observed }: ClusterView, { pod }: MemberSlot): boolean {
   if (pod === null || isTerminating(pod) || !isOomKilled(pod)) return false;
-  const agoMs = observed.now - Date.parse(endOf(pod)?.finishedAt ?? "");
+  const agoMs = observed.now - Date.parse(lastContainerEndOf(pod)?.finishedAt ?? "");
   return containerOf(pod)?.state?.running === undefined || agoMs < OUT_OF_MEMORY_MS;
 }
 
@@ -267,7 +267,7 @@ const NONFATAL_LINE = /"level":"(?:debug|info|warn)"|^[^{]*"msg":/;
  * errors count. Other lines can mislead: a member that is killed while it verifies checksums has logged that word, and one that
  * rejects a peer has logged that peer's error.
  */
-export function saysDamage({ exitCode, message = "" }: ContainerEnd): boolean {
+export function indicatesDamagedData({ exitCode, message = "" }: ContainerEnd): boolean {
   if (exitCode === 0 || exitCode > SIGNALED_EXIT) return false;
   if (OLDER_COPY_ERROR.test(message)) return true;
   if (exitCode === USAGE_EXIT) return false;
@@ -279,7 +279,7 @@ export function saysDamage({ exitCode, message = "" }: ContainerEnd): boolean {
  * Earlier releases exit in that case, so the container's last output is checked too.
  */
 export function hasOtherHistory({ pod, boot }: MemberSlot): boolean {
-  const end = pod === null || boot !== null ? null : endOf(pod);
+  const end = pod === null || boot !== null ? null : lastContainerEndOf(pod);
   return (boot?.reason ?? end?.message)?.includes("the only copy of acknowledged writes") === true;
 }
 

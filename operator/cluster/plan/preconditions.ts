@@ -1,7 +1,7 @@
 import { type Action, wait } from "../model/action.ts";
 import { describePod } from "./pod-diagnosis.ts";
-import { isQuotaRaised } from "./space-repair.ts";
-import { type ClusterView, isFencedByUser, isOutdated } from "../model/cluster-view.ts";
+import { willRolloutRaiseQuota } from "./space-repair.ts";
+import { type ClusterView, isFencedByUser, hasOutdatedPod } from "../model/cluster-view.ts";
 
 /** Returns a wait unless every member is healthy and no alarm is raised. The later decisions of the plan need such a cluster. */
 export function planPreconditions(view: ClusterView): Action | null {
@@ -11,7 +11,7 @@ export function planPreconditions(view: ClusterView): Action | null {
   // come.
   const hasFailed = view.journal.failed !== null;
   const [first] = absent.filter(
-    (slot) => hasFailed || !isOutdated(view, slot) || isFencedByUser(view.journal, slot.name),
+    (slot) => hasFailed || !hasOutdatedPod(view, slot) || isFencedByUser(view.journal, slot.name),
   );
   if (first !== undefined)
     return wait("AwaitMembers", `${first.name} is not healthy: ${describePod(view, first)}`, 5_000);
@@ -19,7 +19,7 @@ export function planPreconditions(view: ClusterView): Action | null {
     return wait("AwaitAlarms", `the alarms cannot be read: ${observed.alarms.why}`);
   const [alarm] = observed.alarms.value;
   // A rollout that raises the quota will end this alarm.
-  if (alarm?.alarm === "NOSPACE" && isQuotaRaised(view)) return null;
+  if (alarm?.alarm === "NOSPACE" && willRolloutRaiseQuota(view)) return null;
   if (alarm !== undefined)
     return wait(
       "AwaitAlarms",

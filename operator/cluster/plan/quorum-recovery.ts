@@ -25,7 +25,7 @@ import {
   slotOf,
   isDown,
 } from "../model/cluster-view.ts";
-import { deleteDown, describePod, endOf } from "./pod-diagnosis.ts";
+import { deleteDownPod, describePod, lastContainerEndOf } from "./pod-diagnosis.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 /**
@@ -183,8 +183,8 @@ function planSurvivorStart(
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
   const mayDelete = isOlderThanOperation && !isOnDeletedClaim(view, survivor);
   if (pod !== null && mayDelete && isDown(survivor)) {
-    const hasExitedBefore = endOf(pod) !== null;
-    if (hasExitedBefore) return deleteDown(pod);
+    const hasExitedBefore = lastContainerEndOf(pod) !== null;
+    if (hasExitedBefore) return deleteDownPod(pod);
   }
   const why = describePod(view, survivor);
   const cannotContinueAlone =

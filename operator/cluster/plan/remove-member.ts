@@ -8,7 +8,7 @@ import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts"
 import type { RaisedAlarm } from "../../members/port.ts";
 import { isBackupReading, valueOf } from "../model/observed-state.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
-import { isKept, isTerminating } from "../model/kube-types.ts";
+import { isKeptByFinalizer, isTerminating } from "../model/kube-types.ts";
 import { finish, isLate, proceed, write } from "../model/step.ts";
 import {
   type MemberSlot,
@@ -16,10 +16,10 @@ import {
   canRemove,
   slotOf,
   quorumOf,
-  successorsOf,
+  leadershipCandidatesOf,
 } from "../model/cluster-view.ts";
 import { describePod } from "./pod-diagnosis.ts";
-import { isQuotaRaised } from "./space-repair.ts";
+import { willRolloutRaiseQuota } from "./space-repair.ts";
 import type { Exit } from "../model/exit.ts";
 
 /** After this many attempts to transfer leadership, the leader is removed anyway. */
@@ -84,8 +84,8 @@ function leaveMemberList(
  * end that alarm by raising the quota. Two voters lose their quorum whenever one restarts, so the removal must go first.
  */
 export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
-  // `isQuotaRaised` is false if there is any alarm other than NOSPACE.
-  if (view.voters.length === 2 && isQuotaRaised(view)) return null;
+  // `willRolloutRaiseQuota` is false if there is any alarm other than NOSPACE.
+  if (view.voters.length === 2 && willRolloutRaiseQuota(view)) return null;
   return valueOf(view.observed.alarms)?.[0] ?? null;
 }
 
@@ -97,7 +97,7 @@ function transferLeadership(
 ): Action | null {
   if (view.leader?.name !== slot.name || operation.attempts >= TRANSFERS_MAX) return null;
   if (operation.step !== "MoveLeader") return proceed(view, operation, { step: "MoveLeader" });
-  const targetId = successorsOf(view)[0]?.member?.id;
+  const targetId = leadershipCandidatesOf(view)[0]?.member?.id;
   return targetId === undefined ? null : { kind: "moveLeader", from: slot.name, targetId };
 }
 
@@ -120,7 +120,7 @@ function deletePodAndDisk(
   if (journal.size > ordinal)
     return proceed(view, operation, { step: "StopPod" }, { size: ordinal });
   const pod = slot?.pod ?? null;
-  const isPodHeldByFinalizer = pod !== null && isKept(pod, view.observed.now);
+  const isPodHeldByFinalizer = pod !== null && isKeptByFinalizer(pod, view.observed.now);
   const isDoneWaiting = isLate(view, operation) || isPodHeldByFinalizer;
   if (slot !== null && pod !== null && !isDoneWaiting)
     return wait(

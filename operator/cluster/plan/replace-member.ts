@@ -5,14 +5,14 @@
 import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
-import { isKept, isTerminating } from "../model/kube-types.ts";
+import { isKeptByFinalizer, isTerminating } from "../model/kube-types.ts";
 import { finish, isLate, write } from "../model/step.ts";
 import {
   type MemberSlot,
   type ClusterView,
   canRemove,
   mayServe,
-  successorsOf,
+  leadershipCandidatesOf,
   slotOf,
   quorumOf,
 } from "../model/cluster-view.ts";
@@ -41,7 +41,7 @@ export function planReplaceMemberStep(
  */
 export function exitOfReplacement(view: ClusterView, operation: Operation<"ReplaceMember">): Exit {
   const journalChanges = withAbandonedReplacement(view.journal, operation);
-  return { ...exitOfRemoval(view, operation), beside: journalChanges };
+  return { ...exitOfRemoval(view, operation), journalChanges };
 }
 
 /** Returns the next step toward removing the member from the member list. */
@@ -69,7 +69,7 @@ function remove(
   if (isServing && isBackupReading(view.observed))
     return wait("AwaitBackup", "a backup is reading from a member");
   if (operation.reason === "Asked" && view.leader?.name === slot.name) {
-    const nextLeader = successorsOf(view)[0];
+    const nextLeader = leadershipCandidatesOf(view)[0];
     const targetId = nextLeader?.member?.id;
     if (targetId !== undefined) return { kind: "moveLeader", from: slot.name, targetId };
   }
@@ -93,7 +93,8 @@ function deleteDiskAndPod(
   const { claim, pod } = slot;
   const claimUid = claim?.metadata.uid ?? null;
   // The wait ends at the deadline, or as soon as it is clear that a finalizer keeps the deleted pod.
-  const isDoneWaiting = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
+  const isDoneWaiting =
+    isLate(view, operation) || (pod !== null && isKeptByFinalizer(pod, view.observed.now));
   // The new claim and the new pod have the same names as the old ones, so the old ones are recognized by their UIDs.
   if (claim !== null && claimUid !== null && claimUid === operation.claimUid) {
     if (!isTerminating(claim))

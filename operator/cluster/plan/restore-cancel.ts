@@ -77,7 +77,7 @@ export function reasonNotToStop(view: ClusterView): string | null {
  * - No Job has replaced the first member's data, and none can still do so.
  * - `boot` has a boot file that fences the first member, so that it cannot run with whatever is on its disk.
  */
-export function startAgain(
+export function failAndRestartMembers(
   view: ClusterView,
   { size }: Operation<"Restore">,
   why: string,
@@ -111,7 +111,7 @@ export function planRestoreTimeout(
   if (stepMs(view, operation) < IDLE_MS_MAX) return null;
   if (jobProgress.kind === "running" && (jobProgress.idleMs ?? 0) < IDLE_MS_MAX) return null;
   const why = `the restore made no progress for three minutes: ${message}`;
-  if (operation.stage === "Build") return startAgain(view, operation, why);
+  if (operation.stage === "Build") return failAndRestartMembers(view, operation, why);
   if (operation.stage !== "Replace" || operation.isFirstSpare !== true) return null;
   // The other members start without the first member. Its disk may have the old data or the restored data, and the fence must
   // reject both. The old data fails because the fence asks for a higher incarnation. The restored data fails because the fence
@@ -120,7 +120,7 @@ export function planRestoreTimeout(
   const memberId = journal.boot[name]?.fence?.memberId ?? null;
   const fence = { incarnation: journal.incarnation + 1, clusterId: journal.clusterId, memberId };
   const boot = withBootFile(journal, name, { ticket: null, fence });
-  return startAgain(view, operation, `${why}. ${name} will get a new disk`, boot);
+  return failAndRestartMembers(view, operation, `${why}. ${name} will get a new disk`, boot);
 }
 
 /** Whether the other members are a quorum without the first one. */

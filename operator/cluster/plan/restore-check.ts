@@ -23,8 +23,8 @@ import {
   reasonNotToStop,
   wasDown,
 } from "./restore-cancel.ts";
-import { ONLY_NEW, withOrigin } from "./restore-job.ts";
-import { planDetour } from "./restore-relay.ts";
+import { ONLY_INTO_NEW_CLUSTER, withOrigin } from "./restore-job.ts";
+import { planSwitchToRelay } from "./restore-relay.ts";
 
 /** How long the check waits for a snapshot that may still appear, or for a Job that has a problem. */
 const CHECK_WAIT_MS = 600_000;
@@ -75,14 +75,14 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
           : next;
       }
       // The source is a VolumeSnapshot, which can be restored only into a new cluster.
-      if (source.kind === "volume") return recordVerdict(view, operation, ONLY_NEW);
+      if (source.kind === "volume") return recordVerdict(view, operation, ONLY_INTO_NEW_CLUSTER);
       return source.kind === "refused" || isOutOfTime
         ? recordVerdict(view, operation, source.message)
         : wait(source.reason, source.message, 5_000);
     }
     case "running": {
       // If the Job cannot mount the claim with the backups, it is created again and reads them through a relay Job.
-      const detour = planDetour(view, operation, check, "deleteCheckJob");
+      const detour = planSwitchToRelay(view, operation, check, "deleteCheckJob");
       if (detour !== null) return detour;
       const isIdleTooLong = (check.idleMs ?? 0) > CHECK_WAIT_MS;
       const problem = check.note || (isIdleTooLong ? "its pod has not started" : "");

@@ -32,11 +32,16 @@ import { proceed } from "../model/step.ts";
 import { type ClusterView, quorumOf } from "../model/cluster-view.ts";
 import { NODE_LOST } from "../model/transfer-pod.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { TASK_DELETED, firstMemberOf, isCanceled, startAgain } from "./restore-cancel.ts";
-import { planDetour, planRelay } from "./restore-relay.ts";
+import {
+  TASK_DELETED,
+  firstMemberOf,
+  isCanceled,
+  failAndRestartMembers,
+} from "./restore-cancel.ts";
+import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
 
 /** The message for an attempt to restore a VolumeSnapshot in place. */
-export const ONLY_NEW = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
+export const ONLY_INTO_NEW_CLUSTER = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
 
 /** Returns the next action: waits for the old pods to stop, creates the claim and the Job, and handles the Job's result. */
 export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
@@ -53,7 +58,7 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   if (hasJobOfEarlierRelease || isBuiltDataLost)
     return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build" && isCanceled(view, operation))
-    return startAgain(view, operation, TASK_DELETED);
+    return failAndRestartMembers(view, operation, TASK_DELETED);
   if (mayStillServe(view, operation))
     return wait("AwaitPodsGone", `${observed.pods.size} pods have not stopped yet`);
   const { restore } = observed;
@@ -78,7 +83,7 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
     case "running": {
       const note = restore.note === "" ? "" : `: ${restore.note}`;
       return (
-        planDetour(view, operation, restore, "deleteRestoreJob") ??
+        planSwitchToRelay(view, operation, restore, "deleteRestoreJob") ??
         wait("AwaitJob", `the snapshot is being restored${note}`)
       );
     }
@@ -107,7 +112,7 @@ function planFailedJob(
   // because the failed Job has shown that its pod can start.
   if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
     return proceed(view, operation, { step, stage: undefined });
-  if (stage === "Build") return startAgain(view, operation, message);
+  if (stage === "Build") return failAndRestartMembers(view, operation, message);
   // The Job's pod may still write to the volume, so no other pod may start.
   if (reason === NODE_LOST)
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
@@ -177,7 +182,7 @@ function planCopiedClaim(
   claim: Claim | undefined,
   copy: VolumeCopy,
 ): Action {
-  if (operation.inPlace) return giveUp(view, operation, "BackupUnusable", ONLY_NEW);
+  if (operation.inPlace) return giveUp(view, operation, "BackupUnusable", ONLY_INTO_NEW_CLUSTER);
   if (claim === undefined) return { kind: "createClaim", ordinal: 0, copy };
   const { name, uid = "", annotations } = claim.metadata;
   return annotations?.[COPY_ANNOTATION] === copy.name
@@ -219,7 +224,7 @@ function giveUp(
   reason: WaitReason,
   message: string,
 ): Action {
-  if (operation.inPlace) return startAgain(view, operation, message);
+  if (operation.inPlace) return failAndRestartMembers(view, operation, message);
   const remedy =
     operation.source.followed === undefined
       ? REMEDIES.createFromAnotherSource()

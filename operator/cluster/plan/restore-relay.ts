@@ -10,7 +10,7 @@ import { type Operation, isBeforeStop } from "../model/journal.ts";
 import { relayJobName } from "../model/names.ts";
 import { proceed, stepMs } from "../model/step.ts";
 import { restoreImagesOf } from "../objects/restore-images.ts";
-import { startAgain } from "./restore-cancel.ts";
+import { failAndRestartMembers } from "./restore-cancel.ts";
 
 /**
  * How long a Job may be unable to mount the backup claim before the restore switches to the relay. The switch is not immediate,
@@ -25,7 +25,7 @@ const RETRY_MS = 300_000;
  * `isRelayed` in the journal, and the second deletes the Job with the action `kind`, so that a new Job reads through the relay.
  * Returns null unless the Job has been unable to mount the claim for `RELAY_AFTER_MS`.
  */
-export function planDetour(
+export function planSwitchToRelay(
   view: ClusterView,
   operation: Operation<"Restore">,
   { cannotMountBackups = false, idleMs = 0 }: RunningJob,
@@ -71,7 +71,7 @@ function planWithoutRelay(view: ClusterView, operation: Operation<"Restore">): A
   const refusal = `the Job that relays the backup to another node needs the image ${observed.defaults.image}, because ${image} is too old`;
   if (isBeforeStop(journal, operation))
     return proceed(view, operation, { step, verdict: { refusal } });
-  if (stage === "Build") return startAgain(view, operation, refusal);
+  if (stage === "Build") return failAndRestartMembers(view, operation, refusal);
   return stepMs(view, operation) < RETRY_MS
     ? stalled("AwaitJob", `${refusal}. The operator retries every five minutes`)
     : proceed(view, operation, { step, isRelayed: false, lacksOperatorImage: false });

@@ -25,7 +25,7 @@ import { planRestoreJob } from "./restore-job.ts";
  *
  * `clusterId` is null if the cluster has no data yet.
  */
-export function completeSource(
+export function withArchiveDefaults(
   source: RestoreSource,
   { metadata, spec }: QuorateCluster,
   clusterId: string | null,
@@ -48,10 +48,10 @@ export function completeSource(
 }
 
 /** Returns the source of a new cluster's initial data, or null if the cluster begins empty. */
-export function firstSource(cluster: QuorateCluster): DataSource | null {
+export function initialDataSource(cluster: QuorateCluster): DataSource | null {
   const { follow, bootstrap } = cluster.spec;
   if (follow !== undefined) return { followed: { clusterId: null } };
-  return bootstrap === undefined ? null : completeSource(bootstrap.restoreFrom, cluster, null);
+  return bootstrap === undefined ? null : withArchiveDefaults(bootstrap.restoreFrom, cluster, null);
 }
 
 /** Returns the operation that replaces the data of an existing cluster. `claimUids` are the claims that it deletes at its end. */
@@ -82,7 +82,7 @@ export function restoreInPlace(
 }
 
 /** Returns the operation that restores into a new cluster. `size` is the cluster's number of pods. */
-export function firstRestore(
+export function initialRestore(
   { entropy: nonce }: Pick<ObservedState, "entropy">,
   source: DataSource,
   size: number,
@@ -102,7 +102,10 @@ export function firstRestore(
 }
 
 /** Returns a description of the restore's progress, for the status of the task. */
-export function restoreStage({ journal }: ClusterView, operation: Operation<"Restore">): string {
+export function describeRestoreProgress(
+  { journal }: ClusterView,
+  operation: Operation<"Restore">,
+): string {
   if (operation.restored !== null) return "the cluster is starting with the restored data";
   if (operation.stage === "Replace") return "the old data is being replaced with the restored data";
   return isBeforeStop(journal, operation)

@@ -26,14 +26,14 @@ import {
   type ClusterView,
   canRestart,
   isFencedByUser,
-  isOutdated,
+  hasOutdatedPod,
   quorumOf,
   revisionOf,
   updateRevision,
   containerOf,
 } from "../model/cluster-view.ts";
 import { buildOf, releasesIn, whyUnreadable } from "./formats.ts";
-import { endOf, saysDamage } from "./pod-diagnosis.ts";
+import { lastContainerEndOf, indicatesDamagedData } from "./pod-diagnosis.ts";
 import { majorMinorOf } from "./version-skew.ts";
 import { digestOf } from "../../base/digest.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -54,12 +54,13 @@ export function planTemplateRollback(
   const { lastGood } = journal;
   const revision = updateRevision(view);
   if (lastGood === null || revision === null || lastGood.revision === revision) return null;
-  const containerEnd = slot.pod === null ? null : endOf(slot.pod);
+  const containerEnd = slot.pod === null ? null : lastContainerEndOf(slot.pod);
   const wantedDigest = templateDigest(view, wantedSource(journal));
   // A rollback keeps the current TLS settings. If nothing else has changed, it would result in the same template.
   if (wantedDigest === templateDigest(view, rollbackSource(journal, lastGood))) return null;
   // The member does not answer, and its container has exited because of damaged data. That is not the template's fault.
-  if (containerEnd !== null && slot.boot === null && saysDamage(containerEnd)) return null;
+  if (containerEnd !== null && slot.boot === null && indicatesDamagedData(containerEnd))
+    return null;
   // If the member list cannot be read, every planned pod counts as a voter.
   const isVoter = ({ member, ordinal }: MemberSlot): boolean =>
     memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
@@ -116,7 +117,7 @@ export function planFailedPodRollback(view: ClusterView): Action | null {
   const { failed } = view.journal;
   if (failed === null || failed.podUid === null) return null;
   const slot = view.slots.find(({ pod }) => pod?.metadata.uid === failed.podUid);
-  if (slot?.pod == null || isTerminating(slot.pod) || !isOutdated(view, slot)) return null;
+  if (slot?.pod == null || isTerminating(slot.pod) || !hasOutdatedPod(view, slot)) return null;
   if (slot.member === null || slot.isHealthy || !canGoBack(view, slot)) return null;
   if (!canRestart(view, slot) || isFencedByUser(view.journal, slot.name)) return null;
   if (isOnDeletedClaim(view, slot)) return null;
@@ -136,7 +137,7 @@ export function planLastGoodTemplate(view: ClusterView): Action | null {
   const { lastGood, failed } = view.journal;
   const revision = updateRevision(view);
   if (failed !== null || revision === null || revision === lastGood?.revision) return null;
-  const updated = lastGoodNow(view);
+  const updated = updatedLastGoodTemplate(view);
   return updated?.revision === revision ? write(view, { lastGood: updated }) : null;
 }
 
@@ -150,7 +151,7 @@ export function rolloutStateFor(
 ): Pick<Journal, "lastGood" | "failed"> {
   const { failed } = view.journal;
   const isFailedTemplate = failed !== null && templateDigest(view, source) === failed.template;
-  return { lastGood: lastGoodNow(view), failed: isFailedTemplate ? failed : null };
+  return { lastGood: updatedLastGoodTemplate(view), failed: isFailedTemplate ? failed : null };
 }
 
 /**
@@ -158,7 +159,10 @@ export function rolloutStateFor(
  * and no disk was upgraded. A new version in the spec is then compared with the version from before. Returns null in all other
  * cases, in which the current settings apply.
  */
-export function pinnedBefore({ journal, slots }: ClusterView): Journal["pinned"] | null {
+export function pinnedBeforeFailedRollout({
+  journal,
+  slots,
+}: ClusterView): Journal["pinned"] | null {
   const { failed, lastGood, pinned } = journal;
   if (failed === null || lastGood === null || lastGood.upgradedDisks.length > 0) return null;
   const isFailedTemplateGone = slots.every(
@@ -173,13 +177,15 @@ export function pinnedBefore({ journal, slots }: ClusterView): Journal["pinned"]
  * - Otherwise, the template that is recorded already. Its `upgradedDisks` gains the members whose disks that template's version
  *   may no longer be able to read.
  */
-export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
+export function updatedLastGoodTemplate(view: ClusterView): LastGoodTemplate | null {
   const { journal, slots, voters, observed } = view;
   const revision = updateRevision(view);
   const { object } = desiredStatefulSet(view);
   const applied = observed.statefulSet?.metadata.annotations?.[APPLIED_ANNOTATION];
   const isStatefulSetCurrent = applied === object.metadata.annotations?.[APPLIED_ANNOTATION];
-  const healthyUpdated = slots.filter((slot) => slot.isHealthy && !isOutdated(view, slot)).length;
+  const healthyUpdated = slots.filter(
+    (slot) => slot.isHealthy && !hasOutdatedPod(view, slot),
+  ).length;
   const isMajorityHealthy =
     revision !== null && voters.length > 0 && healthyUpdated >= quorumOf(voters.length);
   if (journal.failed === null && isStatefulSetCurrent && isMajorityHealthy)

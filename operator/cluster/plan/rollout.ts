@@ -18,9 +18,9 @@ import {
   type MemberSlot,
   type ClusterView,
   canRestart,
-  isOutdated,
+  hasOutdatedPod,
   slotOf,
-  successorsOf,
+  leadershipCandidatesOf,
   revisionOf,
   updateRevision,
   isDown,
@@ -30,16 +30,16 @@ import { type Operation, templateSource } from "../model/journal.ts";
 import { whyUnreadable } from "./formats.ts";
 import {
   cannotStart,
-  deleteDown,
+  deleteDownPod,
   describePod,
   isFaulty,
   isOnSilentNode,
-  rejectionOf,
+  podRejectionText,
 } from "./pod-diagnosis.ts";
-import { planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
+import { planTemplateRollback, updatedLastGoodTemplate } from "./rollout-rollback.ts";
 import { needsReplacement } from "./member-repair.ts";
 import { planResize } from "./resize.ts";
-import { isQuotaRaised, spaceAlarms } from "./space-repair.ts";
+import { willRolloutRaiseQuota, spaceAlarms } from "./space-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
 import { awaitLargerQuota } from "./volume-growth.ts";
 
@@ -59,7 +59,7 @@ export function planRolloutStart(view: ClusterView): Action | null {
   // With the strategy Manual, the user restarts the pods. The operator asks for that only if the alarm NOSPACE is raised and the
   // new template has a larger quota.
   if (view.spec.update.strategy === "Manual") {
-    if (spaceAlarms(view).length === 0 || !isQuotaRaised(view)) return null;
+    if (spaceAlarms(view).length === 0 || !willRolloutRaiseQuota(view)) return null;
     const why = "the members must restart to get the larger quota, and update.strategy is Manual";
     return stalled("AwaitRestarts", `${why}: ${REMEDIES.restartPods()}`);
   }
@@ -88,7 +88,7 @@ export function planRolloutStart(view: ClusterView): Action | null {
 /** Returns the slots with outdated pods, except for pods that are being deleted: those come back with the new template. */
 function slotsToUpdate(view: ClusterView): MemberSlot[] {
   return view.slots.filter(
-    (slot) => isOutdated(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
+    (slot) => hasOutdatedPod(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
   );
 }
 
@@ -134,7 +134,7 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
   const next = choosePod(view);
   if (next === null)
     return finish(view, "Done", `every pod has revision ${revision}`, {
-      lastGood: lastGoodNow(view),
+      lastGood: updatedLastGoodTemplate(view),
     });
   // A rollout that resizes pods may have begun outside an update window, but a restart needs a window.
   if (operation.resizeFrom !== undefined && !isInUpdateWindow(view))
@@ -172,20 +172,20 @@ function planCurrentPod(
   const pod = slot?.pod ?? null;
   if (slot === null) return wait("AwaitPod", `${current.member} no longer exists`);
   if (pod === null) {
-    const why = `${slot.name} has no pod yet${rejectionOf(view, slot)}`;
+    const why = `${slot.name} has no pod yet${podRejectionText(view, slot)}`;
     if (isBeforeDeadline(view, operation)) return wait("AwaitPod", why);
     return planRolloutFailure(view, slot, why) ?? wait("AwaitPod", why);
   }
   // The old pod still exists.
   if (pod.metadata.uid === current.podUid) {
     if (isTerminating(pod)) return wait("AwaitPodGone", `the old pod of ${slot.name} is stopping`);
-    if (!isOutdated(view, slot))
+    if (!hasOutdatedPod(view, slot))
       return proceed(view, operation, { step: "ChoosePod", current: null });
-    if (isDown(slot)) return deleteDown(pod);
+    if (isDown(slot)) return deleteDownPod(pod);
     return planWaitBeforeRestart(view, slot) ?? replacePod(view, operation, slot, current.podUid);
   }
   // The new pod still has the old template, so it must be replaced again.
-  if (isOutdated(view, slot))
+  if (hasOutdatedPod(view, slot))
     return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
   // Only a member has to become healthy. If the member list cannot be read, the pod is treated as a member.
   const isMember = view.memberList === null || slot.member !== null;
@@ -250,7 +250,7 @@ function replacePod(
   const deletion: Action = { kind: "deletePod", name: slot.name, uid };
   if (view.leader?.name !== slot.name || view.voters.length < 2) return deletion;
   if (operation.attempts >= TRANSFERS_MAX) return deletion;
-  const target = successorsOf(view).find((other) => !isOutdated(view, other));
+  const target = leadershipCandidatesOf(view).find((other) => !hasOutdatedPod(view, other));
   const targetId = target?.member?.id;
   if (targetId === undefined) return deletion;
   return operation.step === "MoveLeader"
@@ -301,7 +301,7 @@ function planWaitBeforeRestart(view: ClusterView, next: MemberSlot): Action | nu
   if (view.learners.length > 0) return wait("AwaitLearner", "a learner has to be promoted first");
   // Two alarms do not block a rollout: the alarm that marks a frozen cluster, and NOSPACE if the rollout raises the quota.
   const isClear =
-    observed.alarms.known && (observed.alarms.value.every(isFreeze) || isQuotaRaised(view));
+    observed.alarms.known && (observed.alarms.value.every(isFreeze) || willRolloutRaiseQuota(view));
   if (!isClear) return wait("AwaitAlarms", "an alarm is raised, or the alarms cannot be read");
   if (isBackupReading(observed)) return wait("AwaitBackup", "a backup is reading from a member");
   if (!isInUpdateWindow(view))

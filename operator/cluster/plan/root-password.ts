@@ -7,7 +7,12 @@ import { hasTrait } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
 import { isFollowing } from "../model/observed-state.ts";
 import { type Operation, revised } from "../model/journal.ts";
-import { passwordsIn, savedAmong, rootPasswordIn, savedPasswords } from "../model/passwords.ts";
+import {
+  passwordsIn,
+  savedPasswordsFrom,
+  rootPasswordIn,
+  savedPasswords,
+} from "../model/passwords.ts";
 import type { Secret } from "../model/kube-types.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -41,7 +46,7 @@ export function planRootPassword(view: ClusterView): Action | null {
   // The password must be saved before it is set. It is unsaved here if Kubernetes has refused the write of `planPasswordRecord`.
   if (!saved.includes(password)) return null;
   // If more than one meaning of the Secret is saved, `choosePassword` keeps the one that root has, or else the most likely one.
-  if (savedAmong(secret, saved).length > 1) return { kind: "choosePassword" };
+  if (savedPasswordsFrom(secret, saved).length > 1) return { kind: "choosePassword" };
   // The journal records the version of the Secret from which the password was last set. `enableAuth` sets the password.
   const secretVersion = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
   if (secretVersion !== view.journal.rootPassword)
@@ -57,7 +62,10 @@ export function planRootPassword(view: ClusterView): Action | null {
  * Sets the password while an operation waits, since the wait may be long. The exception is an operation that replaces the data,
  * such as a restore, because root may have another password in the new data.
  */
-export function planPasswordMeanwhile(view: ClusterView, operation: Operation): Action | null {
+export function planPasswordDuringOperation(
+  view: ClusterView,
+  operation: Operation,
+): Action | null {
   return hasTrait(operation, "replacesData") ? null : planRootPassword(view);
 }
 
@@ -83,7 +91,7 @@ function suppliedPassword({
 }
 
 /** Returns why authentication cannot be turned on. Returns null if it can, or if the spec does not ask for it. */
-export function refusedAuth(view: ClusterView): string | null {
+export function whyAuthCannotBeEnabled(view: ClusterView): string | null {
   const name = view.spec.auth?.rootSecretRef.name;
   if (name === undefined) return null;
   const { password, problem } = rootPasswordIn(view.observed, name);

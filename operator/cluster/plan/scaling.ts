@@ -8,9 +8,9 @@
 import { type Action, stalled, awaitMemberList } from "../model/action.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { unreadySince } from "../model/kube-types.ts";
-import { neededMembers, unsafeWithout } from "../model/safe-copies.ts";
+import { neededMembers, whyRemovalIsUnsafe } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
-import { isInTheWay, isSurge } from "../model/surge.ts";
+import { mayBlockReplacementPod, isSurge } from "../model/surge.ts";
 import { isPartlyReplaced } from "./abandoned-replacement.ts";
 import { planAnnouncement } from "./add-member.ts";
 import { alarmAgainstRemoval } from "./remove-member.ts";
@@ -122,13 +122,13 @@ export function planScaling(view: ClusterView): Action | null {
   if (spec.replicas > journal.size) return write(view, { size: journal.size + 1 });
   const slot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
   // A voter with a safe copy of the data stays while another voter has none.
-  if (slot === undefined || unsafeWithout(view, slot) !== null) return null;
+  if (slot === undefined || whyRemovalIsUnsafe(view, slot) !== null) return null;
   // The cluster may need more members than the spec asks for, while members are being replaced.
   if (neededMembers(view) >= journal.size) return null;
   // Suppose that the spec asks for three members, and the voters are 0, 2, and 3, because pod 1 cannot join yet. Member 3 then
   // stands in for it, and stays. The exception is a surge member whose pod may have taken the only node on which pod 1 fits.
   const isStandIn = slot.member !== null && view.voters.length <= spec.replicas;
-  if (isStandIn && !isInTheWay(view, slot)) return null;
+  if (isStandIn && !mayBlockReplacementPod(view, slot)) return null;
   // During an alarm, the removal would be abandoned and restarted forever. That would block the rollout that ends the alarm.
   if (slot.member !== null && alarmAgainstRemoval(view) !== null) return null;
   const deletesClaim = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);

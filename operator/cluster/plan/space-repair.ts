@@ -192,7 +192,7 @@ export function quotaShare(
 }
 
 /** Whether a rollout will raise the quota. Such a rollout may continue while NOSPACE is raised. False after a failed rollout. */
-export function isQuotaRaised({ observed, slots, journal }: ClusterView): boolean {
+export function willRolloutRaiseQuota({ observed, slots, journal }: ClusterView): boolean {
   if (journal.failed !== null) return false;
   if ((valueOf(observed.alarms) ?? []).some(({ alarm }) => alarm !== "NOSPACE")) return false;
   const wanted = quotaOf(templateSource(journal));
@@ -202,13 +202,13 @@ export function isQuotaRaised({ observed, slots, journal }: ClusterView): boolea
 }
 
 /** What the administrator must do about space; null if nothing. */
-export function spaceRefusal(view: ClusterView): string | null {
+export function spaceAdviceForAdmin(view: ClusterView): string | null {
   if (spaceAlarms(view).length === 0 || view.journal.operation?.type === "RepairSpace") return null;
   if (view.spec.repair.mode === "Manual")
     return `automatic repair is turned off: ${REMEDIES.repairAutomatically()}`;
   const last = view.journal.history.findLast(({ type }) => type === "RepairSpace");
   if (last?.outcome !== "Failed" || quotaShare(view) < FULL) return null;
-  if (isQuotaRaised(view)) {
+  if (willRolloutRaiseQuota(view)) {
     const { windows = [], timeZone } = view.spec.update;
     return isWindowOpen(windows, timeZone, view.observed.now)
       ? null

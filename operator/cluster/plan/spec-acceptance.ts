@@ -17,7 +17,7 @@ import { buildBeforeUpgrade, isReadable, whyFlagRejected, whyUnreadable } from "
 import { wantedTag } from "./image-tag.ts";
 import { cannotStart } from "./pod-diagnosis.ts";
 import { withNextPullPolicy } from "./pull-policy.ts";
-import { rolloutStateFor, pinnedBefore } from "./rollout-rollback.ts";
+import { rolloutStateFor, pinnedBeforeFailedRollout } from "./rollout-rollback.ts";
 import { write } from "../model/step.ts";
 import { hasCertificates } from "../model/transport.ts";
 import {
@@ -29,7 +29,7 @@ import {
 } from "./version-skew.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
-import { isTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";
+import { isPrefixLimitTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { specOf } from "../model/observed-state.ts";
 import {
@@ -100,7 +100,8 @@ function chooseVersion(view: ClusterView, asked: DefaultedClusterSpec): VersionC
   const { observed, journal } = view;
   const tag = wantedTag(asked, observed.defaults, journal);
   // If a rollout has failed and no pod has its version any more, a new version is compared with the version before that rollout.
-  const beforeFailedRollout = tag === journal.pinned.version ? null : pinnedBefore(view);
+  const beforeFailedRollout =
+    tag === journal.pinned.version ? null : pinnedBeforeFailedRollout(view);
   const current = beforeFailedRollout ?? journal.pinned;
   const target = { ...current, version: tag ?? current.version };
   const refusal = refuseChange(view, current.version, { spec: asked, pinned: target });
@@ -204,7 +205,7 @@ function prefixLimitRefusals(spec: DefaultedClusterSpec, version: string): strin
     refusals.push(
       `spec.server.prefixLimits has no effect in version ${version}: ${REMEDIES.goToVersion("0.2")}`,
     );
-  for (const { prefix, size } of limits.filter(isTooSmall))
+  for (const { prefix, size } of limits.filter(isPrefixLimitTooSmall))
     refusals.push(
       `spec.server.prefixLimits gives ${prefix} the size ${size}, which is less than 1Ki: ${REMEDIES.raisePrefixLimit()}`,
     );

@@ -15,9 +15,13 @@
 import type { Action } from "../model/action.ts";
 import { type ClusterView, type MemberSlot, healthyVoters } from "../model/cluster-view.ts";
 import type { Surge } from "../model/journal.ts";
-import { isReplacementManual, unsafeWithout, votersOnDeletedClaims } from "../model/safe-copies.ts";
+import {
+  isReplacementManual,
+  whyRemovalIsUnsafe,
+  votersOnDeletedClaims,
+} from "../model/safe-copies.ts";
 import { write } from "../model/step.ts";
-import { displacedMember, isInTheWay, unscheduledMs } from "../model/surge.ts";
+import { displacedMember, mayBlockReplacementPod, unscheduledMs } from "../model/surge.ts";
 import { beginReplacement } from "./member-repair.ts";
 import { planScaling } from "./scaling.ts";
 import { openTasks } from "./tasks.ts";
@@ -53,7 +57,7 @@ function planAfterRemoval(view: ClusterView, surge: Surge): Action | null {
   const displaced = view.slots.find(({ member }) => member?.id === surge.displaced);
   const isScaledSinceSurge = view.spec.replicas !== surge.ordinal;
   if (displaced === undefined || isScaledSinceSurge) return write(view, { surge: undefined });
-  const isSafe = healthyVoters(view) === podCount && unsafeWithout(view, displaced) === null;
+  const isSafe = healthyVoters(view) === podCount && whyRemovalIsUnsafe(view, displaced) === null;
   return isSafe ? beginReplacement(view, displaced, "Asked", null) : null;
 }
 
@@ -71,7 +75,7 @@ function shouldSurgeMemberStay(
 ): boolean {
   if (slot.member?.isLearner === false) {
     const isDone = view.voters.length >= view.journal.size && !hasReplacementsLeft(view);
-    return !isDone && !isInTheWay(view, slot);
+    return !isDone && !mayBlockReplacementPod(view, slot);
   }
   const isInTime =
     unscheduledMs(view, slot) < SCHEDULING_TIMEOUT_MS &&

@@ -53,14 +53,14 @@ export function recordOf({ journal }: ClusterView, task: QuorateTask): TaskRecor
  */
 export function mayBegin(view: ClusterView, task: QuorateTask): boolean {
   if (recordKeyOf(task) === null) return true;
-  return recordOf(view, task) !== undefined && notRepeated(view, task) === null;
+  return recordOf(view, task) !== undefined && findReplayFailure(view, task) === null;
 }
 
 /**
  * Returns the final status for a task that must not run because it may be a replay, or null for any other task. Call this only
  * for a task that has no operation in the journal.
  */
-export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress | null {
+export function findReplayFailure(view: ClusterView, task: QuorateTask): TaskProgress | null {
   if (recordKeyOf(task) === null) return null;
   const record = recordOf(view, task);
   const why = record === undefined ? whyMayHaveRun(view, task) : earlierRunOf(record, task);

@@ -20,18 +20,18 @@ import {
   type ClusterView,
   canRemove,
   slotOf,
-  successorsOf,
+  leadershipCandidatesOf,
   isDistant,
 } from "../model/cluster-view.ts";
 import { isTerminating } from "../model/kube-types.ts";
-import { endOf, saysDamage } from "./pod-diagnosis.ts";
+import { lastContainerEndOf, indicatesDamagedData } from "./pod-diagnosis.ts";
 import { beginQuorumRecovery } from "./quorum-recovery.ts";
 import { awaitReplacement } from "../model/safe-copies.ts";
 import { beginReplacement } from "./member-repair.ts";
-import { completeSource, restoreInPlace, restoreStage } from "./restore.ts";
+import { withArchiveDefaults, restoreInPlace, describeRestoreProgress } from "./restore.ts";
 import {
   mayBegin,
-  notRepeated,
+  findReplayFailure,
   planTaskRecords,
   planTaskTraces,
   recordOf,
@@ -107,12 +107,14 @@ function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
   if (request.spec.moveVolumes !== undefined && operation === null && request === nextTask(view))
     return { phase: "Pending", message: describeVolumeMove(view) };
   const awaited = operation === null ? "the cluster" : `the operation ${operation.type}`;
-  return notRepeated(view, request) ?? { phase: "Pending", message: `waiting for ${awaited}` };
+  return (
+    findReplayFailure(view, request) ?? { phase: "Pending", message: `waiting for ${awaited}` }
+  );
 }
 
 /** Details of a running operation that the administrator may need. */
 function stageOf(view: ClusterView, operation: Operation): string {
-  return operation.type === "Restore" ? `: ${restoreStage(view, operation)}` : "";
+  return operation.type === "Restore" ? `: ${describeRestoreProgress(view, operation)}` : "";
 }
 
 /** Returns the tasks that have not had an operation yet, the oldest first. */
@@ -237,8 +239,8 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
   if (slot?.pod == null) return refuse(view, task, `${survivor} has no pod`);
   // The survivor normally has to answer. But a member that its peers have rejected as an older copy exits before it can answer,
   // with an error that counts as damage. That member can still be the survivor, because it reads its boot ticket before it exits.
-  const lastExit = endOf(slot.pod);
-  if (slot.boot === null && (lastExit === null || !saysDamage(lastExit)))
+  const lastExit = lastContainerEndOf(slot.pod);
+  if (slot.boot === null && (lastExit === null || !indicatesDamagedData(lastExit)))
     return wait(
       "AwaitSurvivor",
       `${survivor} does not answer, so the contents of its disk are unknown`,
@@ -253,14 +255,14 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
 function beginRestore(view: ClusterView, task: QuorateTask): Action {
   const { from, acknowledgeDataLoss } = assertDefined(task.spec.restore, "the task is a restore");
   if (!acknowledgeDataLoss) return refuse(view, task, "acknowledgeDataLoss must be true");
-  const source = completeSource(from, view.observed.cluster, view.journal.clusterId);
+  const source = withArchiveDefaults(from, view.observed.cluster, view.journal.clusterId);
   return begin(view, restoreInPlace(view, source), {}, task.metadata.uid ?? "");
 }
 
 /** Returns the member with the longest log among those to which leadership may be transferred. */
 function bestTransferTarget(view: ClusterView): MemberSlot | null {
   const index = ({ state }: MemberSlot): number => state?.raftIndex ?? 0;
-  return successorsOf(view).toSorted((a, b) => index(b) - index(a))[0] ?? null;
+  return leadershipCandidatesOf(view).toSorted((a, b) => index(b) - index(a))[0] ?? null;
 }
 
 export function planMoveLeaderStep(view: ClusterView, operation: Operation<"MoveLeader">): Action {

@@ -4,7 +4,7 @@ import type { Action } from "../model/action.ts";
 import { type ClusterView, type MemberSlot, isDown } from "../model/cluster-view.ts";
 import { isBeingRestored, isTerminating } from "../model/kube-types.ts";
 import { CLUSTER_LABEL } from "../model/names.ts";
-import { deleteDown } from "./pod-diagnosis.ts";
+import { deleteDownPod } from "./pod-diagnosis.ts";
 
 /**
  * Deletes an unbound claim whose class or access mode differs from the spec, so that the claim is recreated from the spec. An
@@ -30,5 +30,5 @@ export function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[
   const isGone = ({ claim }: MemberSlot): boolean =>
     claim === null || (isTerminating(claim) && claim.status?.phase === "Pending");
   const { pod = null } = view.slots.find((slot) => isGone(slot) && isDown(slot)) ?? {};
-  return pod === null ? null : deleteDown(pod);
+  return pod === null ? null : deleteDownPod(pod);
 }

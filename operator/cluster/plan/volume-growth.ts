@@ -15,7 +15,7 @@ import { isTerminating } from "../model/kube-types.ts";
 import { begin, finish, write } from "../model/step.ts";
 import { templateOf, withPossibleQuota } from "../model/volumes.ts";
 import { rolloutStateFor } from "./rollout-rollback.ts";
-import { changesOf, pendingChange, refusalOf } from "./volume-problems.ts";
+import { neededClaimChanges, pendingChange, refusalOf } from "./volume-problems.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import type { Operation } from "../model/journal.ts";
 
@@ -31,7 +31,7 @@ const STALLED_ADVICE = `See the claim's events for details. ${REMEDIES.restartFo
  * cause of the wait.
  */
 export function planClaimChange(view: ClusterView): Action | null {
-  return changesOf(view).find((change) => refusalOf(view, change) === null) ?? null;
+  return neededClaimChanges(view).find((change) => refusalOf(view, change) === null) ?? null;
 }
 
 /** Changes claims first, then the claim template of the StatefulSet. */

@@ -18,7 +18,7 @@ import {
   awaitsProof,
   crampedMember,
   isMoveWanted,
-  meets,
+  meetsDemand,
   onOutdatedVolumes,
   sizeOfExcessData,
 } from "../model/proven-volumes.ts";
@@ -157,7 +157,7 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   // During a move, the surge is over only if `surge-end.ts` has given up on the surge member.
   if (journal.surge?.isOver === true)
     return `the additional member ${slot.name} could not join with a new volume of ${classText(specOf(observed.cluster).storage)}: ${describePod(view, slot)}`;
-  if (slot.claim !== null && !meets(slot.claim, specOf(observed.cluster).storage))
+  if (slot.claim !== null && !meetsDemand(slot.claim, specOf(observed.cluster).storage))
     return `spec.storage has changed, and no longer matches the volume of the additional member ${slot.name}`;
   const excess = excessDataText(view);
   if (excess !== null) return excess;

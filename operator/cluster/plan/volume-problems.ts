@@ -19,14 +19,14 @@ import {
   specForClaims,
 } from "../model/volumes.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { awaitsProof, meets } from "../model/proven-volumes.ts";
+import { awaitsProof, meetsDemand } from "../model/proven-volumes.ts";
 import { isSurge } from "../model/surge.ts";
 
 /**
  * Returns the changes that the members' claims need to match the newest spec. The exception is the claim of a surge member while
  * it tries out a new kind of volume, before all members move to that kind. That claim is left unchanged.
  */
-export function changesOf(view: ClusterView): ClaimChange[] {
+export function neededClaimChanges(view: ClusterView): ClaimChange[] {
   const { observed, journal, slots } = view;
   const spec = specForClaims(observed.cluster, journal);
   return slots.flatMap((slot) =>
@@ -92,7 +92,7 @@ function refusedGrowth(view: ClusterView): string | null {
     return (
       claim !== undefined &&
       requestedBytes(claim) < wantedBytes &&
-      meets(claim, { storageClassName })
+      meetsDemand(claim, { storageClassName })
     );
   });
   const [first] = refused;
@@ -113,7 +113,7 @@ function refusedChanges(
   view: ClusterView,
   kind: ClaimChange["kind"],
 ): { readonly name: string; readonly why: string }[] {
-  return changesOf(view).flatMap((change) => {
+  return neededClaimChanges(view).flatMap((change) => {
     const why = refusalOf(view, change);
     return change.kind !== kind || why === null ? [] : [{ name: change.name, why }];
   });
@@ -122,7 +122,9 @@ function refusedChanges(
 function infeasibleGrowth(view: ClusterView): string | null {
   // A claim whose request is about to change is not reported, because the provider may be able to meet the new request.
   const changing = new Set(
-    changesOf(view).flatMap((change) => (refusalOf(view, change) === null ? change.name : [])),
+    neededClaimChanges(view).flatMap((change) =>
+      refusalOf(view, change) === null ? change.name : [],
+    ),
   );
   const failed = smallVolumes(view).filter(
     (claim) => isInfeasible(claim) && !changing.has(claim.metadata.name),

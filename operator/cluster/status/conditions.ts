@@ -14,7 +14,7 @@ import type { CLUSTER_CONDITIONS } from "../../api/reasons.ts";
 import type { Action } from "../model/action.ts";
 import { isFrozen } from "../model/freeze.ts";
 import { type ObservedState, valueOf } from "../model/observed-state.ts";
-import { refusedCertificate } from "../model/external-certificate.ts";
+import { suppliedCertificateProblem } from "../model/external-certificate.ts";
 import { nextRotationPhase } from "../plan/ca-rotation.ts";
 import { bestSurvivor, emptiedMajority, expectsQuorum } from "../plan/quorum-recovery.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
@@ -22,7 +22,7 @@ import { describePod } from "../plan/pod-diagnosis.ts";
 import { followingState } from "./following.ts";
 import { buildMemoryPressure } from "./memory.ts";
 import { type Problem, messageOf, type Outcome } from "./problems.ts";
-import { buildReady, hasTemplate } from "./ready.ts";
+import { buildReady, hasCurrentTemplate } from "./ready.ts";
 import { buildSpaceLow } from "./space.ts";
 import { buildTransportCondition } from "./tls-condition.ts";
 import {
@@ -30,7 +30,7 @@ import {
   type MemberSlot,
   canRemove,
   healthyVoters,
-  isOutdated,
+  hasOutdatedPod,
   quorumOf,
   updateRevision,
 } from "../model/cluster-view.ts";
@@ -249,7 +249,7 @@ function impairmentAdvice(view: ClusterView, slot: MemberSlot): string {
 }
 
 function buildUpdated(view: ClusterView | null): ClusterCondition<"Updated"> {
-  const outdated = view?.slots.filter((slot) => isOutdated(view, slot)) ?? [];
+  const outdated = view?.slots.filter((slot) => hasOutdatedPod(view, slot)) ?? [];
   if (view === null || updateRevision(view) === null)
     return condition(
       "Updated",
@@ -264,7 +264,7 @@ function buildUpdated(view: ClusterView | null): ClusterCondition<"Updated"> {
       "RollFailed",
       "pods use the last good template because the last rollout failed",
     );
-  if (outdated.length === 0 && !hasTemplate(view))
+  if (outdated.length === 0 && !hasCurrentTemplate(view))
     return condition(
       "Updated",
       null,
@@ -326,7 +326,7 @@ function buildTls(
     if (stuck.kind === "createCa" || stuck.kind === "issue")
       return condition("TLSReady", false, "Issuing", wait.message);
   }
-  const refused = view === null ? null : refusedCertificate(view);
+  const refused = view === null ? null : suppliedCertificateProblem(view);
   if (refused !== null)
     return condition(
       "TLSReady",

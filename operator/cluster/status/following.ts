@@ -9,7 +9,7 @@ import type { FollowReport } from "../../members/port.ts";
 import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { type StatusEvent, newState } from "./new-state.ts";
-import { isStill } from "./still.ts";
+import { hasOnlySmallProgress } from "./still.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 export interface FollowingState {
@@ -56,7 +56,7 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
   const next = statusOf(following.value, phase, isConditionTrue ? null : message, now);
   return {
     condition: condition("Following", isConditionTrue, reason, message),
-    status: isStill(previous, next, FOLLOW_PROGRESS_FIELDS) ? previous : next,
+    status: hasOnlySmallProgress(previous, next, FOLLOW_PROGRESS_FIELDS) ? previous : next,
   };
 }
 

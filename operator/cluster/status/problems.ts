@@ -5,19 +5,24 @@ import type { Action, Setback } from "../model/action.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { corruptionRefusal } from "../plan/corruption-repair.ts";
+import { corruptionRepairFailure } from "../plan/corruption-repair.ts";
 import { fenceRefusal } from "../plan/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { overduePodsMessage, silentNodesMessage } from "../plan/overdue-pods.ts";
 import { lacksMemory, lacksStorageClass } from "../plan/pod-diagnosis.ts";
 import { bestSurvivor, emptiedMajority, recoveryCommand } from "../plan/quorum-recovery.ts";
 import { failedRolloutMessage } from "../plan/rollout-rollback.ts";
-import { refusedAuth } from "../plan/root-password.ts";
-import { spaceRefusal } from "../plan/space-repair.ts";
+import { whyAuthCannotBeEnabled } from "../plan/root-password.ts";
+import { spaceAdviceForAdmin } from "../plan/space-repair.ts";
 import { volumeProblem } from "../plan/volume-problems.ts";
 import { awaitsCordonedNode, cordonedMessage, isCordonedForLong } from "./cordoned.ts";
 import { expiredCertificatesMessage } from "./expired-certificates.ts";
-import { areFullDisksGrowing, fillerText, fullDisksMessage, hasSpaceAlarm } from "./space.ts";
+import {
+  areFullDisksGrowing,
+  largestPrefixClause,
+  fullDisksMessage,
+  hasSpaceAlarm,
+} from "./space.ts";
 
 /** A disk may be full for some seconds, until the member has released its log or reclaimed space. */
 const DISK_FULL_MS = 30_000;
@@ -146,10 +151,10 @@ function lostQuorumMessage(view: ClusterView): string | null {
 function spaceProblem(view: ClusterView): Problem[] {
   if (!hasSpaceAlarm(view)) return [];
   const what = "the cluster refuses writes for lack of space (alarm NOSPACE)";
-  const refusal = spaceRefusal(view);
+  const refusal = spaceAdviceForAdmin(view);
   return refusal === null
-    ? transient("NoSpace", `${what}${fillerText(view)}`)
-    : stalling("NoSpace", `${what}, and ${refusal}${fillerText(view)}`);
+    ? transient("NoSpace", `${what}${largestPrefixClause(view)}`)
+    : stalling("NoSpace", `${what}, and ${refusal}${largestPrefixClause(view)}`);
 }
 
 function diskProblem(view: ClusterView): Problem[] {
@@ -178,8 +183,8 @@ function unfulfilledSpec(view: ClusterView): string | null {
   const unfulfilled = [
     view.journal.accepted.refusal,
     volumeProblem(view),
-    refusedAuth(view),
-    corruptionRefusal(view),
+    whyAuthCannotBeEnabled(view),
+    corruptionRepairFailure(view),
     fenceRefusal(view),
   ].filter((each) => each !== null);
   return unfulfilled.length === 0 ? null : unfulfilled.join("; ");

@@ -13,10 +13,10 @@ import type { Action } from "../model/action.ts";
 import {
   type ClusterView,
   healthyVoters,
-  isOutdated,
+  hasOutdatedPod,
   updateRevision,
 } from "../model/cluster-view.ts";
-import { differs } from "../model/drift.ts";
+import { needsApply } from "../model/drift.ts";
 import { isFrozen } from "../model/freeze.ts";
 import { valueOf } from "../model/observed-state.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
@@ -122,9 +122,9 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
   const isPaused = action.kind === "wait" && action.reason === "Paused";
   const reason = isPaused ? "Paused" : "AllMembers";
   const message = isPaused ? `${healthy}; ${action.message}` : healthy;
-  // `isOutdated` compares a pod with the StatefulSet's template, which proves nothing until that template has the current spec.
-  const isTemplateCurrent = wasReady(view) || hasTemplate(view);
-  const isRolledOut = isTemplateCurrent && !view.slots.some((slot) => isOutdated(view, slot));
+  // `hasOutdatedPod` compares a pod with the StatefulSet's template, which proves nothing until that template has the current spec.
+  const isTemplateCurrent = wasReady(view) || hasCurrentTemplate(view);
+  const isRolledOut = isTemplateCurrent && !view.slots.some((slot) => hasOutdatedPod(view, slot));
   if (isRolledOut) return condition("Ready", true, reason, message);
   const observedGeneration = (view.observed.cluster.metadata.generation ?? 1) - 1;
   return {
@@ -158,10 +158,10 @@ function isSpecAccepted(view: ClusterView): boolean {
 /**
  * Whether the StatefulSet's newest revision was rendered from the current spec, so that pods can be compared with the revision.
  */
-export function hasTemplate(view: ClusterView): boolean {
+export function hasCurrentTemplate(view: ClusterView): boolean {
   const live = view.observed.statefulSet;
   if (live === null || updateRevision(view) === null || !isSpecAccepted(view)) return false;
-  return !differs(desiredStatefulSet(view).object, live);
+  return !needsApply(desiredStatefulSet(view).object, live);
 }
 
 /**

@@ -6,7 +6,7 @@ import { type ClusterCondition, type ClusterReason, condition } from "../../api/
 import { quantityOf, roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { SPACE_LOW, isDiskLow } from "../model/space.ts";
+import { SPACE_LOW_SHARE, isDiskLow } from "../model/space.ts";
 import { capacityOf } from "../model/volumes.ts";
 import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/space-repair.ts";
 
@@ -30,12 +30,15 @@ export function buildSpaceLow(view: ClusterView | null): ClusterCondition<"Space
 /** Returns the warnings about space. The warnings about rejected writes come first. */
 export function spaceWarnings(view: ClusterView): SpaceWarning[] {
   const isAtQuota = hasSpaceAlarm(view);
-  const isNearQuota = !isAtQuota && quotaShare(view) >= SPACE_LOW;
+  const isNearQuota = !isAtQuota && quotaShare(view) >= SPACE_LOW_SHARE;
   const messages: readonly (readonly [SpaceWarning["reason"], string | null])[] = [
     ["NoSpace", isAtQuota ? quotaMessage(view, "has reached") : null],
     ["DiskFull", fullDisksMessage(view)],
     ["PrefixLimit", reachedLimitsMessage(view)],
-    ["NearQuota", isNearQuota ? quotaMessage(view, `uses ${SPACE_LOW * 100}% or more of`) : null],
+    [
+      "NearQuota",
+      isNearQuota ? quotaMessage(view, `uses ${SPACE_LOW_SHARE * 100}% or more of`) : null,
+    ],
     ["DiskLow", lowDisksMessage(view)],
   ];
   return messages.flatMap(([reason, message]) => (message === null ? [] : [{ reason, message }]));
@@ -54,14 +57,14 @@ export function hasSpaceAlarm(view: ClusterView): boolean {
 
 function quotaMessage(view: ClusterView, verbPhrase: string): string {
   const usageHint = `To see what uses the space, run kubectl quorate usage ${view.observed.cluster.metadata.name}`;
-  return `the database ${verbPhrase} its quota${fillerText(view)}. ${usageHint}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
+  return `the database ${verbPhrase} its quota${largestPrefixClause(view)}. ${usageHint}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
 }
 
 /**
  * Returns a clause that names the largest prefix, or an empty string if the members do not report one. The share is rounded to
  * steps of 10%, because each new message causes an event.
  */
-export function fillerText({ observed: { largestPrefix } }: ClusterView): string {
+export function largestPrefixClause({ observed: { largestPrefix } }: ClusterView): string {
   if (largestPrefix === null) return "";
   const tenths = Math.round(largestPrefix.share * 10);
   const share = tenths === 0 ? "less than 10%" : `about ${tenths * 10}%`;
@@ -92,7 +95,10 @@ function lowDisksMessage({ slots }: ClusterView): string | null {
     ({ state, claim }) =>
       state?.disk?.isFull === false && claim !== null && isDiskLow(state, capacityOf(claim)),
   );
-  return disksMessage(low, `less than ${100 - SPACE_LOW * 100}% of the disk is left for writes on`);
+  return disksMessage(
+    low,
+    `less than ${100 - SPACE_LOW_SHARE * 100}% of the disk is left for writes on`,
+  );
 }
 
 function disksMessage(slots: readonly MemberSlot[], problem: string): string | null {

@@ -13,7 +13,7 @@ export interface Progress<T> {
 /**
  * Whether `next` differs from `before` only in the `Progress` fields, and by less than a minute. The old status can then stay.
  */
-export function isStill<T extends object>(
+export function hasOnlySmallProgress<T extends object>(
   before: T | undefined,
   next: T,
   { time, seconds, counter }: Progress<T>,

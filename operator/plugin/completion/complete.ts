@@ -10,7 +10,7 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../../kube/resources.ts";
-import { ALL_FLAGS, COMMANDS, splitPassed } from "../arguments.ts";
+import { ALL_FLAGS, COMMANDS, splitCtlCommand } from "../arguments.ts";
 import { CANCEL_COMMAND, tasksOf } from "../cancel.ts";
 import { GLOBAL_FLAGS } from "../command.ts";
 import { programOutput } from "../ctl.ts";
@@ -55,11 +55,15 @@ export async function completePlugin(
       .join("") + NO_FILES;
   // Commands such as `history` are passed on to `quorate ctl`. Once the cluster is named, `quorate ctl` therefore completes their
   // words, except for the value of one of the plugin's global flags.
-  const forCtl = splitPassed(words.slice(0, -1));
+  const forCtl = splitCtlCommand(words.slice(0, -1));
   const isGlobalFlagValue = expected.kind === "value" && expected.flag in GLOBAL_FLAGS;
-  // `rest` is the cluster's name, followed by the arguments for `quorate ctl`.
-  if (forCtl !== null && forCtl.rest.length > 0 && !isGlobalFlagValue) {
-    const ctlLines = await completeCtl([forCtl.command.words, ...forCtl.rest.slice(1), typed]);
+  // `clusterAndCtlArgs` is the cluster's name, followed by the arguments for `quorate ctl`.
+  if (forCtl !== null && forCtl.clusterAndCtlArgs.length > 0 && !isGlobalFlagValue) {
+    const ctlLines = await completeCtl([
+      forCtl.command.words,
+      ...forCtl.clusterAndCtlArgs.slice(1),
+      typed,
+    ]);
     return (expected.kind === "words" ? linesOf(expected.candidates) : "") + ctlLines + FILES;
   }
   switch (expected.kind) {

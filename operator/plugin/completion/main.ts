@@ -4,7 +4,7 @@
  * up in the command line.
  */
 import { readFlags, scanFlags } from "../../../src/process/flag-parser.ts";
-import { ALL_FLAGS, DIALECT, splitPassed } from "../arguments.ts";
+import { ALL_FLAGS, DIALECT, splitCtlCommand } from "../arguments.ts";
 import { CONNECTION_FLAGS } from "../command.ts";
 import { type ApiConnection, connectApi } from "../connect.ts";
 import { completePlugin } from "./complete.ts";
@@ -12,7 +12,7 @@ import { completePlugin } from "./complete.ts";
 const words = process.argv.slice(2);
 
 try {
-  const own = splitPassed(words)?.own ?? words;
+  const own = splitCtlCommand(words)?.globalFlagArgs ?? words;
   const connect = (): ApiConnection =>
     connectApi(readFlags(CONNECTION_FLAGS, scanFlags(ALL_FLAGS, own, DIALECT).given).values);
   process.stdout.write(await completePlugin(words, connect));

@@ -4,7 +4,7 @@
  */
 import { emitDoc, emitMessage } from "./emit-message.ts";
 import { factory, planField } from "./field.ts";
-import { camel, camelUpper } from "./model.ts";
+import { camel, camelFromUpperCase } from "./model.ts";
 import type { EnumType, MessageType, ProtoFile, Rpc, Schema } from "./model.ts";
 import { resolve } from "./schema.ts";
 
@@ -55,7 +55,7 @@ function emitImports(schema: Schema, file: ProtoFile, messages: readonly Message
 
 /** Emits an enum as constants. Fields of that type are plain numbers, so that unknown values from newer clients survive. */
 function emitEnum(type: EnumType): string[] {
-  const values = type.values.map(({ name, number }) => `${camelUpper(name)}: ${number}`);
+  const values = type.values.map(({ name, number }) => `${camelFromUpperCase(name)}: ${number}`);
   return [
     ...emitDoc(type.doc, ""),
     `export const ${type.name} = { ${values.join(", ")} } as const;`,

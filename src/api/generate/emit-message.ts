@@ -7,7 +7,7 @@
 import {
   defaultValue,
   factory,
-  isPresent,
+  presenceCondition,
   oneofType,
   planField,
   propertyType,
@@ -119,7 +119,7 @@ function emitEncoder(type: MessageType, fields: readonly PlannedField[]): string
 function emitWrite(planned: PlannedField): string[] {
   const value = `m.${planned.property}`;
   if (!planned.field.repeated) {
-    const test = planned.message === null ? isPresent(planned, value) : `${value} !== null`;
+    const test = planned.message === null ? presenceCondition(planned, value) : `${value} !== null`;
     return [`  if (${test}) {`, ...emitWriteOne(planned, value, "    "), "  }"];
   }
   const loop = `for (let at = ${value}.length - 1; at >= 0; at--)`;

@@ -108,7 +108,7 @@ export function writePacked(planned: PlannedField, value: string): string {
 }
 
 /** Returns the expression that tests whether the field must be written. Protobuf omits a field that has its default value. */
-export function isPresent(planned: PlannedField, value: string): string {
+export function presenceCondition(planned: PlannedField, value: string): string {
   switch (planned.elementType) {
     case "Uint8Array":
       return `${value}.length > 0`;

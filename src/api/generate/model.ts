@@ -77,7 +77,7 @@ export function camel(name: string): string {
 }
 
 /** Converts a name in upper case, such as that of an enum value: `NOT_EQUAL` -> `notEqual`. */
-export function camelUpper(name: string): string {
+export function camelFromUpperCase(name: string): string {
   return camel(name.toLowerCase());
 }
 

@@ -28,7 +28,7 @@ import {
   totalsOf,
 } from "../state.ts";
 import { countRow } from "../values/summary.ts";
-import { type LiveTable, readRuns } from "./manifest.ts";
+import { type LiveTable, readSortedRuns } from "./manifest.ts";
 import { TableScan } from "./scan.ts";
 import { SurplusSearch } from "./surplus.ts";
 
@@ -96,7 +96,7 @@ export async function readClosedState(directory: string): Promise<StoreState | n
 }
 
 async function planWrites(directory: string, logger: Logger): Promise<BackendOperation[]> {
-  const runs = await readRuns(directory);
+  const runs = await readSortedRuns(directory);
   const state = await readClosedState(directory);
   if (state === null) return [];
   const { totals } = state;

@@ -51,7 +51,9 @@ export interface LiveTable {
  * tables of level 0 may overlap, so each is a run by itself. Each higher level forms one run. The runs are in the order in which
  * LevelDB searches them for a key. Throws QuorateError "corruption" if the manifest is damaged.
  */
-export async function readRuns(directory: string): Promise<readonly (readonly LiveTable[])[]> {
+export async function readSortedRuns(
+  directory: string,
+): Promise<readonly (readonly LiveTable[])[]> {
   return await new ManifestReader(directory).read();
 }
 
@@ -69,7 +71,7 @@ export class ManifestReader {
     this.#directory = directory;
   }
 
-  /** Like `readRuns`. Calls must not overlap. */
+  /** Like `readSortedRuns`. Calls must not overlap. */
   async read(): Promise<readonly (readonly LiveTable[])[]> {
     await this.#readEdits();
     return runsOf(this.#tablesByLevel);

@@ -8,7 +8,7 @@
 import { codeOf } from "../../base/errors.ts";
 import type { RecordVisitor } from "../backend.ts";
 import type { Bucket } from "../buckets.ts";
-import { readRuns } from "./manifest.ts";
+import { readSortedRuns } from "./manifest.ts";
 import { RunReader } from "./table.ts";
 
 /**
@@ -25,7 +25,7 @@ export async function scanTables(
   const scan = new TableScan(directory, from, Uint8Array.of(bucket + 1), visit);
   const neverPause = (): boolean => false;
   try {
-    return (await scan.run(neverPause)) === "replaced" ? scan.rest : null;
+    return (await scan.run(neverPause)) === "replaced" ? scan.resumeKey : null;
   } finally {
     await scan.close();
   }
@@ -63,13 +63,13 @@ export class TableScan {
   }
 
   /** Whether the scan has passed at least one key. */
-  get hasMoved(): boolean {
+  get hasPassedAnyKey(): boolean {
     return this.#lastKeyLength > 0;
   }
 
   /** The key from which another scan can continue this one: the lowest key that was not visited yet. */
-  get rest(): Uint8Array {
-    if (!this.hasMoved) return this.#from;
+  get resumeKey(): Uint8Array {
+    if (!this.hasPassedAnyKey) return this.#from;
     return Buffer.concat([this.#lastKey.subarray(0, this.#lastKeyLength), Uint8Array.of(0)]);
   }
 
@@ -99,7 +99,7 @@ export class TableScan {
   }
 
   async #open(): Promise<void> {
-    const runs = await readRuns(this.#directory);
+    const runs = await readSortedRuns(this.#directory);
     this.#allRuns = runs.map((tables) => new RunReader(tables, this.#from));
     for (const run of this.#allRuns)
       if (await this.#advanceInRange(run)) this.#activeRuns.push(run);

@@ -44,9 +44,9 @@ export class TableRows implements BackendIterator {
       // The scan has reached the end of the tables, or LevelDB has merged away ("replaced") a table that the scan needs. After a
       // merge, a new scan continues in the new tables, but only if the old scan made progress, so that this loop always ends. In
       // all other cases, LevelDB takes over. Either one begins at the first key that the old scan has not visited.
-      if (outcome === "replaced" && scan.hasMoved)
-        this.#scan = new TableScan(this.#directory, scan.rest, this.#end, this.#addRow);
-      else this.#levelIterator = this.#iterate(scan.rest);
+      if (outcome === "replaced" && scan.hasPassedAnyKey)
+        this.#scan = new TableScan(this.#directory, scan.resumeKey, this.#end, this.#addRow);
+      else this.#levelIterator = this.#iterate(scan.resumeKey);
     }
     if (rows.length > 0 || this.#levelIterator === null) return rows;
     return this.#levelIterator.next(rowsMax, bytesMax);

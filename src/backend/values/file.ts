@@ -58,7 +58,7 @@ export class ValueFile {
   /** Size of the records that are known to be deleted. */
   deadBytes = 0;
   /** Whether `deadBytes` includes all deleted records. That number is not stored, so it must be counted again after a start. */
-  isCounted = false;
+  areDeadBytesCounted = false;
   /** A part of the file was unreadable or damaged, so its live records should move to a new one. */
   isFaulty = false;
   readonly #salt: Uint8Array;
@@ -141,7 +141,7 @@ export class ValueFile {
   }
 
   /** Whether the file ends with bytes that its index does not describe, such as those of an interrupted write. */
-  async hasRest(): Promise<boolean> {
+  async hasTrailingBytes(): Promise<boolean> {
     return (await this.#handle.stat()).size > this.bytes;
   }
 

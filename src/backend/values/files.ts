@@ -85,7 +85,7 @@ export class ValueFiles {
    * The file in which a record was deleted last. A compaction deletes revisions in order, so more deletes may follow there, and
    * routine tidying does not rewrite this file yet.
    */
-  shrinking: ValueFile | null = null;
+  fileOfLastDelete: ValueFile | null = null;
   /** Called when the disk is full. Resolves to true if the write should be tried again. See `Backend.onDiskFull`. */
   waitForRoom: () => Promise<boolean> = async () => false;
   isClosing = false;
@@ -138,7 +138,7 @@ export class ValueFiles {
       if (!this.#isCreating) return;
       this.#isCreating = false;
       // A new file has no deleted records, so its dead bytes need not be counted.
-      file.isCounted = true;
+      file.areDeadBytesCounted = true;
       this.#hasNewName = true;
       this.all = [...this.all, file];
     });
@@ -185,7 +185,7 @@ export class ValueFiles {
     const place = findIn(this.all, main, sub);
     if (place === null) return;
     place.file.deadBytes += place.file.index.bytesOf(place.at);
-    this.shrinking = place.file;
+    this.fileOfLastDelete = place.file;
   }
 
   /** Creates a draft, a new file to be passed to `replace`. A start deletes drafts that were left behind. */

@@ -7,7 +7,7 @@
  * itself. Only a miss, a read whose bytes are not cached, goes to the pool.
  *
  * Reads of many records are grouped in three ways:
- * - A run is records that lie so close together that one system call reads them, into the buffer `run.room`.
+ * - A run is records that lie so close together that one system call reads them, into the buffer `run.readBuffer`.
  * - A batch is the runs that are read in one go, as long as there has been no miss.
  * - After the first miss, the remaining runs are read in waves. The disk works on all misses of a wave at once.
  */
@@ -128,7 +128,7 @@ export class ValueReader {
   }
 
   /**
-   * Fills `room` with the bytes from `place` on, and returns true. Returns false if that would wait for the disk, or if too many
+   * Fills `readBuffer` with the bytes from `place` on, and returns true. Returns false if that would wait for the disk, or if too many
    * misses are already in progress.
    */
   #tryRead(place: Place, room: Uint8Array): boolean {
@@ -143,7 +143,7 @@ export class ValueReader {
   }
 
   #finishIfCached(run: Run): boolean {
-    const isCached = this.#readCached(run.place, run.room);
+    const isCached = this.#readCached(run.place, run.readBuffer);
     if (isCached) run.finish();
     return isCached;
   }
@@ -166,7 +166,7 @@ export class ValueReader {
   }
 
   async #readInPool(run: Run): Promise<void> {
-    const { place, room } = run;
+    const { place, readBuffer: room } = run;
     const read = (): Promise<void> => place.file.read(place.at, room);
     await this.#pool.runRead(
       () => this.#cacheGuess?.measure(read) ?? read(),
@@ -197,7 +197,7 @@ export class ValueReader {
     }
     // Without a run, the very next record is in no value file.
     if (runs.length === 0) return this.#readFromLevelDb(reads[progress.done++] as ValueRead);
-    const missedAt = runs.findIndex(({ place, room }) => !this.#tryRead(place, room));
+    const missedAt = runs.findIndex(({ place, readBuffer: room }) => !this.#tryRead(place, room));
     progress.hasMissed = missedAt >= 0;
     for (const run of progress.hasMissed ? runs.slice(0, missedAt) : runs) {
       run.finish();

@@ -40,7 +40,7 @@ export async function recoverFiles(
     for (const file of opened) {
       // If all readable records of a file are needed, unreadable bytes after them may hide further needed records.
       const isAllNeeded = needed(file) === file.index.count;
-      if (isAllNeeded && (await file.hasRest()))
+      if (isAllNeeded && (await file.hasTrailingBytes()))
         await checkUnreadableTail(file, neededFiles, records);
     }
     // Later revisions are cut off, since they may never have been synced. Replaying the log writes them again.

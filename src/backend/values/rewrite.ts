@@ -25,7 +25,7 @@ const SLICE_ROWS = 1_000;
 const WHOLE_RECORDS = false;
 
 /** The components of a store. `records` is LevelDB. */
-export interface Parts {
+export interface StoreParts {
   readonly files: ValueFiles;
   readonly records: Records;
   readonly reader: ValueReader;
@@ -39,7 +39,7 @@ export interface KeyRange {
 }
 
 /** The range of all records in the bucket `keys`, which holds the revisions of the users' keys. */
-export const KEYS: KeyRange = {
+export const KEYS_BUCKET_RANGE: KeyRange = {
   from: Uint8Array.of(Bucket.keys),
   end: Uint8Array.of(Bucket.keys + 1),
 };
@@ -57,12 +57,12 @@ export function rangeOf(files: readonly ValueFile[]): KeyRange {
 
 /** Yields the current records of a range, in slices. With `summaries`, records in value files appear as their summaries. */
 export async function* slicesOf(
-  { files, records, reader, writer }: Parts,
+  { files, records, reader, writer }: StoreParts,
   { from, end }: KeyRange,
   summaries: boolean,
 ): AsyncGenerator<readonly BackendRow[], void> {
   // The view is taken between commits. During a commit, a file may have records whose summaries are not in LevelDB yet.
-  const view = await writer.between(() => new ValueView(records.view(), files.all, reader));
+  const view = await writer.betweenCommits(() => new ValueView(records.view(), files.all, reader));
   const rows = view.iterate(from, end, { summaries });
   try {
     for (;;) {
@@ -77,9 +77,9 @@ export async function* slicesOf(
 }
 
 /** Sets `file.deadBytes` to the size of the file's dead records, which are those whose summaries LevelDB no longer has. */
-export async function countDead({ records, writer }: Parts, file: ValueFile): Promise<void> {
+export async function countDead({ records, writer }: StoreParts, file: ValueFile): Promise<void> {
   const { index } = file;
-  const { view, count, deadBytesAtView } = await writer.between(() => ({
+  const { view, count, deadBytesAtView } = await writer.betweenCommits(() => ({
     view: records.view(),
     count: index.count,
     deadBytesAtView: file.deadBytes,
@@ -97,7 +97,7 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
     // Commits keep adding to `file.deadBytes` during the count, and their additions must stay. If it was 10 when the view was
     // taken and is 15 now, and the view has 100 dead bytes, the result is 105.
     file.deadBytes += deadBytes - deadBytesAtView;
-    file.isCounted = true;
+    file.areDeadBytesCounted = true;
   } finally {
     await view.close();
   }
@@ -108,7 +108,7 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
  * those records may come from LevelDB, which held them whole. Replaces these with summaries, and returns their total size.
  */
 export async function rewrite(
-  parts: Parts,
+  parts: StoreParts,
   range: KeyRange,
   old: readonly ValueFile[],
 ): Promise<number> {
@@ -149,7 +149,7 @@ export async function rewrite(
 }
 
 /** Writes the records of a file whole to LevelDB, for a conversion back to format 1, which has no value files. */
-export async function copyBack(parts: Parts, file: ValueFile): Promise<void> {
+export async function copyBack(parts: StoreParts, file: ValueFile): Promise<void> {
   const { writer } = parts;
   // `tidy.ts` searches LevelDB for whole records again only if this count has changed. The amount does not matter.
   writer.wholeRecords++;
@@ -161,7 +161,7 @@ export async function copyBack(parts: Parts, file: ValueFile): Promise<void> {
 
 /** Deletes a file after `copyBack`. */
 export async function dropCopied(
-  { files, records, writer }: Parts,
+  { files, records, writer }: StoreParts,
   file: ValueFile,
   pause: () => Promise<void>,
 ): Promise<void> {
@@ -170,7 +170,9 @@ export async function dropCopied(
   // because it reads a revision from any table that has it (`level/lookup.ts`).
   const isLast = files.all.length === 1;
   await writer.flushing(async () =>
-    isLast ? records.compact(KEYS.from, KEYS.end, pause) : records.flush(),
+    isLast
+      ? records.compact(KEYS_BUCKET_RANGE.from, KEYS_BUCKET_RANGE.end, pause)
+      : records.flush(),
   );
   await files.replace([file], null);
 }

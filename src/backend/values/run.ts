@@ -32,7 +32,7 @@ export class Run {
   /** The length from the start of the first payload to the end of the last one. */
   readonly bytes: number;
   /** The buffer into which the caller reads the file's bytes, before it calls `finish`. */
-  readonly room: Uint8Array;
+  readonly readBuffer: Uint8Array;
 
   /** Begins with `reads[from]`, which is at `place`, and takes as many of the next ones as it can. */
   constructor(place: Place, reads: readonly ValueRead[], from: number) {
@@ -61,7 +61,7 @@ export class Run {
       }
     }
     this.bytes = index.offsetOf(last) - firstOffset + index.sizeOf(last);
-    this.room = this.#chooseBuffer();
+    this.readBuffer = this.#chooseBuffer();
   }
 
   /** The number of reads that the run covers. */
@@ -78,7 +78,7 @@ export class Run {
 
   /** Checks the records, and copies each payload to the destination of its read. Throws "corruption" if one is damaged. */
   finish(): void {
-    const bytes = this.room;
+    const bytes = this.readBuffer;
     const { file, at: first } = this.place;
     if (this.count === 1) return file.check(first, bytes);
     const { buffer, byteOffset } = bytes;

@@ -4,7 +4,7 @@
  * - In format 2, they are in value files, and LevelDB holds only a short summary of each.
  *
  * `writer.usesValueFiles` is true if the store should be in format 2. Records are ordered by revision, and each value file holds
- * one range of them. `Parts` has the components of the store, of which `records` is LevelDB. `rewrite.ts` moves the records.
+ * one range of them. `StoreParts` has the components of the store, of which `records` is LevelDB. `rewrite.ts` moves the records.
  *
  * The work is done in runs, each of which takes steps until nothing is due. A routine run is the periodic one. A thorough run is
  * part of a defragmentation, and also rewrites files with few dead records.
@@ -23,8 +23,8 @@ import {
   dropCopied,
   keyAfter,
   type KeyRange,
-  KEYS,
-  type Parts,
+  KEYS_BUCKET_RANGE,
+  type StoreParts,
   rangeOf,
   rewrite,
   slicesOf,
@@ -84,7 +84,7 @@ export class Tidier {
   isWorking = false;
   /** Whether the conversion to format 2, which needs more space, is paused. Dead records are still freed. */
   isPaused = false;
-  readonly #parts: Parts;
+  readonly #parts: StoreParts;
   /** Counts the runs. It serves only as the clock for `#skippedUntil`. */
   #runs = 0;
   /** The run in which each unreadable file is tried again. */
@@ -102,7 +102,7 @@ export class Tidier {
    */
   #wholeRecordsAtSearch = 0;
   /** The key from which LevelDB has not been compacted since its records were converted. */
-  #uncompactedFrom: Uint8Array = KEYS.from;
+  #uncompactedFrom: Uint8Array = KEYS_BUCKET_RANGE.from;
   #hasSeparatedFile: boolean;
   /**
    * During a conversion back to format 1: the file whose records were just copied to LevelDB, and the views (snapshots of the
@@ -111,10 +111,10 @@ export class Tidier {
   #copied: { readonly file: ValueFile; readonly views: readonly object[] } | null = null;
 
   /** `found` describes the store when it was opened. `isMarked` says whether it had the file `SEPARATED`. */
-  constructor(parts: Parts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
+  constructor(parts: StoreParts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
     this.#parts = parts;
     this.#hasSeparatedFile = found.isMarked;
-    this.#searchFrom = found.isMarked || found.isEmpty ? null : KEYS.from;
+    this.#searchFrom = found.isMarked || found.isEmpty ? null : KEYS_BUCKET_RANGE.from;
   }
 
   /** Whether the store is completely in the format that `writer.usesValueFiles` asks for. */
@@ -136,7 +136,7 @@ export class Tidier {
     await files.deleteReplaced();
     await this.#updateSeparatedFile();
     // After a start, the dead records of each file must be counted again. A routine run counts only one file.
-    const uncounted = files.all.filter(({ isCounted }) => !isCounted);
+    const uncounted = files.all.filter(({ areDeadBytesCounted: isCounted }) => !isCounted);
     for (const file of isThorough ? uncounted : uncounted.slice(0, 1)) {
       await countDead(this.#parts, file);
     }
@@ -148,7 +148,7 @@ export class Tidier {
       if (step !== null) await this.#runStep(step, readErrors);
     }
     // The file with the latest delete was spared in this run (see `#isDue`). The next run spares it only after a new delete.
-    files.shrinking = null;
+    files.fileOfLastDelete = null;
     await this.#updateSeparatedFile();
     if (readErrors.length > 0) throw readErrors[0];
   }
@@ -217,7 +217,7 @@ export class Tidier {
   /** Whether the file should be rewritten now. */
   #isDue(file: ValueFile): boolean {
     if (file.isFaulty) return true;
-    const { active, fileBytes, shrinking } = this.#parts.files;
+    const { active, fileBytes, fileOfLastDelete: shrinking } = this.#parts.files;
     const effort = this.#thoroughFiles.has(file) ? "thorough" : "routine";
     const isRoutine = effort === "routine";
     // The file with the latest delete is left alone. A compaction of old revisions may still be working through it, and may soon
@@ -233,7 +233,7 @@ export class Tidier {
   /** Seals `file` if records are still being appended to it, and returns it. */
   async #ensureSealed(file: ValueFile): Promise<ValueFile> {
     const { files, writer } = this.#parts;
-    await writer.between(async () => {
+    await writer.betweenCommits(async () => {
       if (file === files.active) await files.sealActive();
     });
     return file;
@@ -267,7 +267,7 @@ export class Tidier {
     // More large records were written whole to LevelDB, so the search starts over.
     if (this.#wholeRecordsAtSearch !== writer.wholeRecords) {
       this.#wholeRecordsAtSearch = writer.wholeRecords;
-      this.#searchFrom = this.#uncompactedFrom = KEYS.from;
+      this.#searchFrom = this.#uncompactedFrom = KEYS_BUCKET_RANGE.from;
     }
     const from = this.#searchFrom;
     const hasManyDuplicates = this.duplicateBytes >= UNCOMPACTED_FILES * files.fileBytes;
@@ -276,7 +276,7 @@ export class Tidier {
       return;
     }
     // The search is complete or paused, or many duplicates have piled up. Compacting the searched range frees the duplicates.
-    const end = from ?? KEYS.end;
+    const end = from ?? KEYS_BUCKET_RANGE.end;
     await writer.flushing(async () => records.compact(this.#uncompactedFrom, end));
     this.#uncompactedFrom = end;
     this.duplicateBytes = 0;
@@ -296,7 +296,7 @@ export class Tidier {
       previous !== undefined && Buffer.compare(found.from, rangeOf([previous]).end) < 0;
     const replacedFiles = isWithinPrevious ? [await this.#ensureSealed(previous)] : [];
     const following = files.all[previous === undefined ? 0 : files.all.indexOf(previous) + 1];
-    const limit = following === undefined ? KEYS.end : rangeOf([following]).from;
+    const limit = following === undefined ? KEYS_BUCKET_RANGE.end : rangeOf([following]).from;
     const end = Buffer.compare(found.end, limit) < 0 ? found.end : limit;
     const range = isWithinPrevious ? rangeOf(replacedFiles) : { from: found.from, end };
     this.duplicateBytes += await rewrite(this.#parts, range, replacedFiles);
@@ -314,7 +314,11 @@ export class Tidier {
     let last: Uint8Array | undefined;
     let [bytes, slices] = [0, 0];
     let next: Uint8Array | null = null;
-    for await (const slice of slicesOf(this.#parts, { from, end: KEYS.end }, AS_SUMMARIES)) {
+    for await (const slice of slicesOf(
+      this.#parts,
+      { from, end: KEYS_BUCKET_RANGE.end },
+      AS_SUMMARIES,
+    )) {
       for (const [key, value] of slice) {
         if (bytes >= this.#parts.files.fileBytes || !isLarge(key, value)) continue;
         first ??= key;

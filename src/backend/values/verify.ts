@@ -8,7 +8,7 @@ import { QuorateError } from "../../base/errors.ts";
 import { isReadError, storageError } from "../level/errors.ts";
 import { checkRecord } from "../record.ts";
 import type { ValueFile } from "./file.ts";
-import { type Parts, rangeOf, slicesOf } from "./rewrite.ts";
+import { type StoreParts, rangeOf, slicesOf } from "./rewrite.ts";
 
 /**
  * Reads every value file and compares its checksums. Yields the number of bytes after each part, so that the caller sets the
@@ -16,7 +16,7 @@ import { type Parts, rangeOf, slicesOf } from "./rewrite.ts";
  * after the other files were checked.
  */
 export async function* verifyValues(
-  store: Parts,
+  store: StoreParts,
   onHarmless: (damage: QuorateError) => void,
 ): AsyncGenerator<number, void> {
   const { files } = store;
@@ -42,7 +42,7 @@ export async function* verifyValues(
 }
 
 /** Reads all live records of the file. Returns the first error, or null if they are intact. */
-async function findLoss(store: Parts, file: ValueFile): Promise<QuorateError | null> {
+async function findLoss(store: StoreParts, file: ValueFile): Promise<QuorateError | null> {
   try {
     // `false` asks for whole records instead of their summaries.
     for await (const slice of slicesOf(store, rangeOf([file]), false)) {

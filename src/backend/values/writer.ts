@@ -53,7 +53,7 @@ export class ValueWriter {
   }
 
   /** Runs `task` between two commits. */
-  async between<T>(task: () => T | Promise<T>): Promise<T> {
+  async betweenCommits<T>(task: () => T | Promise<T>): Promise<T> {
     return await this.#queue.run(task);
   }
 

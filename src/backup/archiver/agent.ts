@@ -116,13 +116,13 @@ export class ArchiveAgent {
       } catch (thrown) {
         this.#onFailure("log", thrown);
         // Store what has arrived. The cluster may be lost, and these entries are then the only copy.
-        this.#writer?.begin();
+        this.#writer?.beginUpload();
       }
       if (time.now() - began > STABLE_SESSION_MS) failures = 0;
       await sleep(time, backoffMs(BACKOFF, failures + 1), signal);
     }
     await upkeep.settle();
-    await this.#writer?.settle().catch(() => {});
+    await this.#writer?.awaitUpload().catch(() => {});
   }
 
   /**
@@ -243,11 +243,11 @@ export class ArchiveAgent {
         this.#onTick(watch, writer);
         // Once the log is stored up to a freeze, uploads stop. New objects here would keep the archiver of the cluster that takes
         // over from starting. Later entries stay in memory, because the freeze may end.
-        const isStoredUpToFreeze = watch.endsAt(writer.markedIndex);
+        const isStoredUpToFreeze = watch.isFrozenAtOrBefore(writer.markedIndex);
         // Adding half a tick starts the upload at the tick that is closest to its time.
         if (!isStoredUpToFreeze && time.now() + TICK_MS / 2 >= storeAtMs) {
           storeAtMs = time.now() + intervalMs;
-          writer.begin();
+          writer.beginUpload();
         }
         upkeep.onTick(writer, watch.isFrozen);
         nextTick = tick();
@@ -267,9 +267,9 @@ export class ArchiveAgent {
       if (writer.isFull) {
         // Entries after a freeze are not stored, so the writer cannot be emptied, and the session ends. No new session begins
         // while the cluster is frozen.
-        if (watch.endsAt(writer.markedIndex)) throw toTransferError(watch.obstacle);
-        await writer.settle();
-        writer.begin();
+        if (watch.isFrozenAtOrBefore(writer.markedIndex)) throw toTransferError(watch.obstacle);
+        await writer.awaitUpload();
+        writer.beginUpload();
       }
       nextBatch = batches.next();
       nextBatch.catch(() => {}); // thrown when it is awaited
@@ -293,7 +293,7 @@ export class ArchiveAgent {
     const { time, state, upkeep } = this.#options;
     this.#acknowledge();
     watch.maybePing((seen) => {
-      state.onSeen(seen);
+      state.onPingAnswer(seen);
       state.onSuccess("log");
       if (seen.unixMs !== null) writer.onIdle(seen.index, seen.unixMs);
     });
@@ -322,7 +322,7 @@ export class ArchiveAgent {
       await assertFolderIsFree(archive, this.#archived?.folder ?? null, time, signal);
     const archived = { clusterId, folder };
     const resume = history === null ? null : await findResume(archive, history, signal);
-    state.enter(resume?.position.index ?? 0);
+    state.onLogStart(resume?.position.index ?? 0);
     if (resume !== null) state.onStored(resume.position.index, resume.mark);
     const lastGaplessRange = history === null ? undefined : runsOf(history).at(-1);
     if (lastGaplessRange !== undefined) {
@@ -429,7 +429,7 @@ export class ArchiveAgent {
       return;
     }
     this.#writer = null;
-    state.enter(storedIndex);
+    state.onLogStart(storedIndex);
     state.gaps++;
     const missing = { from: storedIndex + 1, to: firstIndex - 1 };
     logger.warn(missing, "entries are missing from the archive: the cluster no longer has them");
@@ -450,7 +450,7 @@ export class ArchiveAgent {
     this.#writer = null;
     const folder = folderAfter(archived.folder);
     this.#archived = { ...archived, folder };
-    state.enter(0);
+    state.onLogStart(0);
     logger.warn({ reason: String(thrown), folder }, "archive continues in a new folder");
   }
 

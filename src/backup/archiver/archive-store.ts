@@ -59,7 +59,7 @@ export class ArchiveStore {
     if ((await head()) !== null) return;
     const put = (): Promise<void> => this.#put(key, bytes, signal);
     if (clocks === undefined) await put();
-    else await clocks.during(put, async () => (await head())?.modifiedMs ?? null);
+    else await clocks.observeUpload(put, async () => (await head())?.modifiedMs ?? null);
   }
 
   /**
@@ -75,7 +75,7 @@ export class ArchiveStore {
   ): Promise<boolean> {
     // Resolves with true if the object has these entries, false if it has other entries, and null if it is damaged.
     const readBack = (): Promise<boolean | null> =>
-      this.holds(key, segment, signal).catch(nullIfDamaged);
+      this.hasEntriesOf(key, segment, signal).catch(nullIfDamaged);
     await this.create(key, segment.bytes, signal, clocks);
     let hasOurEntries = await readBack();
     if (hasOurEntries === null) {
@@ -83,7 +83,7 @@ export class ArchiveStore {
       try {
         await this.#put(key, segment.bytes, signal);
       } catch (thrown) {
-        if (isRetained(thrown)) return false;
+        if (isRetentionError(thrown)) return false;
         throw thrown;
       }
       hasOurEntries = await readBack();
@@ -164,7 +164,11 @@ export class ArchiveStore {
   }
 
   /** Whether the object has the entries of this segment. Another archiver may have stored them with other times. */
-  async holds(key: string, { bytes, last }: BuiltSegment, signal: AbortSignal): Promise<boolean> {
+  async hasEntriesOf(
+    key: string,
+    { bytes, last }: BuiltSegment,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     if (await this.#equals(key, bytes, signal)) return true;
     const { segment } = await this.segmentFile(key, signal);
     return segment.head.last.hash.equals(last.hash);
@@ -198,7 +202,7 @@ export function nullIfDamaged(thrown: unknown): null {
 }
 
 /** Whether the error means that a retention policy forbids changing or deleting the object. */
-export function isRetained(thrown: unknown): boolean {
+export function isRetentionError(thrown: unknown): boolean {
   return thrown instanceof StoreError && thrown.kind === "immutable";
 }
 

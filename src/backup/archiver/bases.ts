@@ -13,7 +13,7 @@ import { TransferError } from "../transfer/result.ts";
 import { type SourceOptions, openSource } from "../transfer/source.ts";
 import { hex16 } from "../../archive/segment-names.ts";
 import { verifySnapshot } from "../transfer/verify.ts";
-import { type ArchiveStore, isRetained, nullIfDamaged } from "./archive-store.ts";
+import { type ArchiveStore, isRetentionError, nullIfDamaged } from "./archive-store.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History } from "./inventory.ts";
 import { baseFolder } from "./layout.ts";
@@ -64,7 +64,7 @@ export class Bases {
    */
   async open(history: History | null, firstIndex: number, monotonicMs: number): Promise<void> {
     const { archive, signal, now } = this.#options;
-    this.replace();
+    this.requestSnapshot();
     const base = history?.bases.findLast((each) => each.isComplete && each.index >= firstIndex - 1);
     if (base === undefined) return;
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
@@ -86,15 +86,15 @@ export class Bases {
   }
 
   /** Makes a new snapshot due. The stored snapshots stay in the archive. */
-  replace(): void {
+  requestSnapshot(): void {
     this.#last = null;
     this.#snapshotRequests++;
   }
 
   /** Makes a new snapshot due if the last one was created at or before `unixMs`. Returns whether it did. */
-  replaceOlder(unixMs: number): boolean {
+  requestSnapshotIfOlder(unixMs: number): boolean {
     if (this.#last === null || this.#last.createdUnixMs > unixMs) return false;
-    this.replace();
+    this.requestSnapshot();
     return true;
   }
 
@@ -186,7 +186,7 @@ export class Bases {
       try {
         await archive.objects.delete(key, signal);
       } catch (thrown) {
-        if (!isRetained(thrown)) throw thrown;
+        if (!isRetentionError(thrown)) throw thrown;
         log(
           `the store retains ${archive.objects.uri(key)}: deletion will be retried after a later snapshot`,
         );

@@ -100,7 +100,7 @@ export class Clocks {
    * Runs an upload, and uses it to read the object store's clock if a reading is due and the upload was quick. `readModifiedMs`
    * asks the object store for the modification time of the new object.
    */
-  async during(
+  async observeUpload(
     upload: () => Promise<void>,
     readModifiedMs: () => Promise<number | null>,
   ): Promise<void> {

@@ -28,7 +28,7 @@ import {
   required,
   sourceOf,
   targetFlags,
-  wantedOf,
+  fetchOptionsOf,
 } from "../transfer/options.ts";
 import {
   EXIT_PERMANENT,
@@ -116,7 +116,9 @@ const fetch = command(
     using store = await openStore(options);
     const archive = archiveIn(store, options);
     const folder = required(options, "dir");
-    const fetched = await timed(io, () => fetchArchive(wantedOf(options, archive, io), folder));
+    const fetched = await timed(io, () =>
+      fetchArchive(fetchOptionsOf(options, archive, io), folder),
+    );
     // The value of --to-time may contain spaces, so it is quoted for the shell. It cannot contain quotes itself.
     const flags = targetFlags(options).map((flag) =>
       flag.includes(" ") ? ` '${flag}'` : ` ${flag}`,
@@ -137,7 +139,7 @@ const extract = command(
   async (options, io) => {
     using store = await openStore(options);
     const archive = archiveIn(store, options);
-    const wanted = wantedOf(options, archive, io);
+    const wanted = fetchOptionsOf(options, archive, io);
     const folder = await mkdtemp(join(options.dir ?? tmpdir(), "extract-"));
     try {
       const { base, log } = await fetchArchive(wanted, join(folder, "archive"));

@@ -9,11 +9,11 @@ import { RestorePoint, untimedText } from "../../archive/restore-point.ts";
 import { type Continuation, SegmentChain } from "../../archive/chain.ts";
 import { pathFromSnapshot, segmentName, TAIL_NAME } from "../../archive/segment-names.ts";
 import { QuorateError } from "../../base/errors.ts";
-import { downloadSnapshot, explainFull } from "../transfer/download.ts";
+import { downloadSnapshot, withVolumeFullError } from "../transfer/download.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type VerifiedSnapshot, retryIfDamaged, verifySnapshot } from "../transfer/verify.ts";
 import { type SegmentFile, nullIfDamaged } from "./archive-store.ts";
-import { type Found, type Wanted, findRestore, lacking } from "./find-restore.ts";
+import { type Found, type Wanted, findRestore, notRestorableError } from "./find-restore.ts";
 import { segmentKey } from "./layout.ts";
 
 export interface Fetched {
@@ -69,7 +69,7 @@ export async function fetchFound(
     await mkdir(logFolder, { mode: 0o700 });
     for await (const logFile of logAfter(found, options)) {
       const path = join(logFolder, logFile.name);
-      await explainFull(path, () => writeFile(path, logFile.bytes, { mode: 0o600 }));
+      await withVolumeFullError(path, () => writeFile(path, logFile.bytes, { mode: 0o600 }));
       bytes += logFile.bytes.length;
     }
     return { base: file, log: logFolder, bytes };
@@ -118,10 +118,10 @@ async function* logAfter(
   const ranges = pathFromSnapshot(span.run.segments, base.index);
   const chain = new SegmentChain(base.index, manifest.term ?? 0);
   // `point` looks for the target in the segments that are added to it:
-  // - `isPassed`: the log is beyond the target, so the restore applies no entry of a later segment.
-  // - `isSettled`: no later segment can cast doubt on the times around the target either. That may take a little more log.
+  // - `hasPassedTarget`: the log is beyond the target, so the restore applies no entry of a later segment.
+  // - `hasReadEnough`: no later segment can cast doubt on the times around the target either. That may take a little more log.
   const point = new RestorePoint(target, base.index, manifest.revision);
-  for (let at = 0; at < ranges.length && !point.isSettled; at += PARALLEL) {
+  for (let at = 0; at < ranges.length && !point.hasReadEnough; at += PARALLEL) {
     const downloads = ranges.slice(at, at + PARALLEL).map((range) => {
       const key = segmentKey(span.history.folder, range);
       const reading = retryIfDamaged(() => archive.segmentFile(key, signal), log);
@@ -129,19 +129,21 @@ async function* logAfter(
       return { range, key, reading };
     });
     for (const { range, key, reading } of downloads) {
-      if (point.isSettled) break;
+      if (point.hasReadEnough) break;
       // A segment that ends with the snapshot, or follows the target, has no entry that the restore applies. Such a segment only
       // supplies times, so the restore can do without it if it is damaged.
-      const isNeeded = range.last > base.index && !point.isPassed;
+      const isNeeded = range.last > base.index && !point.hasPassedTarget;
       const file = await (isNeeded ? reading : reading.catch(nullIfDamaged));
       // Such a damaged segment is null. After the target, it ends the reading. Before the target, it is skipped.
-      if (file === null && point.isPassed) return checkReached(point, options);
+      if (file === null && point.hasPassedTarget) return checkReached(point, options);
       if (file === null) continue;
       point.add(addToChain(chain, file, archive.objects.uri(key)));
       yield { name: segmentName(range), bytes: file.bytes };
     }
   }
-  const tail = point.isPassed ? null : await archive.tail(span.history, span.run.last, signal);
+  const tail = point.hasPassedTarget
+    ? null
+    : await archive.tail(span.history, span.run.last, signal);
   if (tail !== null) {
     point.add(addToChain(chain, tail, archive.objects.uri(span.history.folder)));
     yield { name: TAIL_NAME, bytes: tail.bytes };
@@ -168,7 +170,7 @@ function checkReached(point: RestorePoint, wanted: Wanted): void {
   const hasGap = false;
   const shortfall = point.shortfall(hasGap);
   if (shortfall === null) return;
-  if (shortfall.kind === "untimed") throw lacking(wanted, untimedText(shortfall));
-  if (shortfall.kind === "afterEnd") throw lacking(wanted, "its log ends before that");
-  throw lacking(wanted, "no snapshot before that can be read");
+  if (shortfall.kind === "untimed") throw notRestorableError(wanted, untimedText(shortfall));
+  if (shortfall.kind === "afterEnd") throw notRestorableError(wanted, "its log ends before that");
+  throw notRestorableError(wanted, "no snapshot before that can be read");
 }

@@ -76,13 +76,13 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   // Clusters that were archived at the same time are unrelated, so the user has to choose one.
   const rivals = rivalsOf(span, containing);
   if (rivals.length > 0)
-    throw lacking(
+    throw notRestorableError(
       wanted,
       `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${SPECIFY_CLUSTER_HINT}`,
     );
   // If the log continues after the last span, the end of that span is not the newest state.
   if (target.kind === "end" && (await hasNewerLog(wanted, span, histories)))
-    throw lacking(
+    throw notRestorableError(
       wanted,
       `its newest log has no snapshot yet. The earlier history ends at ${timeText(span.toMs)} with revision ${span.revision}: specify that revision to restore it`,
     );
@@ -95,12 +95,13 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
     found = { span, base, manifest };
     if (await precedesTarget(found, wanted)) break;
   }
-  if (found === null) throw lacking(wanted, "its snapshots were deleted in the meantime");
+  if (found === null)
+    throw notRestorableError(wanted, "its snapshots were deleted in the meantime");
   return found;
 }
 
 /** Returns the error for a target that cannot be restored. */
-export function lacking({ archive, target }: Wanted, reason: string): TransferError {
+export function notRestorableError({ archive, target }: Wanted, reason: string): TransferError {
   const what = targetText(target);
   const where = archive.objects.uri(archive.folder);
   return new TransferError("NotFound", `${where} does not have ${what}: ${reason}`);
@@ -183,7 +184,7 @@ function outsideSpansError(
     clusterId === null || others.length === 0
       ? ""
       : `. It also has clusters that are not predecessors of this one (${others.join(", ")}): to restore those, ${SPECIFY_CLUSTER_HINT}`;
-  return lacking(wanted, `it has ${ranges.join(", and ")}${otherClustersText}`);
+  return notRestorableError(wanted, `it has ${ranges.join(", and ")}${otherClustersText}`);
 }
 
 /** Describes a span by its times if the target is a time and the span has times, and otherwise by its revisions. */

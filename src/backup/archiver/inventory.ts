@@ -57,7 +57,7 @@ export interface History {
 }
 
 /** A stretch of a history's log in which no entry is missing. */
-export interface Run extends IndexRange {
+export interface GaplessRun extends IndexRange {
   readonly segments: readonly StoredSegment[];
   /** The complete snapshots from which the run can be restored: those that end within the run, or directly before it. */
   readonly bases: readonly StoredBase[];
@@ -153,7 +153,7 @@ function lastModified(files: readonly StoredFile[]): number | null {
 }
 
 /** Splits a history at its gaps into runs. */
-export function runsOf({ segments, bases }: History): readonly Run[] {
+export function runsOf({ segments, bases }: History): readonly GaplessRun[] {
   const [first] = segments;
   if (first === undefined) return [];
   const missing = missingBetween(segments);

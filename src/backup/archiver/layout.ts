@@ -24,7 +24,7 @@ import {
   segmentName,
   TAIL_NAME,
 } from "../../archive/segment-names.ts";
-import { folderOf } from "../layout.ts";
+import { backupFolder } from "../layout.ts";
 
 /** A file of a snapshot (a base) in the archive. */
 export interface BaseName {
@@ -85,7 +85,7 @@ export function segmentKey(history: string, range: IndexRange): string {
 }
 
 export function baseFolder(history: string, index: number, uid: string): string {
-  return folderOf(`${history}/base`, hex16(index), uid);
+  return backupFolder(`${history}/base`, hex16(index), uid);
 }
 
 /** Returns which kind of object the key `history`/`pathInHistory` names. */

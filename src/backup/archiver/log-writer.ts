@@ -125,7 +125,7 @@ export class LogWriter {
       if (isLastEntryMarked) {
         // The new entries end an idle period. Record how long that period lasted.
         this.#repeatLastMark();
-        this.#addMarks(this.#timeline.endPause());
+        this.#addMarks(this.#timeline.endIdlePeriod());
       }
       this.#builder.add(Math.max(firstIndex, this.nextIndex), added, null);
     }
@@ -152,7 +152,7 @@ export class LogWriter {
   }
 
   /** Begins to store what was added, unless a segment is being stored already. */
-  begin(): void {
+  beginUpload(): void {
     if (this.#upload !== null || this.#builder.entryCount === 0) return;
     const { time } = this.#options;
     const first = this.#builder.lastIndex - this.#builder.entryCount + 1;
@@ -161,7 +161,7 @@ export class LogWriter {
       this.#upload = null;
     });
     this.#upload.catch(() => {}); // thrown by `settle`
-    const isLastMarkInFuture = this.#timeline.isAhead(time.now());
+    const isLastMarkInFuture = this.#timeline.isLastMarkInFuture(time.now());
     if (isLastMarkInFuture) this.#restartTimeline(segment.last);
   }
 
@@ -181,15 +181,15 @@ export class LogWriter {
   }
 
   /** Waits for the segment that is being stored. */
-  async settle(): Promise<void> {
+  async awaitUpload(): Promise<void> {
     await this.#upload;
   }
 
   /** Stores everything that was added. */
   async flush(): Promise<void> {
-    await this.settle();
-    this.begin();
-    await this.settle();
+    await this.awaitUpload();
+    this.beginUpload();
+    await this.awaitUpload();
   }
 
   /** Whether the mark of the last stored entry arrived after its segment was stored, and no entry has followed to carry it. */

@@ -10,7 +10,7 @@ import type { Client, LogMark, LogReader } from "../../client/client.ts";
 import type { Time } from "../../process/time.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type Clocks, SKEW_MS_MAX } from "./clocks.ts";
-import type { Seen } from "./state.ts";
+import type { PingAnswer } from "./state.ts";
 
 export interface MemberWatchOptions {
   readonly client: Client;
@@ -28,7 +28,7 @@ const NOT_REPORTED = 0;
 export class MemberWatch {
   readonly #options: MemberWatchOptions;
   /** For each index that a ping has returned, when the last such ping was sent. Later entries were committed after that time. */
-  #pings: Omit<Seen, "unixMs">[] = [];
+  #pings: Omit<PingAnswer, "unixMs">[] = [];
   /** The index at which the cluster was last asked whether it is frozen; 0 before the first answer. */
   #freezeCheckedIndex = 0;
   /** The entry at which the cluster was found frozen; null if it is not. */
@@ -67,7 +67,7 @@ export class MemberWatch {
   }
 
   /** Whether the cluster is frozen and has accepted no write after this entry. */
-  endsAt(index: number): boolean {
+  isFrozenAtOrBefore(index: number): boolean {
     return this.#frozenIndex !== null && index >= this.#frozenIndex;
   }
 
@@ -92,14 +92,14 @@ export class MemberWatch {
   }
 
   /**
-   * Pings, unless the last ping is still on its way. `onSeen` gets the answer: the last committed index, and the time of the
+   * Pings, unless the last ping is still on its way. `onPingAnswer` gets the answer: the last committed index, and the time of the
    * ping.
    */
-  maybePing(onSeen: (seen: Seen) => void): void {
+  maybePing(onSeen: (seen: PingAnswer) => void): void {
     if (this.#isPinging) return;
     this.#isPinging = true;
     this.#silentSinceMs ??= this.#options.time.now();
-    const onAnswer = (seen: Seen): void => {
+    const onAnswer = (seen: PingAnswer): void => {
       this.#silentSinceMs = null;
       onSeen(seen);
       this.#answered.resolve();
@@ -124,7 +124,7 @@ export class MemberWatch {
   }
 
   /** Asks for the cluster's last committed index. Rejects if the member cannot tell. */
-  async #ping(): Promise<Seen> {
+  async #ping(): Promise<PingAnswer> {
     const { reader, clocks, time } = this.#options;
     const atMs = time.now();
     const index = await reader.ping();

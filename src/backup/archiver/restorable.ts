@@ -14,12 +14,12 @@ import type { Mark } from "../../archive/segment.ts";
 import { pathFromSnapshot } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
-import { type History, type Run, runsOf } from "./inventory.ts";
+import { type History, type GaplessRun, runsOf } from "./inventory.ts";
 
 /** A period that can be restored without a gap. Both times are in milliseconds since 1970. */
 export interface Span {
   readonly history: History;
-  readonly run: Run;
+  readonly run: GaplessRun;
   readonly fromMs: number;
   readonly toMs: number;
   /** False if the span can be restored only by revision. Both times are then the time of its first snapshot. */
@@ -67,7 +67,7 @@ export async function restorableSpans(
 export async function firstMark(
   archive: ArchiveStore,
   history: History,
-  run: Run,
+  run: GaplessRun,
   index: number,
   signal: AbortSignal,
   needed: "time" | "revision" = "time",
@@ -93,7 +93,7 @@ export async function firstMark(
 async function spanOf(
   archive: ArchiveStore,
   history: History,
-  run: Run,
+  run: GaplessRun,
   signal: AbortSignal,
 ): Promise<Span | null> {
   const endMark = run.bases.length === 0 ? null : await lastMark(archive, history, run, signal);
@@ -146,7 +146,7 @@ function estimateCreatedMs(archiverMs: number, storeMs: number | null, logMs: nu
 async function lastMark(
   archive: ArchiveStore,
   history: History,
-  run: Run,
+  run: GaplessRun,
   signal: AbortSignal,
 ): Promise<Mark | null> {
   let mark = (await archive.tail(history, run.last, signal))?.segment.marks.at(-1);

@@ -10,14 +10,14 @@ import { openLog } from "../../process/logger.ts";
 import { prefixed } from "../../process/metrics.ts";
 import { type Probes, serveProbes } from "../../process/probes.ts";
 import { type Time, systemTime } from "../../process/time.ts";
-import { AGENT, PLACE, SOURCE, STORE } from "../flags.ts";
+import { ARCHIVER, PLACE, SOURCE, STORE } from "../flags.ts";
 import { archiveIn, openStore, required, sourceOf } from "../transfer/options.ts";
 import { ArchiveAgent } from "./agent.ts";
 import { Bases } from "./bases.ts";
 import { ArchiveState } from "./state.ts";
 import { Upkeep } from "./upkeep.ts";
 
-export const SERVE_FLAGS = { ...PLACE, ...SOURCE, ...AGENT, ...STORE };
+export const SERVE_FLAGS = { ...PLACE, ...SOURCE, ...ARCHIVER, ...STORE };
 type ServeOptions = FlagValues<typeof SERVE_FLAGS>;
 
 /** The time limit for a shutdown, below the thirty seconds that Kubernetes gives a pod. */

@@ -49,7 +49,7 @@ export const PROBLEMS: Readonly<Record<Work, string>> = {
 };
 
 /** The answer to a ping: at the time of the ping, the cluster had no entry after `index`. */
-export interface Seen {
+export interface PingAnswer {
   readonly index: number;
   /** The monotonic time of the ping. */
   readonly atMs: number;
@@ -69,9 +69,9 @@ export class ArchiveState {
   readonly #problems = new Map<Work, TransferFailure>();
   #spans: readonly Span[] = [];
   /** The pings that are not covered yet, the oldest first. */
-  #uncoveredPings: Seen[] = [];
+  #uncoveredPings: PingAnswer[] = [];
   /** The last ping whose entries are all stored. */
-  #lastCoveredPing: Seen | null = null;
+  #lastCoveredPing: PingAnswer | null = null;
   /** The wall time of the last stored mark (a timestamp in the log); 0 if none is known. */
   #lastMarkUnixMs = 0;
   /** Whether the entries being stored now continue the last span. False while the archive waits for a new snapshot. */
@@ -129,7 +129,7 @@ export class ArchiveState {
    * Called when the archiver starts on a log, or continues after a gap. That log is already stored up to the entry `index`.
    * Forgets the earlier progress.
    */
-  enter(index: number): void {
+  onLogStart(index: number): void {
     this.index = index;
     this.revision = 0;
     this.#isLastSpanCurrent = false;
@@ -148,7 +148,7 @@ export class ArchiveState {
   }
 
   /** Records the answer to a ping. */
-  onSeen(seen: Seen): void {
+  onPingAnswer(seen: PingAnswer): void {
     if (this.#uncoveredPings.length < UNCOVERED_PINGS_MAX) this.#uncoveredPings.push(seen);
     this.#coverPings();
   }

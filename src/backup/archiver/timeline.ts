@@ -45,7 +45,7 @@ export class Timeline {
    * Whether the last mark is in the future, because a wrong clock has set it. That is assumed once confirmed times have been
    * behind the mark for `SETTLE_MS`. A new timeline then has to begin.
    */
-  isAhead(nowMs: number): boolean {
+  isLastMarkInFuture(nowMs: number): boolean {
     return this.#behindSinceMs !== null && nowMs - this.#behindSinceMs >= SETTLE_MS;
   }
 
@@ -70,7 +70,7 @@ export class Timeline {
   }
 
   /** Ends an idle period. Returns the marks to store before the next entry. */
-  endPause(): readonly Mark[] {
+  endIdlePeriod(): readonly Mark[] {
     const idle = this.idleMark;
     return idle === null ? [] : [this.#add(idle)];
   }
@@ -97,7 +97,7 @@ export class Timeline {
     return [addUntimed(Math.max(unixMs - 1, lastMs + 1)), addTimed(lastMs + 2)];
   }
 
-  /** Whether a confirmed time is clearly earlier than the last mark. Also tracks since when that has been so, for `isAhead`. */
+  /** Whether a confirmed time is clearly earlier than the last mark. Also tracks since when that has been so, for `isLastMarkInFuture`. */
   #trackIsBehind(unixMs: number, nowMs: number): boolean {
     const isBehind = unixMs < (this.#last?.unixMs ?? 0) - BACK_MS_MAX;
     this.#behindSinceMs = isBehind ? (this.#behindSinceMs ?? nowMs) : null;

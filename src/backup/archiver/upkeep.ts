@@ -85,7 +85,7 @@ export class Upkeep {
   /** Requests a new snapshot. Called when a restore from the existing snapshots cannot reach what is stored from now on. */
   onBreak(reason: string): void {
     this.#options.logger.warn({ reason }, "the archive needs a new snapshot");
-    this.#options.bases.replace();
+    this.#options.bases.requestSnapshot();
   }
 
   /**
@@ -192,7 +192,7 @@ export class Upkeep {
     const differedAt = proof?.["differedAt"];
     if (typeof differedAt !== "string" || differedAt === this.#lastDifferedAt) return;
     this.#lastDifferedAt = differedAt;
-    if (bases.replaceOlder(Date.parse(differedAt)))
+    if (bases.requestSnapshotIfOlder(Date.parse(differedAt)))
       logger.error({ differedAt }, "a restore of the archive differed from the cluster");
   }
 }

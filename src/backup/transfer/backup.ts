@@ -10,7 +10,7 @@ import {
   type Manifest,
   decodeManifest,
   encodeManifest,
-  folderOf,
+  backupFolder,
   manifestKey,
   snapshotKey,
 } from "../layout.ts";
@@ -44,7 +44,7 @@ export interface BackupOptions {
 export async function runBackup(options: BackupOptions): Promise<BackupResult> {
   const { store, backup, signal, log } = options;
   const beganMs = options.now();
-  const folder = folderOf(options.path, backup.name, backup.uid);
+  const folder = backupFolder(options.path, backup.name, backup.uid);
   const existing = await readManifest(store, folder, signal);
   if (existing !== null && existing.backup.uid !== backup.uid)
     throw new TransferError(

@@ -1,5 +1,5 @@
 /** `transfer delete`: deletes the files of a backup from its store. */
-import { folderOf, manifestKey, snapshotKey } from "../layout.ts";
+import { backupFolder, manifestKey, snapshotKey } from "../layout.ts";
 import type { ObjectStore } from "../store.ts";
 import type { DeleteResult } from "./result.ts";
 
@@ -15,7 +15,7 @@ export interface DeleteOptions {
 /** Deletes only files that this backup has written, by name and, if the store records it, by owner. Idempotent. */
 export async function runDelete(options: DeleteOptions): Promise<DeleteResult> {
   const { store, uid, signal, log } = options;
-  const folder = folderOf(options.path, options.name, uid);
+  const folder = backupFolder(options.path, options.name, uid);
   // The manifest goes first, so that a partly deleted backup does not look complete.
   const keys = [manifestKey(folder), snapshotKey(folder, "Gzip"), snapshotKey(folder, "None")];
   let deleted = 0;

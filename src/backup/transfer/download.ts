@@ -24,7 +24,7 @@ export async function downloadSnapshot(
     (read) => (sizeBytes = read.sizeBytes),
   );
   const file = createWriteStream(path, { mode: 0o600, flush: true });
-  await explainFull(path, async () => {
+  await withVolumeFullError(path, async () => {
     await pipeline(Readable.from(snapshot, { objectMode: false }), file);
     await finished(file);
   });
@@ -32,7 +32,7 @@ export async function downloadSnapshot(
 }
 
 /** Runs `write`, and converts an out-of-space error to "VolumeFull". `path` is the file that is written. */
-export async function explainFull<T>(path: string, write: () => Promise<T>): Promise<T> {
+export async function withVolumeFullError<T>(path: string, write: () => Promise<T>): Promise<T> {
   try {
     return await write();
   } catch (thrown) {

@@ -66,7 +66,7 @@ export function archiveIn(store: ObjectStore, options: FlagValues<typeof PLACE>)
 }
 
 /** Returns what to fetch from an archive: the time or revision, and the cluster. */
-export function wantedOf(
+export function fetchOptionsOf(
   options: FlagValues<typeof TARGET>,
   archive: ArchiveStore,
   io: TransferIo,
@@ -105,9 +105,9 @@ export async function openStore(options: StoreOptions): Promise<SealedStore> {
 
 /**
  * Opens the object store that a restore reads. A pod that cannot mount the volume with the backups reads it through a relay, a
- * process in another pod. This is not the `openSource` of `source.ts`, which connects to a cluster.
+ * process in another pod.
  */
-export async function openSource(
+export async function openRestoreStore(
   options: StoreOptions & FlagValues<typeof RELAYED>,
 ): Promise<SealedStore> {
   if (options.relay === null) return await openStore(options);

@@ -8,7 +8,7 @@ import type { FlagValues } from "../../process/flag.ts";
 import { checkRestore, fetchArchive } from "../archiver/fetch.ts";
 import { ClaimStore } from "../claim.ts";
 import {
-  AGENT,
+  ARCHIVER,
   BACKUP,
   CHECK,
   FOLLOW,
@@ -44,13 +44,13 @@ import { readManifest, runBackup } from "./backup.ts";
 import { runDelete } from "./delete.ts";
 import {
   archiveIn,
-  openSource,
+  openRestoreStore,
   openStore,
   relayKeyOf,
   required,
   sourceOf,
   targetFlags,
-  wantedOf,
+  fetchOptionsOf,
 } from "./options.ts";
 import { checkRestoresArchives } from "./quorate.ts";
 import {
@@ -109,9 +109,9 @@ const restore = command(
   },
   async (options, io) => {
     if (options.follow !== null) return await copyRunning(options, options.follow, io);
-    using store = await openSource(options);
+    using store = await openRestoreStore(options);
     if (isFromArchive(options)) {
-      const fetchOptions = wantedOf(options, archiveIn(store, options), io);
+      const fetchOptions = fetchOptionsOf(options, archiveIn(store, options), io);
       const fetch: StoredLog["fetch"] = (folder, checkSpace) =>
         fetchArchive({ ...fetchOptions, checkSpace }, folder);
       const snapshot = { fetch, flags: targetFlags(options) };
@@ -130,11 +130,11 @@ const verify = command(
     flags: { ...STORED_DATA_FLAGS, ...CHECK },
   },
   async (options, io): Promise<TransferResult> => {
-    using store = await openSource(options);
+    using store = await openRestoreStore(options);
     if (options["check-program"]) await checkRestoresArchives(options.quorate, io.signal);
     const checked = await timed(io, async () =>
       isFromArchive(options)
-        ? await checkRestore(wantedOf(options, archiveIn(store, options), io))
+        ? await checkRestore(fetchOptionsOf(options, archiveIn(store, options), io))
         : await checkSnapshot(options, store, io),
     );
     const { uri, sizeBytes, storedBytes, storedSha256: sha256, seconds } = checked;
@@ -197,8 +197,8 @@ const relay = command(
     words: "relay",
     help: "serves the files on a volume to restores that run on other machines, until the command is stopped",
     flags: {
-      port: { ...AGENT.port, help: "port to listen on" },
-      host: AGENT.host,
+      port: { ...ARCHIVER.port, help: "port to listen on" },
+      host: ARCHIVER.host,
       ...RELAY_KEY,
       ...ONE_TIME,
       "claim-root": STORE["claim-root"],

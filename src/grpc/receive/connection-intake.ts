@@ -9,7 +9,7 @@
  *
  * `heldBytes` is the memory that the connection's unfinished messages and headers use. `missingBytes` is the part of a stream's
  * current message that the client has yet to send. `engine.intake` is the server's one `Intake`, which lets the connections take
- * turns. Frames are written to `writer.output`, and `writer.touch` schedules the flush that sends them.
+ * turns. Frames are written to `writer.output`, and `writer.scheduleFlush` schedules the flush that sends them.
  */
 import type { NumberMap } from "../../base/number-map.ts";
 import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
@@ -127,14 +127,14 @@ export class ConnectionIntake {
   #returnConnectionWindow(): void {
     writeWindowUpdate(this.#writer.output, 0, this.#usedConnectionWindowBytes);
     this.#usedConnectionWindowBytes = 0;
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   /**
    * Called after the stream's call has handled a DATA frame that was not the last. Returns window to the stream, or makes the
    * stream wait for admission if windows are small and the rest of its message does not fit.
    */
-  onTaken(stream: Stream): void {
+  onDataHandled(stream: Stream): void {
     const missingBytes = stream.consumer?.missingBytes ?? 0;
     const windowBytes = this.#initialWindowBytes - stream.receivedBytes;
     const admitted = this.#admitted.get(stream);
@@ -149,7 +149,7 @@ export class ConnectionIntake {
       if (isHalfUsed) this.#widenStream(stream, stream.receivedBytes);
     } else if (!this.#waiting.has(stream)) {
       this.#waiting.set(stream, this.#engine.clock.now());
-      this.#engine.intake.enter(this);
+      this.#engine.intake.addWaiting(this);
     }
   }
 
@@ -158,7 +158,8 @@ export class ConnectionIntake {
     if (this.#hasFullWindows() && this.#admitted.size === 0) return;
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) this.#endAdmission(stream, admitted);
-    if (this.#waiting.delete(stream) && this.#waiting.size === 0) this.#engine.intake.leave(this);
+    if (this.#waiting.delete(stream) && this.#waiting.size === 0)
+      this.#engine.intake.removeWaiting(this);
   }
 
   /**
@@ -249,7 +250,8 @@ export class ConnectionIntake {
   shrinkWindows(): void {
     if (this.#initialWindowBytes === SMALL_WINDOW_BYTES || this.#unacknowledgedSettings > 0) return;
     this.#setInitialWindow(SMALL_WINDOW_BYTES);
-    for (const stream of this.#streams.values()) if (!stream.remoteEnded) this.onTaken(stream);
+    for (const stream of this.#streams.values())
+      if (!stream.remoteEnded) this.onDataHandled(stream);
   }
 
   #restoreWindows(): void {
@@ -260,13 +262,13 @@ export class ConnectionIntake {
     this.#initialWindowBytes = bytes;
     this.#unacknowledgedSettings++;
     writeInitialWindow(this.#writer.output, bytes);
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   #widenStream(stream: Stream, bytes: number): void {
     writeWindowUpdate(this.#writer.output, stream.id, bytes);
     stream.receivedBytes -= bytes;
-    this.#writer.touch();
+    this.#writer.scheduleFlush();
   }
 
   #endAdmission(stream: Stream, { bytes, stalled }: AdmittedMessage): void {

@@ -14,7 +14,7 @@ export interface HeaderBlockSink {
     end: number,
   ): void;
   /** An unfinished block needs `bytes` more memory, or fewer if negative. Returns false if that is too much. */
-  onBlockKept(bytes: number): boolean;
+  onHeaderMemoryChange(bytes: number): boolean;
 }
 
 /** A compressed block may be this many times as large as the limit for the uncompressed headers. */
@@ -89,7 +89,7 @@ export class HeaderBlockReader {
 
   /** Drops the unfinished block, if there is one. */
   drop(): void {
-    if (this.#partsBytes > 0) this.#sink.onBlockKept(-this.#partsBytes);
+    if (this.#partsBytes > 0) this.#sink.onHeaderMemoryChange(-this.#partsBytes);
     this.#parts = [];
     this.#partsBytes = 0;
     this.#streamId = 0;
@@ -97,7 +97,7 @@ export class HeaderBlockReader {
 
   #keep(bytes: Buffer, from: number, end: number): void {
     const size = end - from;
-    if (this.#partsBytes + size > this.#bytesMax || !this.#sink.onBlockKept(size)) {
+    if (this.#partsBytes + size > this.#bytesMax || !this.#sink.onHeaderMemoryChange(size)) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "the header block is too large");
     }
     this.#partsBytes += size;

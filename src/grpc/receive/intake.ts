@@ -14,7 +14,7 @@ interface IntakeHost {
   readonly options: { readonly roomBytes?: () => number };
   readonly counters: { readonly heldBytes: number };
   readonly limits: { readonly heldBytesMax: number };
-  /** Makes the engine call `settle` at the end of this turn of the event loop. */
+  /** Makes the engine call `admitWaiting` at the end of this turn of the event loop. */
   wake(): void;
 }
 
@@ -73,13 +73,13 @@ export class Intake {
   }
 
   /** Adds a connection to those that wait for the admission of a message. */
-  enter(connection: Sender): void {
+  addWaiting(connection: Sender): void {
     this.#waiting.add(connection);
     this.#engine.wake();
   }
 
   /** Called when a connection no longer has a message that waits. */
-  leave(connection: Sender): void {
+  removeWaiting(connection: Sender): void {
     this.#waiting.delete(connection);
   }
 
@@ -93,7 +93,7 @@ export class Intake {
    * Goes around the waiting connections and admits one message of each, until a whole round admits none. Called at the end of a
    * turn of the event loop.
    */
-  settle(): void {
+  admitWaiting(): void {
     let hasAdmitted = this.#waiting.size > 0;
     while (hasAdmitted) {
       hasAdmitted = false;

@@ -54,7 +54,7 @@ export interface MessageSink {
    * Reports that the reader is about to hold `bytes` more memory, or has released some if `bytes` is negative. The sink returns
    * false to deny more memory, and then nothing more is read.
    */
-  onHold(bytes: number): boolean;
+  onMessageMemoryChange(bytes: number): boolean;
 }
 
 export class MessageReader {
@@ -107,7 +107,7 @@ export class MessageReader {
   release(sink: MessageSink): void {
     this.#stopped = true;
     if (this.#buffer !== null) {
-      sink.onHold(-this.#buffer.length);
+      sink.onMessageMemoryChange(-this.#buffer.length);
       maybeKeepAsSpare(this.#buffer);
     }
     this.#buffer = null;
@@ -140,7 +140,7 @@ export class MessageReader {
     if (this.#gathered < total || whole === null) return at;
     this.#buffer = null;
     this.#gathered = 0;
-    sink.onHold(-whole.length);
+    sink.onMessageMemoryChange(-whole.length);
     if (!sink.onMessage(whole[0] !== 0, whole.subarray(MESSAGE_PREFIX_BYTES, total)))
       this.#stopped = true;
     maybeKeepAsSpare(whole);
@@ -171,7 +171,7 @@ export class MessageReader {
     if (needed <= oldSize) return true;
     const spare = total > GATHER_BYTES_MIN ? takeSpare(total) : null;
     const size = spare === null ? grownSize(needed, total, oldSize) : spare.length;
-    if (!sink.onHold(size - oldSize)) {
+    if (!sink.onMessageMemoryChange(size - oldSize)) {
       this.#stopped = true;
       return false;
     }

@@ -119,7 +119,7 @@ export function buildHead(
 }
 
 /** Whether a header list is that of a gRPC call. For a list that was cut off at the size limit, and so gets no head. */
-export function isGrpcList(
+export function isGrpcHeaderList(
   names: readonly string[],
   values: readonly string[],
   count: number,

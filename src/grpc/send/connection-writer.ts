@@ -123,12 +123,12 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     socket.on("drain", () => {
       this.#reportSent();
       this.congested = false;
-      this.touch();
+      this.scheduleFlush();
     });
   }
 
   /** Flushes at the end of the turn. Call this after a write into `output`. */
-  touch(): void {
+  scheduleFlush(): void {
     if (this.#isFlushScheduled || this.#closed) return;
     this.#isFlushScheduled = true;
     this.#engine.markDirty(this);
@@ -143,11 +143,11 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   answerPing(bytes: Buffer, from: number): void {
     if (this.#owesPong || WINDOW_PING.compare(bytes, from, from + 8) !== 0) {
       writePing(this.output, AS_PONG, bytes, from);
-      this.touch();
+      this.scheduleFlush();
       return;
     }
     this.#owesPong = true;
-    if (this.#blocked.size > 0) this.touch();
+    if (this.#blocked.size > 0) this.scheduleFlush();
     if (this.#isPongScheduled) return;
     this.#isPongScheduled = true;
     this.#engine.flushLater(this);
@@ -157,7 +157,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   onDelayPassed(): void {
     this.#isPongScheduled = false;
     this.#writePong();
-    if (this.output.size > 0) this.touch();
+    if (this.output.size > 0) this.scheduleFlush();
   }
 
   #writePong(): void {
@@ -165,7 +165,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#owesPong = false;
   }
 
-  /** Called by the engine at the end of a turn in which `touch` was called. */
+  /** Called by the engine at the end of a turn in which `scheduleFlush` was called. */
   flush(): void {
     this.#isFlushScheduled = false;
     if (this.#closed) return;
@@ -189,7 +189,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#endAfterFlush = true;
     // A write after the end would destroy the socket, with all that it has not sent yet.
     this.#owesPong = false;
-    this.touch();
+    this.scheduleFlush();
   }
 
   /** Drops everything. Call this when the socket is closed. */
@@ -208,7 +208,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
       throw new ConnectionError(ErrorCode.flowControlError, "a connection window over 2^31-1");
     }
     this.sendWindow += increment;
-    if (this.#blocked.size > 0) this.touch();
+    if (this.#blocked.size > 0) this.scheduleFlush();
   }
 
   /** Lets the blocked streams write round-robin, `QUANTUM_BYTES` each, until none can or they have sent `PUMP_BYTES`. */
@@ -230,7 +230,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     let hasLargeReplySent = false;
     const toMoveBack: Stream[] = [];
     for (const stream of this.#blocked) {
-      const isLargeReply = stream.isInParts;
+      const isLargeReply = stream.hasPartsToProduce;
       // Only one large reply sends in each round: the first that can, which thereby takes or keeps the lead.
       if (isLargeReply && hasLargeReplySent) continue;
       const windowBefore = this.sendWindow;
@@ -252,7 +252,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   readonly #pumpAgain = (): void => {
     this.#pumpBytesLeft = PUMP_BYTES;
-    if (this.#blocked.size > 0) this.touch();
+    if (this.#blocked.size > 0) this.scheduleFlush();
   };
 
   /** Counts what a large reply has sent, and gives it the lead if it had none. Returns false when that lead is over. */
@@ -269,9 +269,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   onWrote(): void {
-    if (!this.#isFlushScheduled) this.touch();
+    if (!this.#isFlushScheduled) this.scheduleFlush();
     // After the server has sent something, the next PING of the client does not count as abuse.
-    this.#pings.excuse();
+    this.#pings.onHeadersOrDataSent();
     if (this.updateCredit < UPDATE_CREDIT_MAX) this.updateCredit++;
     if (this.output.size > PUSH_BYTES) this.#push();
   }
@@ -290,8 +290,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   /** Called when the stream's own window has grown. */
   onWidened(stream: Stream): void {
-    if (stream.isWaiting) this.#blocked.add(stream);
-    this.touch();
+    if (stream.hasMoreToWrite) this.#blocked.add(stream);
+    this.scheduleFlush();
   }
 
   /**
@@ -300,7 +300,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
    */
   onQueued(bytes: number): void {
     // `flush` closes the connection if far too much is queued. It runs at the end of the turn, outside any call of a service.
-    if (bytes > 0) this.touch();
+    if (bytes > 0) this.scheduleFlush();
     else if (!this.#isTurnEndScheduled && (this.replies.hasDrained || this.messages.hasDrained)) {
       this.#isTurnEndScheduled = true;
       this.#engine.defer(this);
@@ -366,7 +366,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
       this.#isPaused = false;
       this.#turnBytes = 0;
       this.congested = this.#socket.writableLength > SOCKET_QUEUE_BYTES;
-      if (!this.congested) this.touch();
+      if (!this.congested) this.scheduleFlush();
     });
   }
 }

@@ -99,7 +99,7 @@ export class OutputBuffer {
   #writePieces(socket: ServerSocket): void {
     this.#endPiece();
     // Skip the bytes that the kernel takes at once. The count turns negative after them, and later pieces are written whole.
-    let bytesToSkip = socket instanceof PlainSocket ? socket.writeAllNow(this.#pieces) : 0;
+    let bytesToSkip = socket instanceof PlainSocket ? socket.writePiecesNow(this.#pieces) : 0;
     socket.cork();
     for (const piece of this.#pieces) {
       if (bytesToSkip < piece.length)

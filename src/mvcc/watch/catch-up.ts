@@ -165,7 +165,7 @@ export class CatchUp {
       if (discardCount !== this.#discardCount) return;
       const lowestNeeded = this.#deliver(chosen, responses);
       const isSliceUsedUp = lowestNeeded >= slice.next;
-      if (isSliceUsedUp || slice.isHeavy) this.#slice = null;
+      if (isSliceUsedUp || slice.isTooLargeToKeep) this.#slice = null;
     } catch (error) {
       if (!mustGiveUp()) throw error;
     }

@@ -61,7 +61,7 @@ export class Slice {
   }
 
   /** Whether the slice takes too much memory to be kept for the next round. */
-  get isHeavy(): boolean {
+  get isTooLargeToKeep(): boolean {
     return this.#events.reduce((sum, event) => sum + event.previousBytes, 0) > KEPT_BYTES_MAX;
   }
 
@@ -70,7 +70,7 @@ export class Slice {
     const loads: Promise<void>[] = [];
     for (const event of this.#events) {
       const { change } = event;
-      if (change.main < from || event.hasPrevious) continue;
+      if (change.main < from || event.hasLookedUpPrevious) continue;
       const isWanted = this.#watcherSetsOf(group, change).some(({ watchers }) =>
         watchers.some((watcher) => watcher.prevKv && wants(watcher, change)),
       );

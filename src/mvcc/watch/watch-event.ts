@@ -32,7 +32,7 @@ export class WatchEvent {
   }
 
   /** Whether the lookup of the previous record has finished, even if it found none. */
-  get hasPrevious(): boolean {
+  get hasLookedUpPrevious(): boolean {
     return this.#previous !== null;
   }
 

@@ -93,7 +93,7 @@ export class WatchStore {
   /** Holds the pending events. */
   readonly #memory = new EventMemory();
   readonly #crowdWatchers: number;
-  /** Crowds with pending events. Each lists its watchers with pending events in its own `dirty`, not in `#withPending`. */
+  /** Crowds with pending events. Each lists its watchers with pending events in its own `withPending`, not in `#withPending`. */
   readonly #crowds = new Set<WatcherSet>();
   /** A timer will deliver the events of crowds that rest. */
   #hasWakeTimer = false;
@@ -259,7 +259,7 @@ export class WatchStore {
     stream.watchers.set(watcher.id, watcher);
     this.#watcherCount++;
     this.#trackFurthestAhead(watcher);
-    if (watcher.progressNotify) stream.notifiedCount++;
+    if (watcher.progressNotify) stream.progressNotifyCount++;
     if (startRevision === 0 || startRevision > this.#revision) this.#becomeSynced(watcher);
     else this.#catchUp.add(watcher);
   }
@@ -349,7 +349,7 @@ export class WatchStore {
   tick(nowMs: number): void {
     this.#flushAll();
     for (const stream of this.#streams) {
-      if (stream.notifiedCount === 0) continue;
+      if (stream.progressNotifyCount === 0) continue;
       if (stream.nextNotifyMs === Infinity) this.#scheduleNotify(stream, nowMs);
       if (nowMs < stream.nextNotifyMs) continue;
       this.#scheduleNotify(stream, nowMs);
@@ -425,12 +425,12 @@ export class WatchStore {
   }
 
   #listsWithPending(): readonly Watcher[][] {
-    return [this.#withPending, ...Array.from(this.#crowds, (set) => set.dirty ?? [])];
+    return [this.#withPending, ...Array.from(this.#crowds, (set) => set.withPending ?? [])];
   }
 
   #deliverCrowd(set: WatcherSet, now: number): void {
     this.#crowds.delete(set);
-    const withPending = set.dirty ?? [];
+    const withPending = set.withPending ?? [];
     set.restsUntilMs = now + Math.min(withPending.length * REST_MS_PER_RESPONSE, REST_MS_MAX);
     this.#deliverPending(withPending);
   }
@@ -479,7 +479,7 @@ export class WatchStore {
     const { main, tombstone } = event.change;
     const { watchers } = set;
     const isCrowd = watchers.length >= this.#crowdWatchers;
-    const withPending = isCrowd ? (set.dirty ??= []) : this.#withPending;
+    const withPending = isCrowd ? (set.withPending ??= []) : this.#withPending;
     for (const watcher of watchers) {
       if (main < watcher.minRevision || watcher.fallsBehind) continue;
       if (tombstone ? watcher.noDelete : watcher.noPut) continue;
@@ -531,7 +531,7 @@ export class WatchStore {
     if (watcher.synced) this.#synced.remove(watcher);
     else this.#catchUp.remove(watcher);
     this.#watcherCount--;
-    if (watcher.progressNotify) watcher.stream.notifiedCount--;
+    if (watcher.progressNotify) watcher.stream.progressNotifyCount--;
   }
 
   /** Limit for the unsent data of a stream. It is lower if its connection has much unsent data. */

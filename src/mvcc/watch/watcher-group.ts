@@ -15,7 +15,7 @@ export class WatcherSet {
    * The watchers whose events are not delivered yet. Used only if the set has so many watchers that `WatchStore` pauses after
    * each delivery to them, in order to send fewer and larger responses. `WatchStore` calls such a set a crowd.
    */
-  dirty: Watcher[] | null = null;
+  withPending: Watcher[] | null = null;
   /** The monotonic time at which a crowd's pause ends. */
   restsUntilMs = 0;
 

@@ -31,7 +31,7 @@ export type WatchResponseKind =
   | "compacted";
 
 /** The content of a WatchResponse. */
-export interface WatchResponseParts {
+export interface WatchResponseContent {
   readonly kind: WatchResponseKind;
   readonly watchId: WatchId;
   /** The current revision of the store, for the header. */
@@ -48,7 +48,7 @@ export interface WatchResponseParts {
 
 /** Sends the responses of a stream. `deliver` must not call back synchronously. */
 export interface WatchSink {
-  deliver(response: WatchResponseParts): void;
+  deliver(response: WatchResponseContent): void;
   /** Size of the responses that the transport has not sent yet. */
   readonly queuedBytes: number;
   /** Calls back once, in a later turn of the event loop, when `queuedBytes` is less than `belowBytes`. */
@@ -167,7 +167,7 @@ export class WatchStream {
   /** Unsynced watchers that wait until the stream is no longer blocked. */
   readonly parked: Set<Watcher> = new Set();
   /** Number of watchers that have asked for progress notifications. */
-  notifiedCount = 0;
+  progressNotifyCount = 0;
   /** The monotonic time at which the next progress notifications are due; infinite until the first ones are scheduled. */
   nextNotifyMs: number = Infinity;
   /** Where `pickId` continues. */

@@ -7,7 +7,14 @@ import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import { errorText } from "../event-text.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, joined, now, periodOf, runsOf, sum } from "./fault.ts";
+import {
+  type Fault,
+  coveringPeriod,
+  ongoingPeriod,
+  periodOf,
+  splitIntoSeries,
+  sum,
+} from "./fault.ts";
 import { clientText, counted, list } from "./words.ts";
 
 /**
@@ -23,7 +30,7 @@ export function lockFaults(evidence: Evidence): Fault[] {
   if (waitMs < LONG_LOCK_WAIT_MS) return [];
   const fault = { kind: "stuckClient", member: null, severity: "warning" } as const;
   const cause = `A client has been waiting for a lock for ${span(waitMs)}.`;
-  return [{ ...now(evidence, waitMs), ...fault, cause }];
+  return [{ ...ongoingPeriod(evidence, waitMs), ...fault, cause }];
 }
 
 /**
@@ -39,9 +46,9 @@ export function clientFaults(evidence: Evidence): Fault[] {
     JSON.stringify([cause, method, address, user]),
   );
   return [...bySubject].flatMap(([subject, sameFailures]) =>
-    runsOf(sameFailures, KEEPS_FAILING.pauseMsMax).map((series): Fault => {
+    splitIntoSeries(sameFailures, KEEPS_FAILING.pauseMsMax).map((series): Fault => {
       const first = assertDefined(series[0], "a run is not empty");
-      const { fromMs, untilMs, isOngoing } = joined(series);
+      const { fromMs, untilMs, isOngoing } = coveringPeriod(series);
       const count = sum(series, (event) => event.count);
       const isLasting = count >= KEEPS_FAILING.calls && untilMs - fromMs >= KEEPS_FAILING.forMs;
       // A client also cancels a call whose result it no longer needs.

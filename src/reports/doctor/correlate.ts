@@ -18,7 +18,7 @@ import {
   type Fault,
   type FaultKind,
   involves,
-  joined,
+  coveringPeriod,
   overlaps,
   type Period,
   periodOf,
@@ -121,7 +121,7 @@ function attachHarms(incidents: Incident[], evidence: Evidence): void {
   const suspects = incidents
     .filter(mayHarm)
     .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
-  const suspectsNear = indexByTime(suspects, (one) => joined([one, ...one.elections]));
+  const suspectsNear = indexByTime(suspects, (one) => coveringPeriod([one, ...one.elections]));
   const undated = suspects.filter(({ isUndated }) => isUndated === true);
   const leaderAt = leaderLookup(evidence);
   for (const event of evidence.events.filter(isHarm)) {

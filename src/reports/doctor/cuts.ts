@@ -14,13 +14,13 @@
  * three cuts: the link A-B from 0 to 3, the member A from 3 to 6, and the link A-B again from 6 to 9.
  */
 import { assertDefined } from "../../base/assert.ts";
-import { joined, type Period, runsOf } from "./fault.ts";
+import { coveringPeriod, type Period, splitIntoSeries } from "./fault.ts";
 
 /**
  * A member records a long outage as several spells, and begins each one at its next check. So a gap of this length between two
  * spells is no interruption.
  */
-export const EPISODE_GAP_MS = 2_000;
+export const SPELL_GAP_MS = 2_000;
 
 /** A period in which `observer` had trouble with `peer`. */
 export interface Spell extends Period {
@@ -132,7 +132,7 @@ function cutsAt(
 function closeCut({ outages, ...cut }: OpenCut, atMs: number): Cut {
   const spells = outages.flatMap((outage) => outage.spells);
   const [isUndated, isOngoing] = [cut.fromMs === -Infinity, atMs === Infinity];
-  const untilMs = isOngoing ? joined(spells).untilMs : atMs;
+  const untilMs = isOngoing ? coveringPeriod(spells).untilMs : atMs;
   const fromMs = isUndated ? untilMs : cut.fromMs;
   return { ...cut, spells, fromMs, untilMs, isOngoing, isUndated };
 }
@@ -141,7 +141,7 @@ function closeCut({ outages, ...cut }: OpenCut, atMs: number): Cut {
 function outagesOf(all: readonly Spell[]): Outage[] {
   const endsOf = ({ observer, peer }: Spell): string[] => [observer, peer].toSorted();
   return [...Map.groupBy(all, (spell) => endsOf(spell).join()).values()]
-    .flatMap((link) => runsOf(link, EPISODE_GAP_MS))
+    .flatMap((link) => splitIntoSeries(link, SPELL_GAP_MS))
     .map((spells) => {
       const { fromMs, untilMs, isOngoing, isUndated } = datedPeriod(spells);
       return {
@@ -156,6 +156,6 @@ function outagesOf(all: readonly Spell[]): Outage[] {
 
 /** Returns the period that covers all spells. It is undated only if every spell is. */
 export function datedPeriod(spells: readonly Spell[]): DatedPeriod {
-  const { fromMs, untilMs, isOngoing } = joined(spells);
+  const { fromMs, untilMs, isOngoing } = coveringPeriod(spells);
   return { fromMs, untilMs, isOngoing, isUndated: spells.every(({ isUndated }) => isUndated) };
 }

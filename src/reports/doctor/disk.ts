@@ -10,7 +10,7 @@ import { span } from "../../base/time-text.ts";
 import type { Finding } from "../doctor-report.ts";
 import { printable, type Report } from "../report.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
-import { inOrder } from "./judge.ts";
+import { okFinding } from "./judge.ts";
 import { counted } from "./words.ts";
 
 const MIB = 1024 * 1024;
@@ -164,5 +164,5 @@ export function judgeDisk(disk: DiskFigures): Finding[] {
   const fine = [latency, rate, free].filter((text) =>
     findings.every(({ cause }) => cause !== text),
   );
-  return fine.length === 0 ? findings : [...findings, inOrder(fine.join(" "))];
+  return fine.length === 0 ? findings : [...findings, okFinding(fine.join(" "))];
 }

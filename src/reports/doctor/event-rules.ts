@@ -14,8 +14,16 @@ import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import { ADVICE } from "./advice.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, overlaps, joined, type Period, periodOf, runsOf, sum } from "./fault.ts";
-import { indexByTime, type Near } from "./time-index.ts";
+import {
+  type Fault,
+  overlaps,
+  coveringPeriod,
+  type Period,
+  periodOf,
+  splitIntoSeries,
+  sum,
+} from "./fault.ts";
+import { indexByTime, type NearbySearch } from "./time-index.ts";
 import { clientText, counted } from "./words.ts";
 
 /** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
@@ -44,7 +52,7 @@ const LOCKED_OUT = { attempts: 3, withinMs: 300_000 };
 /** A fault as a rule returns it. Its period and member default to those of the event. */
 type RuleFault = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
 /** `near` returns the events at about the time of a period. It may return others too, so callers still compare the times. */
-type IndexedEvidence = Evidence & { readonly near: Near<ShownEvent> };
+type IndexedEvidence = Evidence & { readonly near: NearbySearch<ShownEvent> };
 type Rule = (event: ShownEvent, evidence: IndexedEvidence) => RuleFault | null;
 
 const RULES: ReadonlyMap<string, Rule> = new Map(
@@ -110,8 +118,8 @@ function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
     .filter((other) => other.kind === "peerUnreachable" && other.peer === member)
     .map((other) => periodOf(other, evidence));
   // Several peers report the same outage. Merge their reports, and take the outage that lasted until this start.
-  const outage = runsOf(absences, LONG_WAIT_MS)
-    .map(joined)
+  const outage = splitIntoSeries(absences, LONG_WAIT_MS)
+    .map(coveringPeriod)
     .find((absence) => absence.fromMs < unixMs && absence.untilMs >= unixMs - LONG_WAIT_MS);
   // The member went down at its last sign of life or when its peers lost it, whichever is later. If neither time is known (0),
   // the time of the start stands in.

@@ -66,17 +66,20 @@ const QUIET_MS = 5_000;
 /**
  * Returns the period of a fault that is present now, and began `forMs` ago. Without `forMs`, its start is unknown (`isUndated`).
  */
-export function now({ unixMs }: Evidence, forMs: number | null = null): Period & Partial<Fault> {
+export function ongoingPeriod(
+  { unixMs }: Evidence,
+  forMs: number | null = null,
+): Period & Partial<Fault> {
   const fromMs = unixMs - (forMs ?? 0);
   return { fromMs, untilMs: unixMs, isOngoing: true, isUndated: forMs === null };
 }
 
 /** Returns the period of an active alarm of this type. It is undated if no event says when the alarm was raised. */
-export function sinceRaised(evidence: Evidence, type: string): ReturnType<typeof now> {
+export function periodOfAlarm(evidence: Evidence, type: string): ReturnType<typeof ongoingPeriod> {
   const raised = evidence.events.findLast(
     ({ kind, cause }) => kind === "alarmRaised" && cause === type,
   );
-  return now(evidence, raised === undefined ? null : evidence.unixMs - raised.unixMs);
+  return ongoingPeriod(evidence, raised === undefined ? null : evidence.unixMs - raised.unixMs);
 }
 
 export function periodOf(event: ShownEvent, { unixMs }: Evidence): Period {
@@ -91,7 +94,7 @@ export function overlaps(a: Period, b: Period, slackMs: number): boolean {
 }
 
 /** Returns the shortest period that covers all the periods. There must be at least one. */
-export function joined(periods: readonly Period[]): Period {
+export function coveringPeriod(periods: readonly Period[]): Period {
   return periods.reduce((all, one) => ({
     fromMs: Math.min(all.fromMs, one.fromMs),
     untilMs: Math.max(all.untilMs, one.untilMs),
@@ -100,7 +103,10 @@ export function joined(periods: readonly Period[]): Period {
 }
 
 /** Sorts the items by time, and splits them into series. A new series begins after a pause of more than `gapMs`. */
-export function runsOf<Item extends Period>(items: readonly Item[], gapMs: number): Item[][] {
+export function splitIntoSeries<Item extends Period>(
+  items: readonly Item[],
+  gapMs: number,
+): Item[][] {
   const runs: Item[][] = [];
   let untilMs = Number.NEGATIVE_INFINITY;
   for (const item of items.toSorted((a, b) => a.fromMs - b.fromMs)) {

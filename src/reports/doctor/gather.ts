@@ -12,7 +12,7 @@ import { toClientError } from "../../client/error.ts";
 import type { EventsReport, ShownEvent, ShownVitals } from "../events-report.ts";
 import { readEvents } from "../events.ts";
 import { longestLockWaitMs } from "../locks.ts";
-import { type ReachedMember, type Survey, surveyMembers, whyUntold } from "../members.ts";
+import { type ReachedMember, type Survey, surveyMembers, whyCallFailed } from "../members.ts";
 import { idText, printable, type Report } from "../report.ts";
 import type { WritersReport } from "../writers-report.ts";
 import { readWriters } from "../writers.ts";
@@ -51,7 +51,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
     if (code !== "unavailable" && code !== "deadlineExceeded") throw thrown;
     // A member with too many connections closes new ones at once, which gRPC reports only as a failure to connect.
     const allCloseAtOnce = (await Promise.all(client.endpoints.map(closesAtOnce))).every(Boolean);
-    const why = allCloseAtOnce ? CLOSES_AT_ONCE : whyUntold(thrown);
+    const why = allCloseAtOnce ? CLOSES_AT_ONCE : whyCallFailed(thrown);
     return await gatherWithoutLogin(client, options, why);
   }
   signal?.throwIfAborted();
@@ -204,7 +204,7 @@ function gapsOfShortRecords({ events, vitals }: EventsReport, sinceUnixMs: numbe
 
 /** Returns the metrics of an endpoint, or a text that says why they cannot be read. */
 async function tryScrape(endpoint: string, options: GatherOptions): Promise<Scrape | string> {
-  return await scrape(endpoint, options.tls, options.signal).catch(whyUntold);
+  return await scrape(endpoint, options.tls, options.signal).catch(whyCallFailed);
 }
 
 /** Returns the evidence of a member that has not answered. `silence` says why. */

@@ -4,7 +4,7 @@
  */
 import { size } from "../../base/columns.ts";
 import type { Client } from "../../client/client.ts";
-import { type Survey, whyUntold } from "../members.ts";
+import { type Survey, whyCallFailed } from "../members.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { list } from "./words.ts";
 
@@ -53,7 +53,7 @@ export async function compareHashes(
       try {
         return [{ name, ...(await client.maintenance.hashKv(options)) }];
       } catch (thrown) {
-        whyLeftOut.set(name, `returned no hash: ${whyUntold(thrown)}`);
+        whyLeftOut.set(name, `returned no hash: ${whyCallFailed(thrown)}`);
         return [];
       }
     }),

@@ -6,7 +6,7 @@
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
 import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, type FaultKind, involves, now } from "./fault.ts";
+import { type Fault, type FaultKind, involves, ongoingPeriod } from "./fault.ts";
 
 /** The faults that can explain each impairment. If none of them was found, a fault of the first kind is reported. */
 const EXPLAINING_KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
@@ -50,7 +50,14 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
       all[all.indexOf(explanation)] = { ...explanation, effect: explanation.effect ?? effect };
     else {
       const cause = `${member} is impaired: ${IMPAIRMENTS[impairment]}.`;
-      all.push({ ...now(evidence), kind: kinds[0], member, severity: "warning", cause, effect });
+      all.push({
+        ...ongoingPeriod(evidence),
+        kind: kinds[0],
+        member,
+        severity: "warning",
+        cause,
+        effect,
+      });
     }
   }
   return all;

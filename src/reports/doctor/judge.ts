@@ -20,7 +20,7 @@ import { correlate, type Election, type Incident, isWidespread } from "./correla
 import { coverageOf } from "./coverage.ts";
 import { eventFaults } from "./event-rules.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, type FaultKind, joined, runsOf, sum } from "./fault.ts";
+import { type Fault, type FaultKind, coveringPeriod, splitIntoSeries, sum } from "./fault.ts";
 import { withImpairments } from "./impairment-rules.ts";
 import { linkFaults } from "./link-rules.ts";
 import { spaceFaults } from "./space-rules.ts";
@@ -89,7 +89,9 @@ export function judge(evidence: Evidence): Diagnosis {
     related,
   ]);
   const { summary, notChecked } = coverageOf(evidence, foundKinds);
-  const summaryFinding = inOrder([summary, ...minorFailures.map(({ cause }) => cause)].join("\n"));
+  const summaryFinding = okFinding(
+    [summary, ...minorFailures.map(({ cause }) => cause)].join("\n"),
+  );
   const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
   const all = isAnyAnswering ? [...findings, summaryFinding] : [nobodyAnswers(evidence)];
   return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
@@ -108,7 +110,10 @@ function findingsOf(incidents: readonly Incident[]): { findings: Finding[]; gaps
   const groups = Map.groupBy(incidents, (one) => `${one.kind} ${one.subject ?? subjectOf(one)}`);
   for (const alike of groups.values()) {
     // The series are reversed, so that the newest are kept among equally urgent ones.
-    const merged = runsOf(alike, REPETITION_MS).map(mergeSeries).toReversed().toSorted(byUrgency);
+    const merged = splitIntoSeries(alike, REPETITION_MS)
+      .map(mergeSeries)
+      .toReversed()
+      .toSorted(byUrgency);
     ranked.push(...merged.slice(0, FINDINGS_MAX));
     const [first] = alike;
     if (first !== undefined && merged.length > FINDINGS_MAX)
@@ -144,7 +149,7 @@ function depthOf({ kind, isSymptom = SYMPTOMS.includes(kind) }: Incident): numbe
 }
 
 function endWithElectionsMs(incident: Incident): number {
-  return joined([incident, ...incident.elections]).untilMs;
+  return coveringPeriod([incident, ...incident.elections]).untilMs;
 }
 
 function countHarms({ harms }: Pick<Incident, "harms">, kind: string): number {
@@ -187,15 +192,15 @@ function mergeSeries(series: readonly Incident[]): Ranked {
 function findingOf(series: readonly Incident[], gravest: Incident): Finding {
   const { kind, member } = gravest;
   const dated = series.filter(({ isUndated }) => isUndated !== true);
-  const episodes = dated.length === 0 ? [] : runsOf(dated, SAME_EPISODE_MS);
-  const { fromMs, untilMs, isOngoing } = joined(series);
+  const episodes = dated.length === 0 ? [] : splitIntoSeries(dated, SAME_EPISODE_MS);
+  const { fromMs, untilMs, isOngoing } = coveringPeriod(series);
   const episodesText = `There were ${episodes.length} such episodes in ${span(untilMs - fromMs)}.`;
   const [effect, remedy] = ADVICE[kind];
   return {
     severity: series.some(({ severity }) => severity === "problem") ? "problem" : "warning",
     kind,
     member,
-    unixMs: dated.length === 0 ? null : Math.round(joined(dated).fromMs),
+    unixMs: dated.length === 0 ? null : Math.round(coveringPeriod(dated).fromMs),
     isOngoing,
     // A cause may have several lines, and the sentence goes at the end of the first.
     cause: episodes.length > 1 ? gravest.cause.replace(/$/m, ` ${episodesText}`) : gravest.cause,
@@ -258,7 +263,7 @@ function nobodyAnswers(evidence: Evidence): Finding {
 }
 
 /** Returns the finding with the severity "ok", whose `cause` says what was checked. */
-export function inOrder(cause: string): Finding {
+export function okFinding(cause: string): Finding {
   const undated = { member: null, unixMs: null, isOngoing: true };
   return { severity: "ok", kind: "checked", ...undated, cause, effect: "", remedy: "" };
 }

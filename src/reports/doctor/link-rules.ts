@@ -14,10 +14,17 @@
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import { ADVICE } from "./advice.ts";
-import { type Cut, cutsOf, datedPeriod, EPISODE_GAP_MS, type Spell } from "./cuts.ts";
+import { type Cut, cutsOf, datedPeriod, SPELL_GAP_MS, type Spell } from "./cuts.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
-import { indexByTime, type Near } from "./time-index.ts";
+import {
+  type Fault,
+  ongoingPeriod,
+  overlaps,
+  type Period,
+  periodOf,
+  splitIntoSeries,
+} from "./fault.ts";
+import { indexByTime, type NearbySearch } from "./time-index.ts";
 import { counted, list } from "./words.ts";
 
 /** A shorter cut is only a minor fault. */
@@ -89,7 +96,7 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
   );
   return [
     ...cuts.map((cut) => partition(cut, tlsFailuresNear, evidence)),
-    ...runsOf(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
+    ...splitIntoSeries(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
   ];
 }
 
@@ -143,7 +150,13 @@ function cutSpells(evidence: Evidence): Spell[] {
   const present = evidence.members.flatMap(({ name: observer, readings, vitals }) =>
     (vitals === null ? (readings?.links ?? []) : [])
       .filter(({ isConnected }) => !isConnected)
-      .map(({ peer }) => ({ ...now(evidence), observer, peer, cause: "silent", tripMs: 0 })),
+      .map(({ peer }) => ({
+        ...ongoingPeriod(evidence),
+        observer,
+        peer,
+        cause: "silent",
+        tripMs: 0,
+      })),
   );
   return [...recordedSpells(evidence, "peerUnreachable"), ...present];
 }
@@ -159,7 +172,7 @@ function slowSpells(evidence: Evidence): Spell[] {
         return isConnected && (roundTripMs ?? 0) >= slowMs;
       })
       .map(({ peer, roundTripMs }) => {
-        return { ...now(evidence), observer, peer, cause: "", tripMs: roundTripMs ?? 0 };
+        return { ...ongoingPeriod(evidence), observer, peer, cause: "", tripMs: roundTripMs ?? 0 };
       }),
   );
   const episodes = recordedSpells(evidence, "slowPeer").filter(
@@ -182,7 +195,11 @@ function slowSpells(evidence: Evidence): Spell[] {
 /**
  * Returns the fault for a cut. It is a problem only while the cut lasts and some members have no path to each other (`isSplit`).
  */
-function partition(cut: Cut, tlsFailures: Near<ShownEvent & Period>, evidence: Evidence): Fault {
+function partition(
+  cut: Cut,
+  tlsFailures: NearbySearch<ShownEvent & Period>,
+  evidence: Evidence,
+): Fault {
   const { member, spells, isSplit, ...period } = cut;
   const lastedMs = period.untilMs - period.fromMs;
   const lasted = period.isUndated ? "" : ` for ${span(lastedMs)}`;
@@ -235,7 +252,7 @@ function linkRecords(cut: Cut): CutRecord[] {
     return { text: `${observer} to ${peer}: ${what}${reason ? `: ${reason}` : ""}`, remedy };
   };
   return [...Map.groupBy(cut.spells, (spell) => recordOf(spell).text).values()]
-    .flatMap((alike) => runsOf(alike, EPISODE_GAP_MS))
+    .flatMap((alike) => splitIntoSeries(alike, SPELL_GAP_MS))
     .flatMap((run) => {
       const { isUndated, ...period } = datedPeriod(run);
       if (run[0] === undefined || !overlaps(period, cut, 0)) return [];

@@ -7,7 +7,7 @@ import { Follow } from "../../api/gen/methods.ts";
 import { size } from "../../base/columns.ts";
 import type { Client } from "../../client/client.ts";
 import type { Diagnosis, FindingKind } from "../doctor-report.ts";
-import { whyUntold } from "../members.ts";
+import { whyCallFailed } from "../members.ts";
 import { printable } from "../report.ts";
 import { readUsage } from "../usage.ts";
 import { readWatchers } from "../watchers.ts";
@@ -70,7 +70,7 @@ export async function withParticulars(diagnosis: Diagnosis, sources: Sources): P
       return await read(sources, AbortSignal.any(signal ? [timeout, signal] : [timeout]));
     } catch (thrown) {
       signal?.throwIfAborted();
-      const why = timeout.aborted ? "it takes too long" : whyUntold(thrown);
+      const why = timeout.aborted ? "it takes too long" : whyCallFailed(thrown);
       gaps.push(`Could not find out ${what}: ${why}.`);
       return [];
     }

@@ -1,13 +1,13 @@
 /**
  * The rules with which `quorate ctl doctor` finds faults of the quota, of the size limits of prefixes, and of unused space. Each
- * fault has a period: `now(evidence)` is that of a fault with an unknown start, and `sinceRaised` is that of an alarm.
+ * fault has a period: `ongoingPeriod(evidence)` is that of a fault with an unknown start, and `periodOfAlarm` is that of an alarm.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import { countedTowardQuota } from "../quota.ts";
 import { NEAR_FULL_MS } from "../usage-report.ts";
 import type { Evidence, LimitUse, MemberEvidence } from "./evidence.ts";
-import { type Fault, now, sinceRaised } from "./fault.ts";
+import { type Fault, ongoingPeriod, periodOfAlarm } from "./fault.ts";
 
 /** A member is near its quota from this share on. */
 const QUOTA_SHARE = 0.8;
@@ -71,13 +71,15 @@ function quotaFaults(evidence: Evidence): Fault[] {
     const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
     const remedy =
       "Stop the client that fills it, and delete what is not needed. Then compact, defragment, and disarm the alarm. Or raise --quota-backend-bytes (docs/disk-space.md).";
-    return [{ ...sinceRaised(evidence, "nospace"), ...fault, severity: "problem", effect, remedy }];
+    return [
+      { ...periodOfAlarm(evidence, "nospace"), ...fault, severity: "problem", effect, remedy },
+    ];
   }
-  if (!isFullSoon) return [{ ...now(evidence), ...fault, severity: "warning" }];
+  if (!isFullSoon) return [{ ...ongoingPeriod(evidence), ...fault, severity: "warning" }];
   const severity = fullInMs <= FULL_PROBLEM_MS ? "problem" : "warning";
   const remedy =
     "Stop the client that writes so much, or limit its prefix with --prefix-limits. If its writes are wanted, compact more often, or raise --quota-backend-bytes (docs/disk-space.md).";
-  return [{ ...now(evidence), ...fault, severity, remedy }];
+  return [{ ...ongoingPeriod(evidence), ...fault, severity, remedy }];
 }
 
 export function isNearLimit({ usedBytes, limitBytes }: LimitUse): boolean {
@@ -90,7 +92,7 @@ function prefixLimitFaults(evidence: Evidence): Fault[] {
   const isReached = nearLimit.some(({ usedBytes, limitBytes }) => usedBytes >= limitBytes);
   const cause = `A prefix ${isReached ? "has reached" : "is near"} its size limit.`;
   const severity = isReached ? "problem" : "warning";
-  return [{ ...now(evidence), kind: "prefixLimit", member: null, severity, cause }];
+  return [{ ...ongoingPeriod(evidence), kind: "prefixLimit", member: null, severity, cause }];
 }
 
 /**
@@ -103,6 +105,8 @@ function fragmentationFaults(evidence: Evidence): Fault[] {
     const { storeBytes, usedBytes } = status;
     if (usedBytes <= FRAGMENTED_BYTES_MIN || usedBytes >= storeBytes / 2) return [];
     const cause = `The files of ${name} take ${size(storeBytes)}, of which only ${size(usedBytes)} is in use.`;
-    return [{ ...now(evidence), kind: "fragmented", member: name, severity: "warning", cause }];
+    return [
+      { ...ongoingPeriod(evidence), kind: "fragmented", member: name, severity: "warning", cause },
+    ];
   });
 }

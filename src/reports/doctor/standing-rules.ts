@@ -3,7 +3,7 @@
  * backlogs (work that piles up), stuck clients, invalid TLS files, and damage.
  */
 import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
-import { isOfCluster, standingText } from "../event-text.ts";
+import { isOfCluster, lastingStateText } from "../event-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, periodOf } from "./fault.ts";
@@ -136,5 +136,5 @@ function verdictOf(event: ShownEvent): Verdict | undefined {
 
 function memberAndCauseOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {
   const member = isOfCluster(event) ? null : event.member;
-  return { member, cause: `${standingText(member ?? "This cluster", event, isOngoing)}.` };
+  return { member, cause: `${lastingStateText(member ?? "This cluster", event, isOngoing)}.` };
 }

@@ -16,7 +16,7 @@ import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import type { Evidence, Link, MemberEvidence } from "./evidence.ts";
-import { type Fault, now, quorumOf, sinceRaised } from "./fault.ts";
+import { type Fault, ongoingPeriod, quorumOf, periodOfAlarm } from "./fault.ts";
 import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
@@ -82,10 +82,20 @@ function silentMemberFaults(member: MemberEvidence, evidence: Evidence): Fault[]
   if (linksFromPeers.some(({ isConnected }) => isConnected)) {
     if (silence === CLOSES_AT_ONCE) {
       const cause = `${name} runs, but closes new connections of clients at once. It probably has too many.`;
-      return [{ ...now(evidence), kind: "connections", member: name, severity: "problem", cause }];
+      return [
+        {
+          ...ongoingPeriod(evidence),
+          kind: "connections",
+          member: name,
+          severity: "problem",
+          cause,
+        },
+      ];
     }
     const cause = `${name} does not answer this command, although its peers are connected to it: ${silence}.`;
-    return [{ ...now(evidence), kind: "unreachable", member: name, severity: "warning", cause }];
+    return [
+      { ...ongoingPeriod(evidence), kind: "unreachable", member: name, severity: "warning", cause },
+    ];
   }
   return downMemberFaults(member, silence, linksFromPeers, evidence);
 }
@@ -103,7 +113,7 @@ function downMemberFaults(
     ({ kind, peer, isOngoing }) => kind === "peerUnreachable" && peer === name && isOngoing,
   );
   const forHowLong = forMs === null ? "" : ` for ${span(forMs)}`;
-  const fault = { ...now(evidence, forMs), kind: "down", member: name } as const;
+  const fault = { ...ongoingPeriod(evidence, forMs), kind: "down", member: name } as const;
   const impact = isLearner
     ? ({ severity: "warning", effect: "It is a learner, so the quorum does not need it." } as const)
     : ({ severity: "problem" } as const);
@@ -159,7 +169,7 @@ function advertisedUrlFaults(
   const remedy = "Correct its --advertise-client-urls, unless its clients run elsewhere.";
   return [
     {
-      ...now(evidence),
+      ...ongoingPeriod(evidence),
       kind: "unreachable",
       member: name,
       severity: "warning",
@@ -177,7 +187,9 @@ function foreignClusterFaults(evidence: Evidence): Fault[] {
   const remedy =
     "Give clients the endpoints of only one cluster. If a member was split off or left behind, stop it, save its data directory, and add it again (docs/recovery.md).";
   const advice = { cause, effect: TWO_CLUSTERS_EFFECT, remedy };
-  return [{ ...now(evidence), kind: "differs", member: null, severity: "problem", ...advice }];
+  return [
+    { ...ongoingPeriod(evidence), kind: "differs", member: null, severity: "problem", ...advice },
+  ];
 }
 
 function quorumFaults(evidence: Evidence): Fault[] {
@@ -189,7 +201,7 @@ function quorumFaults(evidence: Evidence): Fault[] {
   const leaderlessMs = answering.flatMap(({ vitals }) => vitals?.leaderlessMs ?? []);
   const forMs = leaderlessMs.length === 0 ? null : Math.max(...leaderlessMs);
   const forHowLong = forMs === null ? "" : ` for ${span(forMs)}`;
-  const fault = { ...now(evidence, forMs), kind: "noQuorum", member: null } as const;
+  const fault = { ...ongoingPeriod(evidence, forMs), kind: "noQuorum", member: null } as const;
   if (voters.length - missing.length >= needed) {
     const cause = `The cluster has had no leader${forHowLong}, although enough voters are running.`;
     const remedy = "Repair what keeps them from voting, such as their network, and delete no data.";
@@ -203,7 +215,7 @@ function quorumFaults(evidence: Evidence): Fault[] {
 
 function diskFaults({ name, vitals, readings }: MemberEvidence, evidence: Evidence): Fault[] {
   const faults: Fault[] = [];
-  const present = { ...now(evidence), member: name };
+  const present = { ...ongoingPeriod(evidence), member: name };
   if (readings?.isDiskFull === true) {
     const cause = `The disk of ${name} is full.`;
     faults.push({ ...present, kind: "diskFull", severity: "problem", cause });
@@ -212,7 +224,12 @@ function diskFaults({ name, vitals, readings }: MemberEvidence, evidence: Eviden
   if (hangingMs >= HANGING_WRITE_MS) {
     const cause = `A write to the disk of ${name} has hung for ${span(hangingMs)}.`;
     // The highest weight makes the finding describe this write, rather than any other slow write.
-    const fault = { ...now(evidence, hangingMs), member: name, weight: Number.MAX_VALUE, cause };
+    const fault = {
+      ...ongoingPeriod(evidence, hangingMs),
+      member: name,
+      weight: Number.MAX_VALUE,
+      cause,
+    };
     faults.push({ ...fault, kind: "slowDisk", severity: "problem" });
   }
   const percentile99Ms = readings?.totals?.walWriteMs ?? 0;
@@ -244,14 +261,20 @@ function certificateFaults({ name, readings }: MemberEvidence, evidence: Evidenc
   });
   const severity = leftMs < CERTIFICATE_PROBLEM_MS ? "problem" : "warning";
   return [
-    { ...now(evidence), kind: "certificate", member: name, severity, cause: sentences.join(" ") },
+    {
+      ...ongoingPeriod(evidence),
+      kind: "certificate",
+      member: name,
+      severity,
+      cause: sentences.join(" "),
+    },
   ];
 }
 
 function stuckFaults({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
   if (vitals === null || vitals.stuck === "") return [];
   const cause = `${name} is stuck: ${vitals.stuck}.`;
-  return [{ ...now(evidence), kind: "stuck", member: name, severity: "problem", cause }];
+  return [{ ...ongoingPeriod(evidence), kind: "stuck", member: name, severity: "problem", cause }];
 }
 
 function lagFaults(
@@ -274,14 +297,20 @@ function lagFaults(
   const cause = isFar
     ? `${name} is ${entries} entries behind the others.`
     : `${name} ${MEMBER_STATES.behind.means}.`;
-  return [{ ...now(evidence), kind: "behind", member: name, severity: "warning", cause }];
+  return [{ ...ongoingPeriod(evidence), kind: "behind", member: name, severity: "warning", cause }];
 }
 
 /** Reports a member that runs but serves no data, because its disk has lost data or has another history than the majority. */
 function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   if (status?.sidelined === undefined) return [];
   const effect = "It serves no data, and the cluster tolerates one failure less.";
-  const fault = { ...now(evidence), member: name, severity: "problem", effect, weight: 2 } as const;
+  const fault = {
+    ...ongoingPeriod(evidence),
+    member: name,
+    severity: "problem",
+    effect,
+    weight: 2,
+  } as const;
   if (status.sidelined === "suspended") {
     const cause = `The vote of ${name} is suspended, because its disk is empty or an older copy.`;
     const remedy =
@@ -314,7 +343,9 @@ function crowdingFaults({ name, vitals }: MemberEvidence, evidence: Evidence): F
   if (topClient !== null && topClient.count >= vitals.traffic.connections / 2)
     sentences.push(`${clientText(topClient)} has ${counted(topClient.count, "connection")}.`);
   const cause = sentences.join(" ");
-  return [{ ...now(evidence), kind: "connections", member: name, severity: "warning", cause }];
+  return [
+    { ...ongoingPeriod(evidence), kind: "connections", member: name, severity: "warning", cause },
+  ];
 }
 
 function leakedWatcherFaults({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
@@ -325,14 +356,14 @@ function leakedWatcherFaults({ name, vitals }: MemberEvidence, evidence: Evidenc
   const remedy =
     "Restart that client, and have it cancel the watches that it no longer needs. `quorate ctl watchers` lists them.";
   const fault = { kind: "heavyCaller", member: name, severity: "warning" } as const;
-  return [{ ...now(evidence), ...fault, cause, effect, remedy }];
+  return [{ ...ongoingPeriod(evidence), ...fault, cause, effect, remedy }];
 }
 
 /** Reports the alarm CORRUPT, which means either that the members' data differs or that the cluster is frozen. */
 function alarmFaults(evidence: Evidence): Fault[] {
   return evidence.alarms.flatMap(({ type, member }): Fault[] => {
     if (type === "nospace") return [];
-    const fault = { ...sinceRaised(evidence, "corrupt"), member, severity: "problem" } as const;
+    const fault = { ...periodOfAlarm(evidence, "corrupt"), member, severity: "problem" } as const;
     if (type === "freeze") {
       const cause = "The cluster is frozen: another cluster has taken over, or is about to.";
       return [{ ...fault, kind: "frozen", cause }];
@@ -349,7 +380,7 @@ function hashFaults(evidence: Evidence): Fault[] {
   const { revision, members = [] } = evidence.hashes ?? {};
   const groups = [...Map.groupBy(members, ({ hash }) => hash).values()];
   if (groups.length <= 1) return [];
-  const fault = { ...now(evidence), kind: "differs", severity: "problem" } as const;
+  const fault = { ...ongoingPeriod(evidence), kind: "differs", severity: "problem" } as const;
   const majority = groups.find(({ length }) => length >= quorumOf(evidence).needed);
   if (majority === undefined) {
     const cause = `The data of ${list(members.map(({ name }) => name))} differs at revision ${revision}, and no majority agrees.`;
@@ -401,7 +432,13 @@ function clockFaults(evidence: Evidence): Fault[] {
       const offMs = aheadMs - reference.aheadMs;
       const how = `${span(Math.abs(offMs))} ${offMs > 0 ? "ahead of" : "behind"}`;
       const cause = `The clock of ${name ?? "the machine that runs this command"} is ${how} the others.`;
-      const fault = { ...now(evidence), kind: "clock", member: name, cause, weight: 1 } as const;
+      const fault = {
+        ...ongoingPeriod(evidence),
+        kind: "clock",
+        member: name,
+        cause,
+        weight: 1,
+      } as const;
       const callerEffect =
         name === null ? { effect: "The times shown here are off by as much." } : {};
       return { ...fault, ...callerEffect, severity: "warning" };
@@ -420,5 +457,7 @@ function leaderChangeFaults(evidence: Evidence): Fault[] {
   const [most] = frequent.toSorted((a, b) => b.changes - a.changes);
   if (most === undefined) return [];
   const cause = `The leader has changed ${most.changes} times in the ${span(most.upMs)} since ${most.name} started.`;
-  return [{ ...now(evidence), kind: "election", member: null, severity: "warning", cause }];
+  return [
+    { ...ongoingPeriod(evidence), kind: "election", member: null, severity: "warning", cause },
+  ];
 }

@@ -8,7 +8,7 @@ import type { Period } from "./fault.ts";
  * Searches the index. Returns the items whose periods come within `NEAR_MS` of `period`, in their original order. The result may
  * have other items too, so the caller must still compare the times.
  */
-export type Near<Item> = (period: Period) => readonly Item[];
+export type NearbySearch<Item> = (period: Period) => readonly Item[];
 
 /** More than any rule allows between a cause and its effect. */
 const NEAR_MS = 30_000;
@@ -21,7 +21,7 @@ const SLOTS_MAX = 30;
 export function indexByTime<Item>(
   items: readonly Item[],
   periodOfItem: (item: Item) => Period,
-): Near<Item> {
+): NearbySearch<Item> {
   // Items are stored as their positions in `items`, so that a search can restore their order.
   const positionsBySlot = new Map<number, number[]>();
   const longItemPositions: number[] = [];

@@ -1,6 +1,6 @@
 /** What members make of disks that are copies. */
-import { findOriginal } from "../../../node/boot/copied-disk.ts";
-import { forgotten } from "../../../node/admission/forgotten.ts";
+import { findOriginalNamespace } from "../../../node/boot/copied-disk.ts";
+import { forgottenDataError } from "../../../node/admission/forgotten.ts";
 import { type BootFile, OTHER_HISTORY } from "../../../src/api/boot.ts";
 import { type Disk, idOf } from "./consensus.ts";
 import type { Process, World } from "./world.ts";
@@ -21,14 +21,14 @@ export function copyOf(world: World, process: Process): string | null {
   if (!world.noticesCopies) return null;
   const hosts = `10.0.0.1 ${new URL(process.url).hostname}`;
   const advertised = process.spoken.advertisedUrl;
-  return findOriginal({ advertised, peers: peersOf(world, process), hosts });
+  return findOriginalNamespace({ advertised, peers: peersOf(world, process), hosts });
 }
 
 /** The last log line of a refused member of an earlier release; null if it starts. A ticket is used before that check. */
 export function refusalOf(disk: Disk | undefined, file: () => BootFile): string | null {
   if (disk?.isNewerCopy === true) return `quorate: ${OTHER_HISTORY}`;
   if (disk?.isOlderCopy !== true) return null;
-  if (file().ticket?.mode !== "forceNew") return `quorate: ${forgotten(1n).message}`;
+  if (file().ticket?.mode !== "forceNew") return `quorate: ${forgottenDataError(1n).message}`;
   disk.isOlderCopy = false;
   return null;
 }

@@ -90,7 +90,7 @@ export interface Choice<Value extends string> {
 }
 
 /** Returns the value that the URL selects, or the initial one if the parameter is missing or has an unknown value. */
-export function chosen<Value extends string>(
+export function chosenValue<Value extends string>(
   { parameter, labels, initial }: Choice<Value>,
   query: Readonly<Record<string, string>>,
 ): Value {

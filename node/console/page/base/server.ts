@@ -28,7 +28,7 @@ export class ServerError extends Error {
   }
 
   /** Whether the error is temporary, so that the same request may soon succeed. */
-  get isPassing(): boolean {
+  get isTemporary(): boolean {
     return this.status === 0 || this.status >= 500;
   }
 }
@@ -98,7 +98,7 @@ export function useAnswer<Name extends keyof Routes>(
     } catch (thrown) {
       const error = toServerError(thrown);
       if (!signal.aborted) setState((old) => ({ ...(old.id === id ? old : unanswered), error }));
-      if (error.isPassing) waitMs = RETRY_MS;
+      if (error.isTemporary) waitMs = RETRY_MS;
     }
     const pauseMs = Math.min(
       POLL_PAUSE_MS_MAX,

@@ -61,7 +61,7 @@ export function Failed({ error }: { readonly error: ServerError }): VNode {
         icon={isDenied ? "leases" : "problem"}
         title={isDenied ? "Permission denied" : "Could not load this"}
       >
-        {sentence(error.message)} {error.isPassing ? "Retrying…" : ""}
+        {sentence(error.message)} {error.isTemporary ? "Retrying…" : ""}
       </Empty>
     </div>
   );

@@ -11,7 +11,7 @@ import {
   Badge,
   Card,
   Choices,
-  chosen,
+  chosenValue,
   fillTone,
   Meter,
   PageHead,
@@ -42,7 +42,7 @@ export function ClusterPage({
   pulse,
 }: Pick<Route, "query"> & { readonly pulse: Pulse }): VNode {
   const { data } = pulse.overview;
-  const period = chosen(PERIOD, query);
+  const period = chosenValue(PERIOD, query);
   return (
     <>
       <PageHead

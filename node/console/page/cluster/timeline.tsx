@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { count, moment } from "../base/format.ts";
 import { Icon } from "../base/icon.tsx";
-import { Badge, Card, type Choice, Choices, chosen, Time } from "../base/parts.tsx";
+import { Badge, Card, type Choice, Choices, chosenValue, Time } from "../base/parts.tsx";
 import type { Route } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
 import { Empty, Loaded } from "../base/states.tsx";
@@ -30,7 +30,7 @@ interface TimelineProps extends Pick<Route, "query"> {
 
 export function Timeline({ backMs, version, query, members }: TimelineProps): VNode {
   const report = useAnswer("events", {}, { everyMs: EVENTS_POLL_MS, backMs, version });
-  const filter = chosen(FILTER, query);
+  const filter = chosenValue(FILTER, query);
   return (
     <Card title="Events" tools={<Choices choice={FILTER} value={filter} />}>
       <Loaded from={report}>

@@ -13,7 +13,7 @@ import {
   Card,
   type Choice,
   Choices,
-  chosen,
+  chosenValue,
   PageHead,
   PERIOD,
   PERIOD_MS,
@@ -51,7 +51,7 @@ const REASONS: Readonly<Record<EndReason, string>> = {
 type ViewProps = Pick<Route, "query">;
 
 export function LeasesPage({ query }: ViewProps): VNode {
-  const view = chosen(VIEW, query);
+  const view = chosenValue(VIEW, query);
   const ChosenView = { leases: Leases, ended: EndedLeases, locks: Locks, watchers: Watchers }[view];
   return (
     <>
@@ -130,7 +130,7 @@ function reasonCell({ reason, isClusterFault }: EndedLease): VNode {
 }
 
 function EndedLeases({ query }: ViewProps): VNode {
-  const period = chosen(PERIOD, query);
+  const period = chosenValue(PERIOD, query);
   const report = useAnswer("endedLeases", {}, { everyMs: EVERY_MS, backMs: PERIOD_MS[period] });
   return (
     <Card title="Ended leases" tools={<Choices choice={PERIOD} value={period} />}>

@@ -19,7 +19,7 @@ import {
   Card,
   type Choice,
   Choices,
-  chosen,
+  chosenValue,
   fillTone,
   Meter,
   PageHead,
@@ -59,7 +59,7 @@ type Row = UsageRow & Pick<Tile, "color" | "href">;
 
 export function UsagePage({ query }: Pick<Route, "query">): VNode {
   const { prefix = "" } = query;
-  const [by, growth] = [chosen(GROUP_BY, query), chosen(GROWTH_PERIOD, query)];
+  const [by, growth] = [chosenValue(GROUP_BY, query), chosenValue(GROWTH_PERIOD, query)];
 
   const grouping = by === "auto" ? undefined : by;
   const writers = useAnswer("writers", { prefix }, { everyMs: WRITERS_EVERY_MS, isCheap: true });

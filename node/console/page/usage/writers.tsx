@@ -4,7 +4,7 @@ import { span } from "../../../../src/base/time-text.ts";
 import { NEAR_FULL_MS } from "../../../../src/reports/usage-report.ts";
 import {
   busiestWriters,
-  placeOf,
+  prefixTextOf,
   rejectedText,
   type Writer,
   type WritersReport,
@@ -61,10 +61,10 @@ const COLUMNS: readonly Column<Writer>[] = [
     // resets the page's "Group by" choice (`by`).
     cell: (writer) =>
       writer.prefix.text === "" ? (
-        placeOf(writer)
+        prefixTextOf(writer)
       ) : (
         <a class="key" href={linkWith({ prefix: writer.prefix.text, by: undefined })}>
-          {placeOf(writer)}
+          {prefixTextOf(writer)}
         </a>
       ),
   },

@@ -1,7 +1,7 @@
 /** When a member finds that its pod or its volume was copied from another namespace. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Surroundings, findOriginal } from "../../../../node/boot/copied-disk.ts";
+import { type Surroundings, findOriginalNamespace } from "../../../../node/boot/copied-disk.ts";
 
 function url(pod: string, namespace: string, service = "kv-peers"): string {
   return `https://${pod}.${service}.${namespace}.svc.cluster.local:2380`;
@@ -33,6 +33,6 @@ const ROWS: readonly (readonly [string, Partial<Surroundings>, string | null])[]
 describe("the original", () => {
   for (const [what, changes, expected] of ROWS)
     it(`of ${what} is ${expected ?? "none"}`, () => {
-      assert.equal(findOriginal({ ...AT_HOME, ...changes }), expected);
+      assert.equal(findOriginalNamespace({ ...AT_HOME, ...changes }), expected);
     });
 });

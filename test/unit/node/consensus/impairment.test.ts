@@ -98,12 +98,12 @@ it("a judge is at ease only without evidence, and with delays that no peer could
     for (const cause of Object.keys(none)) {
       for (const ms of [100, 101, 250, 251]) {
         const own = { ...none, [cause]: ms };
-        assert.equal(judge.isAtEase(own), judge.causeOf(own, [none, none], 2) === null);
+        assert.equal(judge.canSkipComparison(own), judge.causeOf(own, [none, none], 2) === null);
       }
     }
     judge.observe("network", 100);
-    assert.equal(judge.isAtEase(none), false);
+    assert.equal(judge.canSkipComparison(none), false);
     judge.observe(null, 100);
-    assert.equal(judge.isAtEase(none), true);
+    assert.equal(judge.canSkipComparison(none), true);
   }
 });

@@ -24,7 +24,7 @@ import { DataDir, NO_FENCE } from "../../../../node/storage/data-dir.ts";
 import {
   canRebuild,
   describeFinding,
-  findingOf,
+  findDamageIn,
   restartToRebuild,
 } from "../../../../node/integrity/damage.ts";
 import { Integrity } from "../../../../node/integrity/integrity.ts";
@@ -148,10 +148,10 @@ describe("damaged data", () => {
   it("is recognized by the error's code, and reported with a remedy", () => {
     using place = scratch();
     const error = new QuorateError("logCorruption", "log file x offset 4096: bad batch");
-    assert.deepEqual(findingOf(error), { reason: error.message, log: true, avoid: [] });
-    assert.equal(findingOf(new QuorateError("corruption", "bad"))?.log, false);
-    assert.equal(findingOf(new QuorateError("storage", "disk")), null);
-    assert.equal(findingOf(new Error("corruption")), null);
+    assert.deepEqual(findDamageIn(error), { reason: error.message, log: true, avoid: [] });
+    assert.equal(findDamageIn(new QuorateError("corruption", "bad"))?.log, false);
+    assert.equal(findDamageIn(new QuorateError("storage", "disk")), null);
+    assert.equal(findDamageIn(new Error("corruption")), null);
     const alone = config({ "data-dir": place.dir.root, "corruption-repair": "true" });
     const finding = { reason: "bad", log: false, avoid: [] };
     assert.match(describeFinding(alone, finding), /^bad: there is no peer .* restore a snapshot$/);
@@ -210,7 +210,7 @@ describe("a damaged member whose disk is full", () => {
     using place = scratch();
     const { promise, resolve } = Promise.withResolvers<unknown>();
     new Integrity(member(place.dir) as never, false, resolve).onDivergent("other hash", [one]);
-    assert.equal(findingOf(await promise)?.reason, "other hash");
+    assert.equal(findDamageIn(await promise)?.reason, "other hash");
   });
 });
 

@@ -26,9 +26,9 @@ it("a removed member keeps running, and voting, until a quorum of the others has
   });
   assert.deepEqual(machine.membership().voters, [id(2), id(3), id(4)]);
   removal.onMembers();
-  removal.onRefused(id(2));
-  removal.onRefused(id(2));
+  removal.onRemovalReported(id(2));
+  removal.onRemovalReported(id(2));
   assert.deepEqual([removal.isRemoved, hasEnded], [true, false]);
-  removal.onRefused(id(3));
+  removal.onRemovalReported(id(3));
   assert.equal(hasEnded, true);
 });

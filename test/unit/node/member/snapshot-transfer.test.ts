@@ -23,7 +23,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     stats: new MemberStats(),
     machine: { buffer: { sealedView: async () => sealed } },
     peers: { dialForSnapshot: () => ({ makeBidiStreamRequest: () => silent, close: () => {} }) },
-    storeFormat: { isSettled: false },
+    storeFormat: { hasChosenFormat2: false },
     links: { activeSinceMs: () => 0 },
     loop: { onSnapshotEnded: () => {} },
     raftStatus: () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 }),

@@ -32,7 +32,7 @@ describe("ended leases", () => {
     const { ended, events, lines } = open(folder.path);
     ended.record(endOf(1, "leaderLost"));
     for (let number = 2; number <= 100_001; number++) ended.record(endOf(number, "neverRenewed"));
-    const kept = [...ended.since(0)].map(({ end }) => end);
+    const kept = [...ended.endsSince(0)].map(({ end }) => end);
     assert.deepEqual(
       [kept.length, kept[0]?.reason, kept[0]?.lease.keys.length],
       [501, "leaderLost", 1],

@@ -19,7 +19,7 @@ function revokeTwice() {
   holders.onRevokeRequested(7n, new ClientConnection(1n, "10.0.0.1:1", ""), "alice");
   holders.onRevokeRequested(7n, new ClientConnection(1n, "10.0.0.2:2", ""), "bob");
   holders.onRevoking(7n, { user: "alice", authRevision: 1, own: false }, {} as RequestId);
-  return [...holders.ended.since(0)][0]?.end ?? assert.fail();
+  return [...holders.ended.endsSince(0)][0]?.end ?? assert.fail();
 }
 
 it("does not take another user's address for that of the revoker", () => {

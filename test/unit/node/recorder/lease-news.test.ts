@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 import {
   ClientConnection,
   holderOf,
-  keptHolderOf,
+  ensureOwnHolder,
 } from "../../../../node/recorder/lease-holder.ts";
 import { LeaseNewsExchange } from "../../../../node/recorder/lease-news.ts";
 import { LeaseOutages } from "../../../../node/recorder/lease-outages.ts";
@@ -26,7 +26,7 @@ function open(count: number, isRenewed: boolean) {
   const connection = new ClientConnection(SELF, "10.0.0.1:1", "");
   for (let id = 1n; id <= count; id++) {
     const lease = { id, ttl: 60, keyCount: 0, keys: () => [], holder: null };
-    if (isRenewed) keptHolderOf(lease, connection, "").renew(connection, "", 60_000, 0);
+    if (isRenewed) ensureOwnHolder(lease, connection, "").renew(connection, "", 60_000, 0);
     leases.set(id, lease);
   }
   const state = { leader: PEER, isConnected: true };

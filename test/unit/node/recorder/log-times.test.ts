@@ -43,7 +43,7 @@ describe("the times of the log", () => {
     }
     const times = await LogTimes.open(file.path, silentLogger, ROOMY);
     assert.deepEqual(
-      [1, 2, 3].map((index) => times.from(index)?.isLate),
+      [1, 2, 3].map((index) => times.firstMarkFrom(index)?.isLate),
       [true, false, true],
     );
     assert.equal(times.hadReaders, false);
@@ -54,7 +54,7 @@ describe("the times of the log", () => {
     const times = await LogTimes.open(file.path, silentLogger, ROOMY);
     for (const index of [10, 20]) await note(times, index);
     const around = (revision: number, now = mark(25)): unknown => {
-      const { previous, next } = times.around(revision, now);
+      const { previous, next } = times.marksAround(revision, now);
       return [previous?.index, next.index, next.isLate];
     };
     assert.deepEqual(around(20), [undefined, 10, true]);
@@ -68,13 +68,13 @@ describe("the times of the log", () => {
   it("are found by entry, before and after a restart", async () => {
     using file = scratch();
     const first = await LogTimes.open(file.path, silentLogger, ROOMY);
-    assert.deepEqual([first.last, first.from(0)], [null, null]);
+    assert.deepEqual([first.last, first.firstMarkFrom(0)], [null, null]);
     for (const index of [10, 20, 30]) assert.equal(await note(first, index), true);
     assert.equal(await note(first, 30), false, "nothing was applied since");
     for (const times of [first, await LogTimes.open(file.path, silentLogger, ROOMY)]) {
       assert.deepEqual(times.last, mark(30));
       assert.deepEqual(
-        [0, 10, 11, 30, 31].map((index) => times.from(index)?.index ?? null),
+        [0, 10, 11, 30, 31].map((index) => times.firstMarkFrom(index)?.index ?? null),
         [10, 10, 20, 30, null],
       );
       assert.equal(times.hadReaders, false);
@@ -100,7 +100,11 @@ describe("the times of the log", () => {
       assert.equal(warnings.length, 1, what);
       await note(times, 40);
       const again = await LogTimes.open(file.path, logger, ROOMY);
-      assert.deepEqual([again.from(last)?.index, again.from(last + 1)?.index], [last, 40], what);
+      assert.deepEqual(
+        [again.firstMarkFrom(last)?.index, again.firstMarkFrom(last + 1)?.index],
+        [last, 40],
+        what,
+      );
       assert.equal(warnings.length, 1, what);
     }
   });
@@ -118,16 +122,16 @@ describe("the times of the log", () => {
         return true;
       },
     });
-    await times.maybeThin(storeWith(-1));
-    assert.equal(times.from(5)?.index, 5, "nothing is compacted");
+    await times.maybeDropOldMarks(storeWith(-1));
+    assert.equal(times.firstMarkFrom(5)?.index, 5, "nothing is compacted");
     for (let index = 100_001; index <= 104_000; index++) times.note(mark(index), 0);
     await times.close();
-    await times.maybeThin(storeWith(200_000, 999, 1_002, 5_000));
+    await times.maybeDropOldMarks(storeWith(200_000, 999, 1_002, 5_000));
     await note(times, 104_001);
     assert.equal(readFileSync(file.path).length, (5 + 1 + 86_400 + 1) * MARK_BYTES);
     for (const each of [times, await LogTimes.open(file.path, silentLogger, ROOMY)]) {
       const around = (revision: number): unknown => {
-        const { previous, next } = each.around(revision, mark(104_001));
+        const { previous, next } = each.marksAround(revision, mark(104_001));
         return [previous?.index, next.index, next.isLate];
       };
       assert.deepEqual(around(999), [499, 500, false]);
@@ -147,7 +151,7 @@ describe("the times of the log", () => {
     assert.equal((await LogTimes.open(file.path, silentLogger, ROOMY)).hadReaders, true);
     await note(times, 20);
     for (const each of [times, await LogTimes.open(file.path, silentLogger, ROOMY)]) {
-      assert.deepEqual([each.from(0)?.index, each.last?.index], [20, 20]);
+      assert.deepEqual([each.firstMarkFrom(0)?.index, each.last?.index], [20, 20]);
       assert.equal(each.hadReaders, false);
     }
   });
@@ -163,7 +167,7 @@ describe("the times of the log", () => {
     assert.equal(readFileSync(file.path, "latin1"), "damaged");
     freeBytes = 2 * MARK_BYTES;
     await note(times, 2);
-    assert.equal((await LogTimes.open(file.path, silentLogger, ROOMY)).from(1)?.index, 1);
+    assert.equal((await LogTimes.open(file.path, silentLogger, ROOMY)).firstMarkFrom(1)?.index, 1);
   });
 
   it("stay in memory while the file cannot be written, and are all saved later", async () => {
@@ -175,9 +179,9 @@ describe("the times of the log", () => {
     await note(times, 1);
     await note(times, 2);
     assert.equal(warnings.length, 1, "one warning for all failures");
-    assert.equal(times.from(1)?.index, 1);
+    assert.equal(times.firstMarkFrom(1)?.index, 1);
     mkdirSync(file.path);
     await note(times, 3);
-    assert.equal((await LogTimes.open(path, logger, ROOMY)).from(1)?.index, 1);
+    assert.equal((await LogTimes.open(path, logger, ROOMY)).firstMarkFrom(1)?.index, 1);
   });
 });

@@ -43,7 +43,7 @@ function forecasts(
     const keys = created / KEY_BYTES;
     const counts = { keys, createdKeys: keys, createdBytes: created };
     forecast.add({ atMs: second * 1000, usedBytes, compactRevision, ...counts });
-    const found = forecast.of(2_000 * MB - usedBytes);
+    const found = forecast.forecastFor(2_000 * MB - usedBytes);
     return found && Math.round(found.fullInMs / 1000);
   });
 }

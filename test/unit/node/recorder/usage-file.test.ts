@@ -26,20 +26,20 @@ describe("the file of earlier counts", () => {
     assert.equal(file.last?.unixMs, now);
     const times = new Set<number>();
     for (let agoMs = HOUR_MS; agoMs <= 30 * DAY_MS; agoMs *= 1.02) {
-      const { unixMs = 0, total } = file.earlier(now - agoMs, now) ?? {};
+      const { unixMs = 0, total } = file.nearestSample(now - agoMs, now) ?? {};
       assert.ok(Math.abs(now - agoMs - unixMs) <= agoMs / 4, `${agoMs} ms ago`);
       assert.equal(total?.liveBytes, unixMs + 1);
       times.add(unixMs);
     }
     assert.ok(times.size <= 45, `${times.size} samples`);
-    assert.ok((file.earlier(0, now)?.unixMs ?? 0) > now - 46 * DAY_MS);
+    assert.ok((file.nearestSample(0, now)?.unixMs ?? 0) > now - 46 * DAY_MS);
   });
 
   it("forgets samples from the future a day after the clock was set back", async () => {
     const file = await UsageFile.open(join(folder, "clock"), 1n);
     for (const unixMs of [DAY_MS, 9 * DAY_MS, 2 * DAY_MS]) assert.ok(file.add(countAt(unixMs)));
     for (let hours = 1; hours <= 24; hours++) file.add(countAt(2 * DAY_MS + hours * HOUR_MS));
-    assert.equal(file.earlier(9 * DAY_MS, 10 * DAY_MS)?.unixMs, 3 * DAY_MS);
+    assert.equal(file.nearestSample(9 * DAY_MS, 10 * DAY_MS)?.unixMs, 3 * DAY_MS);
   });
 
   it("keeps its samples while the clock is wrong for a while", async () => {
@@ -48,13 +48,13 @@ describe("the file of earlier counts", () => {
       const file = await UsageFile.open(join(folder, "wrong"), 1n);
       for (let hours = 30 * 24; hours > 0; hours--) file.add(countAt(now - hours * HOUR_MS));
       const found = (): unknown[] =>
-        [1, 12, 25].map((ago) => file.earlier(now - ago * DAY_MS, now)?.unixMs);
+        [1, 12, 25].map((ago) => file.nearestSample(now - ago * DAY_MS, now)?.unixMs);
       const before = found();
       const wrong = now + days * DAY_MS;
       for (let minutes = 0; minutes < 120; minutes++) file.add(countAt(wrong + minutes * 60_000));
       file.add(countAt(now));
       assert.deepEqual(found(), before, `${days} days`);
-      assert.ok((file.earlier(0, now)?.unixMs ?? 0) > now - 46 * DAY_MS);
+      assert.ok((file.nearestSample(0, now)?.unixMs ?? 0) > now - 46 * DAY_MS);
     }
   });
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Writers } from "../../../../node/recorder/writers.ts";
-import { busiestWriters, placeOf } from "../../../../src/reports/writers-report.ts";
+import { busiestWriters, prefixTextOf } from "../../../../src/reports/writers-report.ts";
 import { mergeWriters } from "../../../../src/reports/writers.ts";
 import { callFrom, PUT_REPLY, putOf } from "../../../support/writes.ts";
 
@@ -26,7 +26,7 @@ class Counted {
     const counts = this.writers.counts().map((one) => ({ ...one, member: "m0", windowMs: 1_000 }));
     return busiestWriters(mergeWriters(counts)).map((row) => [
       row.client.replace(" (grpc-go/1.71.0)", ""),
-      placeOf(row),
+      prefixTextOf(row),
       row.writesPerSecond,
     ]);
   }

@@ -14,7 +14,7 @@ import { ENUM_NAMES, ENUMS, MESSAGES } from "../../../../src/api/gen/registry.ts
 import type { AnyMessage } from "../../../../src/api/method.ts";
 import { Status, type Method } from "../../../../src/grpc/service.ts";
 import { LocalCalls } from "../../../../node/rpc/local-call.ts";
-import { ALPHA, Reflection } from "../../../../node/rpc/reflection.ts";
+import { REFLECTION_V1ALPHA, Reflection } from "../../../../node/rpc/reflection.ts";
 
 const V1 = ServerReflection.serverReflectionInfo;
 
@@ -58,7 +58,7 @@ function ask(
     ]),
   );
   const reflection = new Reflection(router);
-  for (const each of [V1.path, ALPHA.path]) {
+  for (const each of [V1.path, REFLECTION_V1ALPHA.path]) {
     router.set(each, { kind: "bidiStream", open: (call) => reflection.open(call) });
   }
   const local = new LocalCalls({
@@ -104,7 +104,7 @@ function everything(): Map<string, Described> {
 
 describe("reflection", () => {
   it("lists all services, and itself under both names", () => {
-    for (const path of [V1.path, ALPHA.path]) {
+    for (const path of [V1.path, REFLECTION_V1ALPHA.path]) {
       const [answer] = ask(path, { kind: "listServices", value: "*" });
       assert.ok(answer?.messageResponse?.kind === "listServicesResponse");
       assert.deepEqual(
@@ -213,7 +213,7 @@ describe("reflection", () => {
   });
 
   it("sends a file followed by its dependencies", () => {
-    const [answer] = ask(ALPHA.path, {
+    const [answer] = ask(REFLECTION_V1ALPHA.path, {
       kind: "fileByFilename",
       value: "v3electionpb.proto",
     });

@@ -230,10 +230,10 @@ describe("statistics", () => {
   it("of applies count each entry with the mean of its group", () => {
     const applies = new ApplyStats();
     for (const ok of [true, true, true, false]) applies.onApplied("put", ok);
-    applies.onClock(0.004);
-    applies.onClock(9);
+    applies.endGroup(0.004);
+    applies.endGroup(9);
     applies.onApplied("deleteRange", true);
-    applies.onClock(0.5);
+    applies.endGroup(0.5);
     const seen = Array.from(applies.outcomes(), ({ op, succeeded, seconds }) => {
       return [op, succeeded, seconds.count, seconds.sum];
     });

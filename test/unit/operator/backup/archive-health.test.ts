@@ -34,11 +34,11 @@ function facts(report: Partial<ArchiveReport>, more: Partial<ArchiveFacts> = {})
     now: NOW,
     spec: archive,
     obstacle: null,
-    rest: null,
+    stopReason: null,
     report: known({ ...REPORT, ...report }),
     proofFailure: null,
-    since: NOW - 30 * DAY,
-    before: undefined,
+    deployedUnixMs: NOW - 30 * DAY,
+    previousStatus: undefined,
     ...more,
   };
 }
@@ -89,11 +89,21 @@ describe("the condition ArchiveReady", () => {
     [
       "gives a new archive two periods for its first proof",
       { provedAt: null },
-      { since: NOW - DAY },
+      { deployedUnixMs: NOW - DAY },
       "True UpToDate",
     ],
-    ["is Unknown while the cluster hibernates", {}, { rest: "Hibernating" }, "Unknown Hibernating"],
-    ["is Unknown while it follows another one", {}, { rest: "Following" }, "Unknown Following"],
+    [
+      "is Unknown while the cluster hibernates",
+      {},
+      { stopReason: "Hibernating" },
+      "Unknown Hibernating",
+    ],
+    [
+      "is Unknown while it follows another one",
+      {},
+      { stopReason: "Following" },
+      "Unknown Following",
+    ],
   ];
   for (const [claim, report, more, expected] of cases)
     it(claim, () => assert.equal(judged(report, more), expected));
@@ -101,9 +111,9 @@ describe("the condition ArchiveReady", () => {
   it("survives a restart of the pod, but not its absence", () => {
     const silent = unknown<ArchiveReport>("the pod has not started yet");
     const before = (ms: number): ArchiveStatus => ({ restorableTo: ago(ms), provedAt: ago(DAY) });
-    assert.equal(judged({}, { report: silent, before: before(MINUTE) }), "True UpToDate");
+    assert.equal(judged({}, { report: silent, previousStatus: before(MINUTE) }), "True UpToDate");
     const { condition, status } = archiveState(
-      facts({}, { report: silent, before: before(5 * MINUTE) }),
+      facts({}, { report: silent, previousStatus: before(5 * MINUTE) }),
     );
     assert.equal(condition.reason, "Behind");
     assert.match(condition.message, /the pod has not started yet$/);
@@ -121,9 +131,9 @@ describe("the archive in the status", () => {
   };
 
   it("stays as it is for a minute if only time passes", () => {
-    assert.equal(archiveState(facts({}, { before })).status, before);
+    assert.equal(archiveState(facts({}, { previousStatus: before })).status, before);
     const older = { ...before, restorableTo: ago(90_000) };
-    assert.equal(archiveState(facts({}, { before: older })).status.revision, 88);
+    assert.equal(archiveState(facts({}, { previousStatus: older })).status.revision, 88);
   });
 
   it("changes at once with what can be restored, a proof, and a fault", () => {
@@ -133,6 +143,6 @@ describe("the archive in the status", () => {
       { problem: { reason: "StoreDenied", message: "denied" } },
       { gaps: [{ from: ago(30 * MINUTE), to: ago(20 * MINUTE) }] },
     ])
-      assert.notEqual(archiveState(facts(change, { before })).status, before);
+      assert.notEqual(archiveState(facts(change, { previousStatus: before })).status, before);
   });
 });

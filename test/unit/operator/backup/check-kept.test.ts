@@ -7,7 +7,7 @@ import { type TestContext, describe, it } from "node:test";
 import type { QuorateBackup, QuorateBackupSpec } from "../../../../operator/api/gen/types.ts";
 import { backupHealth } from "../../../../operator/backup/health.ts";
 import { CLAIM_ROOT } from "../../../../operator/backup/jobs/storage.ts";
-import { BACKUP_UID } from "../../../../operator/backup/names.ts";
+import { BACKUP_UID_ANNOTATION } from "../../../../operator/backup/names.ts";
 import {
   PERSISTENT_VOLUME_CLAIM,
   QUORATE_BACKUP,
@@ -148,7 +148,7 @@ describe("a schedule's check of its backups", () => {
   it("reports a VolumeSnapshot that has disappeared, without a Job", async (context) => {
     const shelf = await Shelf.open(context);
     for (const name of ["lost", "there"]) await shelf.add(name, { volumeSnapshot: {} });
-    const annotations = { [BACKUP_UID]: (await shelf.backup("there")).metadata.uid };
+    const annotations = { [BACKUP_UID_ANNOTATION]: (await shelf.backup("there")).metadata.uid };
     await shelf.make(VOLUME_SNAPSHOT, "there", { metadata: { ...at("there"), annotations } });
     assert.equal(await shelf.isDue(), false);
     assert.match(await shelf.health(), /^False Missing: .* no longer exist: lost\./);

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { EVENT_REASONS } from "../../../../operator/api/event-reasons.ts";
 import { KEY_DOCS } from "../../../../operator/api/labels.ts";
 import * as reasons from "../../../../operator/api/reasons.ts";
-import { REFERENCE, renderReference } from "../../../../operator/deploy/reference.ts";
+import { REFERENCE_PATH, renderReference } from "../../../../operator/deploy/reference.ts";
 import { ROOT, readTree } from "../../conventions/scan.ts";
 
 const CODE = readTree(["operator"], /\.ts$/)
@@ -21,9 +21,9 @@ const TABLES = [
 ];
 const DOCUMENTED = TABLES.flatMap((each) => Object.keys(each));
 
-describe(REFERENCE, () => {
+describe(REFERENCE_PATH, () => {
   it("is up to date; if not, run `npm run generate`", () => {
-    assert.equal(readFileSync(join(ROOT, REFERENCE), "utf8"), renderReference());
+    assert.equal(readFileSync(join(ROOT, REFERENCE_PATH), "utf8"), renderReference());
   });
 
   it("has no reason that the code does not use", () => {

@@ -112,7 +112,7 @@ describe("MessageReader", () => {
           const sink = {
             onMessage: (_compressed: boolean, body: Buffer) => seen.push(Uint8Array.from(body)) > 0,
             onOversize: () => assert.fail("no message is too large"),
-            onHold: (more: number) => {
+            onMessageMemoryChange: (more: number) => {
               held += more;
               return true;
             },

@@ -51,7 +51,7 @@ describe("Lessor against a map", () => {
           else if (action.kind === "checkpoint") {
             for (const due of lessor.dueCheckpoints(now)) lessor.checkpoint(due, now);
           } else if (action.kind === "scan") {
-            for (const of of lessor.expired(now)) {
+            for (const of of lessor.takeDueRevokes(now)) {
               assert.ok((model.until.get(of) ?? Infinity) <= now, `lease ${of} ended early`);
               drop(of);
             }

@@ -56,7 +56,7 @@ describe("a store of many keys with value files", () => {
     const fixture = await Fixture.open({ ...files, cacheBytesMax: 16 * 1024 });
     const model = new Model();
     await fill(fixture, model);
-    assert.ok(files.above.values.isUsed);
+    assert.ok(files.above.values.mayHaveFiles);
     await fc.assert(
       fc.asyncProperty(query, async (asked) => {
         assert.deepEqual(showOutcome(await fixture.store.range(asked)), model.range(asked));

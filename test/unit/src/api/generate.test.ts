@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { generate } from "../../../../src/api/generate/generate.ts";
-import { camel, camelUpper } from "../../../../src/api/generate/model.ts";
+import { camel, camelFromUpperCase } from "../../../../src/api/generate/model.ts";
 import { parseProto } from "../../../../src/api/generate/parse.ts";
 import { buildSchema } from "../../../../src/api/generate/schema.ts";
 
@@ -29,7 +29,7 @@ describe("generate", () => {
       "memberId",
       "dbSizeInUse",
     ]);
-    assert.equal(camelUpper("NOT_EQUAL"), "notEqual");
+    assert.equal(camelFromUpperCase("NOT_EQUAL"), "notEqual");
   });
 });
 

@@ -19,9 +19,9 @@ describe("the lag of an archive", () => {
   it("is the age of the last moment of which everything is stored", () => {
     const { clock, seen, state } = stateAt();
     clock.ms = 1000;
-    state.onSeen(seen(10));
+    state.onPingAnswer(seen(10));
     clock.ms = 2000;
-    state.onSeen(seen(20));
+    state.onPingAnswer(seen(20));
     clock.ms = 5000;
     assert.equal(state.lagSeconds, 5, "nothing is stored since the start");
     state.onStored(15, null);
@@ -41,10 +41,10 @@ describe("the lag of an archive", () => {
     const { clock, seen, state } = stateAt();
     state.onStored(5, { revision: 3, unixMs: NOON });
     clock.ms = 4000;
-    state.onSeen(seen(5));
+    state.onPingAnswer(seen(5));
     assert.equal(state.idleUnixMs, NOON + 4000);
     clock.ms = 6000;
-    state.onSeen(seen(6));
+    state.onPingAnswer(seen(6));
     assert.equal(state.idleUnixMs, null);
   });
 });

@@ -12,7 +12,7 @@ import {
   type Manifest,
   decodeManifest,
   encodeManifest,
-  folderOf,
+  backupFolder,
 } from "../../../../src/backup/layout.ts";
 import {
   TransferError,
@@ -323,7 +323,7 @@ describe("a manifest", () => {
   });
 
   it("is in a folder with the backup's name and uid, whatever slashes the path has", () => {
-    assert.equal(folderOf("a//b/", "kv", "u"), "a/b/kv-u");
-    assert.equal(folderOf(null, "kv", "u"), "kv-u");
+    assert.equal(backupFolder("a//b/", "kv", "u"), "a/b/kv-u");
+    assert.equal(backupFolder(null, "kv", "u"), "kv-u");
   });
 });

@@ -195,10 +195,10 @@ describe("Lessor, on the leader,", () => {
   it("expires a lease one TTL after the last renewal, not earlier", () => {
     const { lessor } = leader();
     lessor.grant(1n, 10, 0);
-    assert.deepEqual(lessor.expired(9_999), []);
+    assert.deepEqual(lessor.takeDueRevokes(9_999), []);
     assert.deepEqual(lessor.renew(1n, 9_999), { kind: "renewed", ttl: 10 });
-    assert.deepEqual(lessor.expired(19_998), []);
-    assert.deepEqual(lessor.expired(19_999), [1n]);
+    assert.deepEqual(lessor.takeDueRevokes(19_998), []);
+    assert.deepEqual(lessor.takeDueRevokes(19_999), [1n]);
   });
 
   it("returns the time to live in whole seconds, rounded down, and never negative for an existing lease", () => {
@@ -226,7 +226,7 @@ describe("Lessor, on the leader,", () => {
     assert.deepEqual(lessor.renew(1n, 0), { kind: "notFound" });
     lessor.grant(1n, 10, 0);
     assert.deepEqual(lessor.renew(1n, 10_000), { kind: "expiring" }, "before the scan saw it");
-    assert.deepEqual(lessor.expired(10_000), [1n]);
+    assert.deepEqual(lessor.takeDueRevokes(10_000), [1n]);
     assert.deepEqual(
       lessor.renew(1n, 10_001),
       { kind: "expiring" },
@@ -242,13 +242,13 @@ describe("Lessor, on the leader,", () => {
     lessor.grant(2n, 1_000, 0);
     lessor.demote();
     assert.deepEqual(lessor.renew(1n, 1), { kind: "notPrimary" });
-    assert.deepEqual(lessor.expired(100_000), []);
+    assert.deepEqual(lessor.takeDueRevokes(100_000), []);
     assert.deepEqual(lessor.dueCheckpoints(10 * CHECKPOINT_INTERVAL_MS), []);
     lessor.checkpoint({ id: 2n, remainingTtl: 500 }, 0);
     assert.deepEqual(lessor.dueCheckpoints(10 * CHECKPOINT_INTERVAL_MS), []);
     lessor.promote(200_000, ELECTION_MS);
-    assert.deepEqual(lessor.expired(210_999), [], "a new term starts with the full time");
-    assert.deepEqual(lessor.expired(211_000), [1n]);
+    assert.deepEqual(lessor.takeDueRevokes(210_999), [], "a new term starts with the full time");
+    assert.deepEqual(lessor.takeDueRevokes(211_000), [1n]);
   });
 
   it("keeps at least the time left over five changes of leader", () => {
@@ -278,7 +278,7 @@ describe("Lessor, on the leader,", () => {
     const { lessor } = setup();
     lessor.grant(1n, 200, 0);
     let now = 0;
-    for (; lessor.expired(now).length === 0; now += 1_000) {
+    for (; lessor.takeDueRevokes(now).length === 0; now += 1_000) {
       assert.ok(now < 600_000, "the lease has not ended");
       if (now % 60_000 === 0) lessor.promote(now, ELECTION_MS);
       for (const due of lessor.dueCheckpoints(now)) lessor.checkpoint(due, now);
@@ -343,14 +343,18 @@ describe("Lessor, on the leader,", () => {
   it("has at most 16 revokes in flight, and repeats each after three seconds", () => {
     const { lessor } = leader();
     for (let id = 1n; id <= 40n; id++) lessor.grant(id, 10, 0);
-    const first = lessor.expired(10_000);
+    const first = lessor.takeDueRevokes(10_000);
     assert.equal(first.length, 16);
-    assert.deepEqual(lessor.expired(10_001), []);
+    assert.deepEqual(lessor.takeDueRevokes(10_001), []);
     for (const id of first.slice(0, 4)) lessor.revoke(id);
-    assert.equal(lessor.expired(10_002).length, 4);
-    assert.deepEqual(lessor.expired(13_000), first.slice(4), "lost ones again, though others wait");
+    assert.equal(lessor.takeDueRevokes(10_002).length, 4);
+    assert.deepEqual(
+      lessor.takeDueRevokes(13_000),
+      first.slice(4),
+      "lost ones again, though others wait",
+    );
     lessor.revokeFailed(first[4] ?? 0n);
-    assert.equal(lessor.expired(13_001).length, 1, "one that failed makes room at once");
+    assert.equal(lessor.takeDueRevokes(13_001).length, 1, "one that failed makes room at once");
   });
 
   it("revokes no more than 500 leases in half a second", () => {
@@ -358,7 +362,7 @@ describe("Lessor, on the leader,", () => {
     for (let id = 1n; id <= 900n; id++) lessor.grant(id, 10, 0);
     let revoked = 0;
     const drain = (now: number): void => {
-      for (let ids = lessor.expired(now); ids.length > 0; ids = lessor.expired(now)) {
+      for (let ids = lessor.takeDueRevokes(now); ids.length > 0; ids = lessor.takeDueRevokes(now)) {
         for (const id of ids) lessor.revoke(id);
         revoked += ids.length;
       }

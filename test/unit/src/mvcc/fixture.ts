@@ -150,7 +150,7 @@ export function query(key: string, end: string | null, set: Partial<RangeQuery> 
 /** The rows of a long range as in an encoded RangeResponse. */
 export async function takeAll(rows: RowFields): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  while (!rows.isTaken) {
+  while (!rows.areAllTaken) {
     const part = await rows.take();
     parts.push(Buffer.from(part));
     giveBuffer(part);

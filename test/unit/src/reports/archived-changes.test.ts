@@ -23,7 +23,7 @@ async function combine(lastRevision: number, ...changes: readonly Change[]): Pro
     sinceUnixMs: 0,
     changeAt: async () => null,
     async *stretches() {
-      yield { snapshotRevision: 1, lastRevision, endUnixMs: 1, isFirst: true, read };
+      yield { snapshotRevision: 1, lastRevision, endUnixMs: 1, lacksPrecedingLog: true, read };
     },
   };
   const all = await withArchived(stored, archive, { key, before: Infinity, count: 10 });

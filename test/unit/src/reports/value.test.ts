@@ -7,7 +7,7 @@ import { parse, stringify } from "yaml";
 import { crc32c } from "../../../../src/base/checksum.ts";
 import { isMarkedForDeletion } from "../../../../src/reports/kubernetes/deletion-mark.ts";
 import type { ShownValue } from "../../../../src/reports/shown-value.ts";
-import { TEXT_BYTES_MAX, applicable, showValue } from "../../../../src/reports/value.ts";
+import { TEXT_BYTES_MAX, applicableForm, showValue } from "../../../../src/reports/value.ts";
 import "../../../support/seed.ts";
 
 const KEY = Buffer.from("/some/key");
@@ -82,7 +82,7 @@ describe("an object that kube-apiserver has compressed", () => {
       deflated(large),
     ]) {
       assert.match((await show(value)).text, /^kube-apiserver has compressed the value, but/);
-      assert.equal((await applicable(KEY, value, { showsSecrets: true })).kind, "unavailable");
+      assert.equal((await applicableForm(KEY, value, { showsSecrets: true })).kind, "unavailable");
     }
   });
 });
@@ -138,7 +138,7 @@ describe("showValue", () => {
     const { format, text } = await show(value, true);
     assert.equal(format, "encrypted");
     assert.match(text, /provider kms v2, "vault"/);
-    assert.deepEqual(await applicable(KEY, value), { kind: "unavailable", reason: text });
+    assert.deepEqual(await applicableForm(KEY, value), { kind: "unavailable", reason: text });
   });
 
   it("hides a Secret in each encoding, at any key, also if it is damaged", async () => {
@@ -150,7 +150,7 @@ describe("showValue", () => {
       const { text, isHidden } = await show(value);
       assert.ok(isHidden, text);
       assert.doesNotMatch(text, /swordfish|c3dvcmRmaXNo|73 77/);
-      assert.equal((await applicable(KEY, value)).kind, "unavailable");
+      assert.equal((await applicableForm(KEY, value)).kind, "unavailable");
       assert.equal((await show(value, true)).isHidden, false);
     }
     assert.match((await show(SECRET_PROTOBUF)).text, /^ {2}pass: \(hidden\)$/m);
@@ -162,10 +162,13 @@ describe("showValue", () => {
     const { text, gaps } = await show(newer);
     assert.match(gaps.join(), /^Field 99 of metadata is left out/);
     assert.ok(text.startsWith(`# ${gaps.join()}\napiVersion: v1\n`));
-    assert.partialDeepStrictEqual(await applicable(KEY, newer), { kind: "manifest", notes: gaps });
+    assert.partialDeepStrictEqual(await applicableForm(KEY, newer), {
+      kind: "manifest",
+      notes: gaps,
+    });
     const route = stored("route.openshift.io/v1", "Route", NAMED, field(2, "spec"));
     assert.match((await show(route)).text, /^# Only the metadata[^]*name: web$/);
-    assert.equal((await applicable(KEY, route)).kind, "unavailable");
+    assert.equal((await applicableForm(KEY, route)).kind, "unavailable");
   });
 
   it("takes __proto__ for a key like any other", async () => {
@@ -198,16 +201,16 @@ describe("showValue", () => {
   });
 });
 
-describe("applicable", () => {
+describe("applicableForm", () => {
   it("leaves other values to put", async () => {
     for (const value of ["", "text", '{"apiVersion":1}', "\0"])
-      assert.deepEqual(await applicable(KEY, Buffer.from(value)), { kind: "raw" });
+      assert.deepEqual(await applicableForm(KEY, Buffer.from(value)), { kind: "raw" });
   });
 
   it("keeps large integers, and leaves out what belongs to the old object", async () => {
     const metadata = '{"name":"c","uid":"1","ownerReferences":[{}],"finalizers":["orphan"]}';
     const value = `{"apiVersion":"a.b/v1","kind":"C","metadata":${metadata},"id":9007199254740993,"status":{}}`;
-    assert.deepEqual(await applicable(KEY, Buffer.from(value)), {
+    assert.deepEqual(await applicableForm(KEY, Buffer.from(value)), {
       kind: "manifest",
       text: "apiVersion: a.b/v1\nkind: C\nmetadata:\n  name: c\nid: 9007199254740993\n",
       notes: [

@@ -7,7 +7,7 @@ const EIO = -5;
 export class LogThread {
   readonly isReady = true;
 
-  use(): void {}
+  useBatchBuffer(): void {}
 
   /** The data are in flight until the write is done, so a power failure may tear them. */
   async write(fd: number, offset: number, bytes: Uint8Array): Promise<ThreadWrite> {

@@ -5,7 +5,7 @@ import { BucketStore } from "../../../../../src/backup/bucket-store.ts";
 import type { S3Settings } from "../../../../../src/backup/s3.ts";
 import type {
   Download,
-  Marks,
+  WriterLabels,
   Page,
   PageQuery,
   Part,
@@ -73,7 +73,7 @@ class Driver implements StoreDriver {
     return { body, version: writeId, contentLength: bytes.length, contentRange: undefined };
   }
 
-  upload(key: string, marks: Marks): Upload {
+  upload(key: string, marks: WriterLabels): Upload {
     const parts: Buffer[] = [];
     const keep = ({ index, bytes }: Part): void => void (parts[index] = Buffer.from(bytes));
     return {

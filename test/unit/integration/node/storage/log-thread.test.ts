@@ -32,7 +32,7 @@ describe("the log's thread", () => {
       assert.equal((await thread.write(fd, 4_096, new Uint8Array(100).fill(2))).errno, 0);
       const grown = new SharedArrayBuffer(12_288);
       new Uint8Array(grown).fill(3);
-      thread.use(grown);
+      thread.useBatchBuffer(grown);
       assert.equal((await thread.write(fd, 5_000, new Uint8Array(grown, 0, 6_000))).errno, 0);
       const expected = Buffer.alloc(16_384);
       expected.fill(1, 0, 4_096).fill(2, 4_096, 4_196).fill(3, 5_000, 11_000);

@@ -12,7 +12,7 @@ import type {
   QuorateBackupScheduleSpec,
 } from "../../../../../operator/api/gen/types.ts";
 import { isTrue } from "../../../../support/conditions.ts";
-import { BACKUP_UID } from "../../../../../operator/backup/names.ts";
+import { BACKUP_UID_ANNOTATION } from "../../../../../operator/backup/names.ts";
 import { reconcileSchedule } from "../../../../../operator/backup/reconcile-schedule.ts";
 import { Prng } from "../../../../../src/base/prng.ts";
 import {
@@ -66,7 +66,7 @@ async function end(sandbox: BackupSandbox, ending: Ending): Promise<void> {
     };
     sandbox.api.setStatus(QUORATE_BACKUP, at(metadata.name), reported);
     if (spec.destination.volumeSnapshot === undefined) continue;
-    const annotations = { [BACKUP_UID]: metadata.uid };
+    const annotations = { [BACKUP_UID_ANNOTATION]: metadata.uid };
     await sandbox.make(VOLUME_SNAPSHOT, metadata.name, {
       metadata: { ...at(metadata.name), annotations },
     });

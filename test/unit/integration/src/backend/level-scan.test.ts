@@ -7,7 +7,7 @@ import { after, describe, it } from "node:test";
 import type { BackendOperation } from "../../../../../src/backend/backend.ts";
 import type { Bucket } from "../../../../../src/backend/buckets.ts";
 import { LevelBackend } from "../../../../../src/backend/level.ts";
-import { readRuns } from "../../../../../src/backend/level/manifest.ts";
+import { readSortedRuns } from "../../../../../src/backend/level/manifest.ts";
 import { scanTables } from "../../../../../src/backend/level/scan.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import { Prng } from "../../../../../src/base/prng.ts";
@@ -69,7 +69,7 @@ describe("scanTables", () => {
     for (const seed of [1, 2, 3]) {
       const directory = fresh();
       await manyRuns(directory, seed);
-      assert.ok((await readRuns(directory)).length > 2, "there is something to merge");
+      assert.ok((await readSortedRuns(directory)).length > 2, "there is something to merge");
       const fromTables = await scanned(directory);
       const backend = await LevelBackend.open(directory);
       const rows = await scan(backend, { from: "\x02", end: NEXT }, 1_000);
@@ -141,6 +141,6 @@ describe("scanTables", () => {
     const bytes = readFileSync(path);
     bytes[20] = (bytes[20] ?? 0) ^ 1;
     writeFileSync(path, bytes);
-    await assert.rejects(readRuns(directory), { code: "corruption" });
+    await assert.rejects(readSortedRuns(directory), { code: "corruption" });
   });
 });

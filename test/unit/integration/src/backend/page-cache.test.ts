@@ -9,7 +9,7 @@ import type { Backend, ValueRead } from "../../../../../src/backend/backend.ts";
 import { toRecordValue } from "../../../../../src/backend/record.ts";
 import { ValueBackend } from "../../../../../src/backend/value-backend.ts";
 import { recordKeyAt } from "../../../../../src/backend/values/file-index.ts";
-import { KEYS } from "../../../../../src/backend/values/rewrite.ts";
+import { KEYS_BUCKET_RANGE } from "../../../../../src/backend/values/rewrite.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
 import { encodeRecord } from "../../../../../src/mvcc/record.ts";
 import { advise, uncachedParts } from "../../../../../src/process/read-cached.ts";
@@ -74,7 +74,7 @@ const SCANS: Readonly<Record<string, (backend: Backend) => Promise<void>>> = {
   },
   async "a snapshot for a peer, a hash, or a rewrite"(backend) {
     const view = backend.view();
-    const rows = view.iterate(KEYS.from, KEYS.end);
+    const rows = view.iterate(KEYS_BUCKET_RANGE.from, KEYS_BUCKET_RANGE.end);
     while ((await rows.next(20)).length > 0);
     await rows.close();
     await view.close();

@@ -265,10 +265,10 @@ describe("value files", () => {
     await store.tidy();
     await older.close();
     const newer = store.view();
-    assert.deepEqual([store.values.isUsed, store.values.isConverted], [true, false]);
+    assert.deepEqual([store.values.mayHaveFiles, store.values.isConverted], [true, false]);
     await store.tidy();
     assert.deepEqual(
-      [store.values.isUsed, store.values.isConverted, filesOf(directory)],
+      [store.values.mayHaveFiles, store.values.isConverted, filesOf(directory)],
       [false, true, []],
     );
     await newer.close();

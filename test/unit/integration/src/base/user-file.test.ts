@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { transferOptions } from "../../../../support/transfer-commands.ts";
 import { openTokens } from "../../../../../node/config/auth-token.ts";
 import { loadConfig } from "../../../../../node/config/config.ts";
-import { areEqual, readFiles } from "../../../../../node/tls/material.ts";
+import { areFilesEqual, readFiles } from "../../../../../node/tls/material.ts";
 import { openStore, gcsCredentials } from "../../../../../src/backup/transfer/options.ts";
 import { Credentials } from "../../../../../operator/kube/credentials.ts";
 import { readUserBytes, readUserText } from "../../../../../src/base/user-file.ts";
@@ -121,7 +121,7 @@ describe("a pipe", () => {
     const key = readFileSync(scene.pki.path("server.key"), "utf8");
     const settings = scene.clientSettings(`--key-file=${pipeWith(key)}`);
     await scene.opened(settings);
-    assert.ok(areEqual(await readFiles(settings), await readFiles(settings)));
+    assert.ok(areFilesEqual(await readFiles(settings), await readFiles(settings)));
   });
 
   it("blocks nothing else while a reload waits for it, and two reloads get all of it", () => {

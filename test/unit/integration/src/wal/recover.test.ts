@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertDefined } from "../../../../../src/base/assert.ts";
 import type { Index } from "../../../../../src/raft/types.ts";
-import { BLOCK, toBlocks } from "../../../../../src/wal/format.ts";
+import { BLOCK, roundUpToBlock } from "../../../../../src/wal/format.ts";
 import { LogDisk } from "../../../../model/simulation/log-device.ts";
 import {
   append,
@@ -372,6 +372,6 @@ describe("a crash", () => {
     await wal.close();
     const again = await openOn(disk);
     assert.equal(again.wal.lastIndex(), next + 19, `crash at ${at}, seed ${seed}`);
-    assert.equal(toBlocks(again.recovery.tornBytes), 0);
+    assert.equal(roundUpToBlock(again.recovery.tornBytes), 0);
   }
 });

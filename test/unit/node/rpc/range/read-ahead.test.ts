@@ -39,7 +39,7 @@ async function takeRows(
   reader: ReadAhead,
   rowsMax: () => number,
   onBatch: (batch: Batch) => void = () => {},
-): Promise<{ rows: number; rest: Batch["rest"]; fields: Buffer }> {
+): Promise<{ rows: number; rest: Batch["keyAfterLimit"]; fields: Buffer }> {
   const parts: Uint8Array[] = [];
   let rows = 0;
   for (;;) {
@@ -53,7 +53,7 @@ async function takeRows(
     );
     rows += batch.rows;
     assert.ok(batch.isLast ? batch.rows <= wanted : batch.rows === wanted);
-    if (batch.isLast) return { rows, rest: batch.rest, fields: Buffer.concat(parts) };
+    if (batch.isLast) return { rows, rest: batch.keyAfterLimit, fields: Buffer.concat(parts) };
     onBatch(batch);
   }
 }

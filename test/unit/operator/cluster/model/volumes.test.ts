@@ -4,7 +4,11 @@ import { describe, it } from "node:test";
 import { withDefaults } from "../../../../../operator/api/apply-defaults.ts";
 import type { StorageSpec } from "../../../../../operator/api/gen/types.ts";
 import type { Claim, StatefulSet } from "../../../../../operator/cluster/model/kube-types.ts";
-import { claimChanges, quotaOf, withQuota } from "../../../../../operator/cluster/model/volumes.ts";
+import {
+  claimChanges,
+  quotaOf,
+  withPinnedQuota,
+} from "../../../../../operator/cluster/model/volumes.ts";
 import { PINNED } from "../observed.ts";
 
 const GIB = 2 ** 30;
@@ -73,7 +77,7 @@ describe("the quota", () => {
     const server = quotaBackend === undefined ? {} : { quotaBackend };
     const source = { spec: withDefaults({ storage: { size }, server }), pinned: PINNED };
     const smallest = smallestGib === null ? null : smallestGib * GIB;
-    return quotaOf({ ...source, pinned: withQuota(source, smallest, current) });
+    return quotaOf({ ...source, pinned: withPinnedQuota(source, smallest, current) });
   };
 
   it("follows the smallest volume, and the spec where volumes are larger", () => {

@@ -13,7 +13,7 @@ import type { Store } from "../../../../../src/mvcc/store.ts";
 import { WatchStore } from "../../../../../src/mvcc/watch/watch-store.ts";
 import type {
   WatchRequest,
-  WatchResponseParts,
+  WatchResponseContent,
   WatchStream,
 } from "../../../../../src/mvcc/watch/watcher.ts";
 import { Fixture, testScheduler } from "../../../src/mvcc/fixture.ts";
@@ -304,7 +304,7 @@ function assertWatcher(world: World, watched: Watched): void {
 function assertEvents(
   world: World,
   { request }: Watched,
-  response: WatchResponseParts,
+  response: WatchResponseContent,
   expected: readonly Written[],
   from: number,
 ): number {
@@ -326,7 +326,7 @@ function assertEvents(
 }
 
 function assertNothingBelow(
-  { revision }: WatchResponseParts,
+  { revision }: WatchResponseContent,
   expected: readonly Written[],
   next: number,
 ): void {

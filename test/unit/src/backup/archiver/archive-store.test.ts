@@ -14,7 +14,11 @@ describe("an archived part that is read back", () => {
       const get = async function* () {
         yield* chunks;
       };
-      return new ArchiveStore({ get, uri: (key) => key }, "kv").holds("part", segment, signal);
+      return new ArchiveStore({ get, uri: (key) => key }, "kv").hasEntriesOf(
+        "part",
+        segment,
+        signal,
+      );
     };
     const { bytes } = segment;
     assert.equal(await holds(bytes.subarray(0, 50), bytes.subarray(50)), true);

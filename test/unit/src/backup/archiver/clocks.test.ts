@@ -28,7 +28,7 @@ describe("the time of a member", () => {
   it("is believed if only the clock of the store agrees", async () => {
     const { clocks, believes } = clocksAt(HOUR);
     assert.equal(believes(0), false);
-    await clocks.during(
+    await clocks.observeUpload(
       async () => {},
       async () => NOON,
     );

@@ -26,7 +26,7 @@ class Sink implements MessageSink {
     assert.fail("no message here is too large");
   }
 
-  onHold(bytes: number): boolean {
+  onMessageMemoryChange(bytes: number): boolean {
     this.held += bytes;
     this.heldMost = Math.max(this.heldMost, this.held);
     return true;

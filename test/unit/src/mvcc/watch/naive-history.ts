@@ -7,7 +7,7 @@ import type { Key } from "../../../../../src/base/bytes.ts";
 import type { Change, ChangeSlice, EventRecord, History } from "../../../../../src/mvcc/change.ts";
 import type { Scheduler } from "../../../../../src/mvcc/scheduler.ts";
 import type { Revision } from "../../../../../src/mvcc/revision.ts";
-import type { WatchResponseParts, WatchSink } from "../../../../../src/mvcc/watch/watcher.ts";
+import type { WatchResponseContent, WatchSink } from "../../../../../src/mvcc/watch/watcher.ts";
 
 /** A put ("key", "value") or a delete ("key", null). */
 export type Write = readonly [key: string, value: string | null];
@@ -108,7 +108,7 @@ export function describeEvent(event: Uint8Array): string {
 
 export class RecordingSink implements WatchSink {
   readonly log: string[] = [];
-  readonly responses: WatchResponseParts[] = [];
+  readonly responses: WatchResponseContent[] = [];
   queuedBytes = 0;
   connectionQueuedBytes = 0;
   hasBackpressure = false;
@@ -116,7 +116,7 @@ export class RecordingSink implements WatchSink {
   bytesEach = 0;
   #waiting: (() => void)[] = [];
 
-  deliver(response: WatchResponseParts): void {
+  deliver(response: WatchResponseContent): void {
     const { kind, watchId, revision, compactRevision, events } = response;
     const text = events.map(describeEvent).join(" ");
     const detail = kind === "events" ? text : kind === "compacted" ? compactRevision : revision;

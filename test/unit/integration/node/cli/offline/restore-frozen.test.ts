@@ -90,7 +90,7 @@ describe("a restore of a frozen cluster", () => {
 
   it("notes the freeze for a cluster that follows the frozen one", async () => {
     await restore("follower", [file, "--follow=quorate"], ({ following }) => {
-      assert.equal(following.rivalFreeze, FREEZE.memberId);
+      assert.equal(following.rivalFreezeId, FREEZE.memberId);
     });
   });
 });
