@@ -221,7 +221,8 @@ export class Admission {
       // This member's ID is no longer contested once the peer has stopped reporting another process with that ID.
       const msSinceContested = nowMs - (peer.contested?.lastMs ?? nowMs);
       if (msSinceContested > RUNNING_MS) peer.contested = null;
-      // `peer.conflictingHandshake` is the handshake that set the peer apart. It is judged again, against this member's current standing.
+      // `peer.conflictingHandshake` is the handshake that set the peer apart. It is judged again, against this member's current
+      // standing.
       if (peer.conflictingHandshake !== null)
         this.#setApart(peer.conflictingHandshake, this.#judge(peer.conflictingHandshake));
       this.#maybeAnnounceReinstatement(id, peer);

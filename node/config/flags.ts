@@ -6,7 +6,8 @@
  * the `free` ones in `server.extraArgs`. The optional second argument names the field of `Config` that gets the flag's value.
  *
  * 0 and negative values mean what they mean to etcd. The options `zero` and `negative` give the values that replace them.
- * A flag for URLs yields parsed URLs. Wrapped in `asPlainUrls`, it yields normalized strings, and in `asWrittenUrls`, the user's spelling.
+ * A flag for URLs yields parsed URLs. Wrapped in `asPlainUrls`, it yields normalized strings, and in `asWrittenUrls`, the user's
+ * spelling.
  */
 import { nearest } from "../../src/base/nearest.ts";
 import { type Flags, flagsByName } from "../../src/process/flag-parser.ts";

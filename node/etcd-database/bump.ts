@@ -33,8 +33,8 @@ export async function* withBumpedRevision(
 }
 
 /**
- * Writes the two records of `withBumpedRevision` into a store whose last revision is `revision`. The caller must then seal the store's write
- * buffer, which marks the records as ready to be written to disk.
+ * Writes the two records of `withBumpedRevision` into a store whose last revision is `revision`. The caller must then seal the
+ * store's write buffer, which marks the records as ready to be written to disk.
  */
 export function bump(writer: BucketWriter, revision: number, increment: number): void {
   const revisionKey = firstKeyOfRevision(revision + increment);

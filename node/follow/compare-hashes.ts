@@ -1,14 +1,13 @@
 /** Uses HashKV to compare this cluster's history with that of the source, the cluster that it follows. */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import type { Client } from "../../src/client/client.ts";
+import { NEWEST_REVISION } from "../../src/mvcc/hash.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 
 /** The timeout of the source's HashKV. Without it, a hanging member of the source would block all further comparisons. */
 const HASH_MS_MAX = 600_000;
-/** In a HashKV request, revision 0 stands for the newest revision. */
-const NEWEST_REVISION = 0;
 
 /** The result of a comparison. `unfit` means that the two clusters cannot be compared now. */
 export type Comparison =

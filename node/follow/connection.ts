@@ -117,8 +117,8 @@ export class Connection {
   }
 
   /**
-   * Like `awaitSourcePosition`, but also checks whether another cluster has frozen the source. Returns false if so, because that cluster may
-   * have newer data.
+   * Like `awaitSourcePosition`, but also checks whether another cluster has frozen the source. Returns false if so, because that
+   * cluster may have newer data.
    */
   async catchUp(signal: AbortSignal): Promise<boolean> {
     const { context, onFreeze } = this.#options;

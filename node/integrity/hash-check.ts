@@ -7,7 +7,7 @@
  */
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { HistoryHash } from "../../src/mvcc/hash.ts";
+import { type HistoryHash, NEWEST_REVISION } from "../../src/mvcc/hash.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -19,8 +19,6 @@ import { compareHashes, type MemberHash, type Verdict } from "./verdict.ts";
 const HASH_MS_MAX = 600_000;
 /** A starting member waits at most this long for a peer. */
 const START_MS_MAX = 10_000;
-/** As in HashKV, revision 0 stands for the newest one. */
-const NEWEST_REVISION = 0;
 
 /** The result of a comparison that found a difference. */
 export interface Difference {

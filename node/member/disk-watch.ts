@@ -1,7 +1,7 @@
 /**
  * Watches the free space on a member's disks. A shortage has two stages:
  * - The disk counts as full (`lacksDiskSpace`). The member rejects writes that need space, but can still delete and compact.
- * - The log or the store has to wait for space (`isWaitingForDiskSpace`). A leader then transfers its leadership to another member.
+ * - The log or the store has to wait for space (`isWaitingForDiskSpace`). A leader then transfers its leadership.
  */
 import type { Wal } from "../../src/wal/wal.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";

@@ -91,8 +91,8 @@ export class FormatKeeper {
   }
 
   /**
-   * Called before storing the snapshot of a leader that `hasChosenFormat2`. A new member, which has no member list yet, then adopts
-   * format 2 at once, so that it need not write its data twice.
+   * Called before storing the snapshot of a leader that `hasChosenFormat2`. A new member, which has no member list yet, then
+   * adopts format 2 at once, so that it need not write its data twice.
    */
   onLeaderChoseFormat2(): void {
     const joinsFormat2 = this.#context.machine.members.list().length === 0;
@@ -130,8 +130,8 @@ export class FormatKeeper {
       return;
     }
     values.usesValueFiles = false;
-    // `values.mayHaveFiles` covers the value files of this store. Another store in the data directory, such as a snapshot that is being
-    // received, may have value files, too.
+    // `values.mayHaveFiles` covers the value files of this store. Another store in the data directory, such as a snapshot that is
+    // being received, may have value files, too.
     const mayHaveValueFiles = values.mayHaveFiles || (this.#format === 2 && dataDir.hasOtherStores);
     this.#writeFormat(mayHaveValueFiles ? 2 : 1);
   }

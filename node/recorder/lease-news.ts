@@ -71,8 +71,8 @@ export class LeaseNewsExchange {
   queueLease(lease: LeaseView): void {
     const holder = holderOf(lease);
     if (holder === null || this.#changedLeases.length >= LEASES_MAX) return;
-    // A lease gets a holder of its own when a client first tries to renew it (`wasRenewalTried`). Until then, it may share the holder with
-    // other leases, so `holder.round` does not show whether this lease is queued.
+    // A lease gets a holder of its own when a client first tries to renew it (`wasRenewalTried`). Until then, it may share the
+    // holder with other leases, so `holder.round` does not show whether this lease is queued.
     const isQueued = holder.wasRenewalTried && holder.round === this.#round;
     if (isQueued) return;
     holder.round = this.#round;

@@ -72,8 +72,8 @@ export function toLogin({ user, credential }: Principal): Login {
 }
 
 /**
- * Returns the principal of a peer's login. Check it with `lostIdentityError`: the peer may not yet have applied the user's deletion or
- * new password.
+ * Returns the principal of a peer's login. Check it with `lostIdentityError`: the peer may not yet have applied the user's
+ * deletion or new password.
  */
 export function fromLogin({ machine }: CallContext, { user, credential }: Login): Principal {
   const authRevision = machine.auth.revision;

@@ -131,8 +131,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return this.#call.hasBackpressure;
   }
 
-  onDrained(belowBytes: number, callback: () => void): void {
-    this.#call.onDrained(belowBytes, callback);
+  onDrained(limitBytes: number, callback: () => void): void {
+    this.#call.onDrained(limitBytes, callback);
   }
 
   onMessage(message: Uint8Array): void {

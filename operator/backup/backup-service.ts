@@ -4,8 +4,8 @@
  *
  * - The check (`check`, `checkProgress`) verifies the snapshot before the members stop.
  * - The restore itself (`start`, `progress`) writes the data to the first member's volume.
- * - The relay (`relay`, `relayProgress`) serves the files of a backup claim (a PersistentVolumeClaim that holds backups) to the other
- *   two, if their nodes cannot mount the claim.
+ * - The relay (`relay`, `relayProgress`) serves the files of a backup claim (a PersistentVolumeClaim that holds backups) to the
+ *   other two, if their nodes cannot mount the claim.
  *
  * In these methods, `source` is what the user has asked to restore, such as the name of a backup. `origin` is where that data is
  * stored, or null if it has not been looked up yet. `BackupPort` documents the results.

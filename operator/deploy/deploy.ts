@@ -2,8 +2,8 @@
  * Implements `npm run deploy`, which builds the image, installs the operator, and creates the sample: a small cluster to try out.
  * It also creates the shell, a Deployment in whose pod `quorate ctl` is connected to the sample.
  *
- * The command labels what it creates, and changes only objects with that label (`isCreatedByDeploy`). If Quorate was installed in another
- * way, the command only provides the image and prints how to upgrade.
+ * The command labels what it creates, and changes only objects with that label (`isCreatedByDeploy`). If Quorate was installed in
+ * another way, the command only provides the image and prints how to upgrade.
  */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { KubeObject } from "../kube/api.ts";

@@ -159,7 +159,8 @@ export class ValueBackend implements Backend, Values {
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
-    // The records that are in value files are read from there, and the rest from LevelDB. Unless `mayHaveFiles`, no such file exists.
+    // The records that are in value files are read from there, and the rest from LevelDB. Unless `mayHaveFiles`, no such file
+    // exists.
     const found = Array.from<Uint8Array | undefined>({ length: keys.count });
     const reads: ValueRead[] = [];
     for (let at = 0; at < keys.count && this.mayHaveFiles; at++) {

@@ -1,6 +1,7 @@
 /**
  * One gRPC call on one HTTP/2 stream. Services see it as `UnaryCall` or `StreamCall`, and `service.ts` documents those methods.
- * The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`, `onOversize` and `onMessageMemoryChange`.
+ * The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`, `onOversize` and
+ * `onMessageMemoryChange`.
  *
  * Every call ends in `#close`, after a reply, after a status (`#finish`), or because it was cut short (`#abort`). A unary call is
  * "abandoned" if it was cut short while its handler was running, and the method has no `onCancel` to stop the handler. The

@@ -6,8 +6,8 @@
  * write. Each change is stored as a record, outside the index. A slot has the revisions of its key, and may also have the size
  * and a cached copy of the key's newest record.
  *
- * The index has a cursor, which `#seek` moves to the slot of a key. The methods `noteSizeOfLastChange`, `cacheLast`, and `uncacheLast` take
- * no key, and work on the slot at which the previous call has left the cursor.
+ * The index has a cursor, which `#seek` moves to the slot of a key. The methods `noteSizeOfLastChange`, `cacheLast`, and
+ * `uncacheLast` take no key, and work on the slot at which the previous call has left the cursor.
  *
  * Everything here is synchronous. Callers divide a long walk into slices, and continue each from the last key, because the nodes
  * may change in between.

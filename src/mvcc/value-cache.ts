@@ -4,7 +4,8 @@
  * written, it is written again as the newest record instead of being evicted ("second chance").
  *
  * An entry (`CachedRecord`) describes one record in the ring. The index of keys refers to it from the slot of its key, so a cache
- * hit needs no lookup. A removed entry (`live` is false) keeps its bytes until it is the oldest and they are freed (`areBytesFreed`).
+ * hit needs no lookup. A removed entry (`live` is false) keeps its bytes until it is the oldest and they are freed
+ * (`areBytesFreed`).
  *
  * The free space is [`#head`, `#freeEnd`), and the ring has one of two layouts:
  *

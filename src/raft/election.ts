@@ -21,7 +21,8 @@ import type { MemberId, Term } from "./types.ts";
 const NO_DATA: Uint8Array = new Uint8Array(0);
 /** Values for the parameters `isEarly` (see `campaignEarly`) and `transfer` (see `campaign`). */
 const NOT_EARLY = false;
-const NO_TRANSFER = false;
+export const NO_TRANSFER = false;
+export const FOR_TRANSFER = true;
 
 /**
  * Follows `leader`, or NO_MEMBER while the leader is unknown. Restarts the election timeout, and clears the vote if the term is

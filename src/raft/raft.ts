@@ -6,7 +6,15 @@
  * and carries it out. Further inputs report what became durable and what was applied.
  */
 import { assert, unreachable } from "../base/assert.ts";
-import { onVoteReply, onVote, becomeFollower, campaign, suspend } from "./election.ts";
+import {
+  onVoteReply,
+  onVote,
+  becomeFollower,
+  campaign,
+  suspend,
+  FOR_TRANSFER,
+  NO_TRANSFER,
+} from "./election.ts";
 import { type Contradiction, findContradiction } from "./contradiction.ts";
 import { Core } from "./core.ts";
 import { onDisconnected } from "./failover.ts";
@@ -88,10 +96,6 @@ export type Input =
   /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
   | { readonly kind: "disconnected"; readonly peer: MemberId; readonly refusals: number }
   | { readonly kind: "snapshotEnded"; readonly peer: MemberId };
-
-/** Whether the leader has requested a campaign, to transfer its leadership. */
-const FOR_TRANSFER = true;
-const NO_TRANSFER = false;
 
 const KEEP_NO_BYTES = 0;
 const NO_MESSAGES: readonly Message[] = [];

@@ -1,6 +1,7 @@
 /**
  * Applies one revision of an etcd that this cluster follows during a live migration. The revision arrives as the events of a
- * watch on all of etcd's keys. `whyEventsDoNotFit` checks that the events fit the local store, and `applyRevision` then writes them.
+ * watch on all of etcd's keys. `whyEventsDoNotFit` checks that the events fit the local store, and `applyRevision` then writes
+ * them.
  */
 import type { FollowedRevision } from "../api/gen/command.ts";
 import { EventType, type KeyValue } from "../api/gen/mvcc.ts";

@@ -467,9 +467,8 @@ export class StateMachine {
   #put(kind: Extract<CommandKind, { kind: "put" }>): Reply | Work<Reply> {
     const error = this.#executor.checkPut(kind.value);
     if (error !== null) return this.#error(error);
-    return keepsValueOrLease(kind.value)
-      ? this.#loadAndPut(kind.value)
-      : this.#writePut(kind.value);
+    if (keepsValueOrLease(kind.value)) return this.#loadAndPut(kind.value);
+    return this.#writePut(kind.value);
   }
 
   /** A put with `ignoreValue` or `ignoreLease` keeps the key's value or lease, which must be loaded first. */

@@ -170,8 +170,8 @@ export class Executor {
   }
 
   /**
-   * Returns the value and lease for a put that keeps one of them. Usually, that is what `loadKeptContent` has loaded. But an earlier
-   * operation of this transaction may have changed the key since:
+   * Returns the value and lease for a put that keeps one of them. Usually, that is what `loadKeptContent` has loaded. But an
+   * earlier operation of this transaction may have changed the key since:
    * - If it has deleted the key, there is nothing to keep, and the put writes the value and lease of its request.
    * - If it has rewritten the key, the put keeps what that operation wrote.
    */

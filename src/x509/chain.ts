@@ -40,8 +40,8 @@ const SHOWN_CAS_MAX = 16;
 /** The most signatures that are verified for one chain, for the same reason. */
 const SIGNATURES_MAX = 32;
 /**
- * Because of a bug in Node.js, reading the shown certificates (`takeShownCertificates`) leaks the memory of all but the leaf. This is the
- * most memory that rejected chains may leak. Beyond it, `verifyShown` reads only the leaf.
+ * Because of a bug in Node.js, reading the shown certificates (`takeShownCertificates`) leaks the memory of all but the leaf.
+ * This is the most memory that rejected chains may leak. Beyond it, `verifyShown` reads only the leaf.
  */
 const LEAK_BYTES_MAX = 32 * 2 ** 20;
 let leakedBytes = 0;

@@ -86,7 +86,8 @@ export class FileSource implements MemberSource {
   /**
    * Adapts the snapshot's records to the new cluster:
    * - For a cluster that is to follow the one that the snapshot comes from, `recordsForFollowing` sets that up.
-   * - For any other, `withBumpedRevision` raises the revision, and `thawed` removes the alarm with which a frozen cluster rejects writes.
+   * - For any other, `withBumpedRevision` raises the revision, and `thawed` removes the alarm with which a frozen cluster rejects
+   *   writes.
    */
   #prepare(reading: EtcdReading, bump: number): AsyncIterable<readonly ImportedRecord[]> {
     if (this.#followSource !== null) return recordsForFollowing(reading, this.#followSource);

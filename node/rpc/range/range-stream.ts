@@ -119,8 +119,8 @@ export class RangeStream implements RequestStream {
       sentRows += batch.rows;
       if (batch.isLast) {
         const { revision } = reader;
-        // The last message has the count of the whole range. If the limit has cut the range short, `keyAfterLimit` is the key at which it
-        // continues, and the keys from there on must be counted too.
+        // The last message has the count of the whole range. If the limit has cut the range short, `keyAfterLimit` is the key at
+        // which it continues, and the keys from there on must be counted too.
         const keysBeyondLimit =
           batch.keyAfterLimit === null
             ? 0

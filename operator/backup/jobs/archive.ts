@@ -166,9 +166,9 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
       },
     ],
   };
-  // Merges the cluster's `jobTemplate` into the pod. `TRANSFER_OWN_FIELDS` lists the container's fields that a template cannot change in a
-  // Job, and the archiver protects two more. `activeDeadlineSeconds` is dropped: the template may set it for Jobs, but a
-  // Deployment's pods must not have it.
+  // Merges the cluster's `jobTemplate` into the pod. `TRANSFER_OWN_FIELDS` lists the container's fields that a template cannot
+  // change in a Job, and the archiver protects two more. `activeDeadlineSeconds` is dropped: the template may set it for Jobs,
+  // but a Deployment's pods must not have it.
   const { activeDeadlineSeconds: _, ...podSpec } = overlaySpec(archiverPod, template, {
     ...TRANSFER_OWN_FIELDS,
     fields: [...TRANSFER_OWN_FIELDS.fields, "ports", "livenessProbe"],

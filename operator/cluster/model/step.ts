@@ -19,8 +19,8 @@ import { type ClusterView, type MemberSlot, catchUpMs } from "./cluster-view.ts"
 export const STEP_MS = 600_000;
 
 /**
- * What a planner provides to start an operation: an `Operation` without the properties that `buildOperation` fills in. The conditional
- * type applies `Omit` to each type of the union separately, so that each keeps its own properties.
+ * What a planner provides to start an operation: an `Operation` without the properties that `buildOperation` fills in. The
+ * conditional type applies `Omit` to each type of the union separately, so that each keeps its own properties.
  */
 export type OperationStart = Operation extends infer One
   ? One extends Operation

@@ -40,8 +40,8 @@ export function metadataOf(
 }
 
 /**
- * Builds an object that the cluster owns. `withAppliedDigest` adds the object's digest as an annotation, from which the operator later sees
- * whether the object must be applied again.
+ * Builds an object that the cluster owns. `withAppliedDigest` adds the object's digest as an annotation, from which the operator
+ * later sees whether the object must be applied again.
  */
 export function owned(
   cluster: QuorateCluster,

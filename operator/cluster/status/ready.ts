@@ -122,7 +122,8 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
   const isPaused = action.kind === "wait" && action.reason === "Paused";
   const reason = isPaused ? "Paused" : "AllMembers";
   const message = isPaused ? `${healthy}; ${action.message}` : healthy;
-  // `hasOutdatedPod` compares a pod with the StatefulSet's template, which proves nothing until that template has the current spec.
+  // `hasOutdatedPod` compares a pod with the StatefulSet's template, which proves nothing until that template has the current
+  // spec.
   const isTemplateCurrent = wasReady(view) || hasCurrentTemplate(view);
   const isRolledOut = isTemplateCurrent && !view.slots.some((slot) => hasOutdatedPod(view, slot));
   if (isRolledOut) return condition("Ready", true, reason, message);

@@ -128,8 +128,8 @@ export class ValueReader {
   }
 
   /**
-   * Fills `readBuffer` with the bytes from `place` on, and returns true. Returns false if that would wait for the disk, or if too many
-   * misses are already in progress.
+   * Fills `readBuffer` with the bytes from `place` on, and returns true. Returns false if that would wait for the disk, or if too
+   * many misses are already in progress.
    */
   #tryRead(place: Place, room: Uint8Array): boolean {
     return !this.#pool.isFull && this.#readCached(place, room);

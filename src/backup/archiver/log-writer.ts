@@ -22,14 +22,12 @@ import type { ArchiveStore } from "./archive-store.ts";
 import type { Clocks } from "./clocks.ts";
 import { segmentKey, tailKey } from "./layout.ts";
 import type { Resume } from "./place.ts";
-import { Timeline } from "./timeline.ts";
+import { PLACEHOLDER_MS, Timeline } from "./timeline.ts";
 
 /** A segment is closed at this size, so that archiver and restore need little memory. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
 /** `Timeline.onMissed` takes a time at which entries without a mark existed. This value means that no such time is known. */
 const UNKNOWN_MS = 0;
-/** Replaces the time of a mark that a wrong clock has put in the future. It is earlier than any real time. */
-const PLACEHOLDER_MS = 1;
 /** A `SegmentBuilder` raises the times of marks to a lower bound. This bound raises none. */
 const NO_LOWER_BOUND_MS = 0;
 

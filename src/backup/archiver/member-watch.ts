@@ -92,8 +92,8 @@ export class MemberWatch {
   }
 
   /**
-   * Pings, unless the last ping is still on its way. `onPingAnswer` gets the answer: the last committed index, and the time of the
-   * ping.
+   * Pings, unless the last ping is still on its way. `onPingAnswer` gets the answer: the last committed index, and the time of
+   * the ping.
    */
   maybePing(onSeen: (seen: PingAnswer) => void): void {
     if (this.#isPinging) return;

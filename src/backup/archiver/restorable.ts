@@ -15,6 +15,7 @@ import { pathFromSnapshot } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { type History, type GaplessRun, runsOf } from "./inventory.ts";
+import { PLACEHOLDER_MS } from "./timeline.ts";
 
 /** A period that can be restored without a gap. Both times are in milliseconds since 1970. */
 export interface Span {
@@ -35,8 +36,6 @@ export interface Span {
  * archiver takes a new snapshot.
  */
 const SEARCHED_SEGMENTS_MAX = 32;
-/** A mark with this time or an earlier one has no real time. */
-const PLACEHOLDER_MS = 1;
 
 /** Returns the spans of these histories, the oldest first. Reads a few segments for each. */
 export async function restorableSpans(

@@ -15,6 +15,8 @@ import type { Mark } from "../../archive/segment.ts";
 import type { LogMark } from "../../client/client.ts";
 import { SETTLE_MS } from "./clocks.ts";
 
+/** Replaces the time of a mark that a wrong clock has put in the future. It is earlier than any real time. */
+export const PLACEHOLDER_MS = 1;
 /** Two members' marks for the same moment can differ by this much. A mark that goes back by no more counts as simultaneous. */
 const BACK_MS_MAX = 1_000;
 /**
@@ -97,7 +99,10 @@ export class Timeline {
     return [addUntimed(Math.max(unixMs - 1, lastMs + 1)), addTimed(lastMs + 2)];
   }
 
-  /** Whether a confirmed time is clearly earlier than the last mark. Also tracks since when that has been so, for `isLastMarkInFuture`. */
+  /**
+   * Whether a confirmed time is clearly earlier than the last mark. Also tracks since when that has been so, for
+   * `isLastMarkInFuture`.
+   */
   #trackIsBehind(unixMs: number, nowMs: number): boolean {
     const isBehind = unixMs < (this.#last?.unixMs ?? 0) - BACK_MS_MAX;
     this.#behindSinceMs = isBehind ? (this.#behindSinceMs ?? nowMs) : null;

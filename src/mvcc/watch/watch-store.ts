@@ -542,7 +542,7 @@ export class WatchStore {
 
   /**
    * Returns whether the unsent data of the stream has reached its limit. If so, it also blocks the stream until the sink has
-   * drained to below half of the limit. Its watchers then continue from the history.
+   * drained to a quarter of the limit. Its watchers then continue from the history.
    */
   #isOverLimit(stream: WatchStream): boolean {
     if (stream.blocked) return true;

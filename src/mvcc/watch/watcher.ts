@@ -51,8 +51,8 @@ export interface WatchSink {
   deliver(response: WatchResponseContent): void;
   /** Size of the responses that the transport has not sent yet. */
   readonly queuedBytes: number;
-  /** Calls back once, in a later turn of the event loop, when `queuedBytes` is less than `belowBytes`. */
-  onDrained(belowBytes: number, callback: () => void): void;
+  /** Calls back once, in a later turn of the event loop, when `queuedBytes` has fallen to half of `limitBytes`. */
+  onDrained(limitBytes: number, callback: () => void): void;
   /** Size of the unsent data in all streams of the connection, including this one. */
   readonly connectionQueuedBytes: number;
   /** Whether the connection has so much unsent data that only a stream with nothing queued should get more. */

@@ -1,6 +1,7 @@
 /**
  * The rules with which `quorate ctl doctor` finds faults of the quota, of the size limits of prefixes, and of unused space. Each
- * fault has a period: `ongoingPeriod(evidence)` is that of a fault with an unknown start, and `periodOfAlarm` is that of an alarm.
+ * fault has a period: `ongoingPeriod(evidence)` is that of a fault with an unknown start, and `periodOfAlarm` is that of an
+ * alarm.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
