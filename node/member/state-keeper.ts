@@ -73,7 +73,7 @@ export class StateKeeper implements States {
       (hasLeader || performance.now() - this.#startedAtMs < config.electionMs);
     if (isStarting) return "starting";
     if (!hasLeader) return "leaderless";
-    // Only a read replica can be stale.
+    // Only a cluster that follows another one, with --follow-max-staleness, can be stale.
     if (freshness.error !== null) return "stale";
     return health.isDistant ? "distant" : "serving";
   }

@@ -29,7 +29,7 @@ export interface StateTraits {
   readonly votes: boolean;
   /** Whether a decision that needs a quorum afterward, such as the removal of a voter, may rely on the member. */
   readonly counts: boolean;
-  /** Whether the member is a good target for a leadership transfer. A leader picks any other member only as a last resort. */
+  /** Whether the operator may choose the member as the target of a leadership transfer. */
   readonly mayLead: boolean;
 }
 

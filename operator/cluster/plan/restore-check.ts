@@ -125,8 +125,8 @@ export function planStuckCheck(
 }
 
 /**
- * Creates the Job of the check, or first takes a step that the Job needs. If the Job mounts a claim with backups, it runs on the
- * first member's node, because the restore will have to mount that claim and the member's volume together.
+ * Creates the Job of the check, or first takes a step that the Job needs. If the Job mounts a claim with backups, it runs on a
+ * node that can also mount the first member's volume, because the restore will need both.
  */
 function planCheckJob(
   view: ClusterView,

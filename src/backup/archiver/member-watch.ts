@@ -92,7 +92,7 @@ export class MemberWatch {
   }
 
   /**
-   * Pings, unless the last ping is still on its way. `onPingAnswer` gets the answer: the last committed index, and the time of
+   * Pings, unless the last ping is still on its way. `onSeen` gets the answer: the last committed index, and the time of
    * the ping.
    */
   maybePing(onSeen: (seen: PingAnswer) => void): void {

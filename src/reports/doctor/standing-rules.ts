@@ -111,7 +111,7 @@ export function standingFaults(evidence: Evidence): Fault[] {
     if (verdict === undefined || event.isSummary) return [];
     const period = periodOf(event, evidence);
     const isReported = event.durationMs >= (period.isOngoing ? ONGOING_MS_MIN : ENDED_MS_MIN);
-    // A fault without a severity is shown only if it explains another one.
+    // A fault without a severity is shown only if it explains an effect, such as failed calls.
     const severity = isReported ? verdict.severity : null;
     // Faults with different subjects are not merged, so each cause of a stuck client gets its own finding.
     const ownSubject = verdict === STUCK ? { subject: `${event.member} ${event.cause}` } : {};

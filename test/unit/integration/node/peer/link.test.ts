@@ -41,7 +41,7 @@ async function linkTo(...urls: readonly string[]): Promise<Link> {
   const linkEvents = {
     onUnreachable: () => void events.push("unreachable"),
     onRemoved: () => void events.push("removed"),
-    onOutgoingAccepted: () => {},
+    onAnswer: () => {},
     onDisconnected: (_: MemberId, count: number) => void refusals.push(count),
     reportFor: () => null,
   };
