@@ -28,7 +28,7 @@ const MIGRATED_DIR = "quorate";
  * The fence is a directory in etcd's WAL directory that is named like the last possible WAL file. etcd opens every WAL file, so
  * it fails to start while the fence exists. Quorate ignores directories there.
  */
-const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
+export const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
 /** A directory that exists while a member holds etcd's lock. */
 export const ETCD_LOCK = "ETCD-LOCK";
 

@@ -35,6 +35,7 @@ import { replayLog } from "../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import {
   databaseOf,
+  FENCE,
   freeName,
   raiseFence,
   refuseTwoStores,
@@ -131,8 +132,9 @@ function finish(dataDir: DataDir, keptName: string): void {
     // etcd keeps its database in `member/snap`. Whatever has that name now is either the file that Quorate left when it took over
     // etcd's data, or the remains of an etcd that failed to start.
     rmSync(etcdSnapPath(dataDir), { recursive: true, force: true });
-    // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside.
-    moveFiles(wal, join(wal, keptName), (name) => ETCD_WAL_ENTRY.test(name));
+    // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside. The fence is
+    // named like such a file, but must stay.
+    moveFiles(wal, join(wal, keptName), (name) => name !== FENCE && ETCD_WAL_ENTRY.test(name));
     renameSync(newSnap, etcdSnapPath(dataDir));
     syncDirectoryNow(member);
   }

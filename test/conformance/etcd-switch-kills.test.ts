@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { FENCE } from "../../node/boot/etcd-data.ts";
 import { MAIN } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { contentOf, Site } from "./support/directories.ts";
@@ -83,6 +84,9 @@ describe("a revert", () => {
       const { stderr } = await run([...interrupted(site, step), "revert", ...site.directories]);
       const where = /SIGKILL after .*/.exec(stderr)?.[0] ?? assert.fail(stderr);
       isDone = /rmSync .*REVERTING/.test(where);
+      const has = (path: string): boolean => existsSync(join(site.member.dataDir, "member", path));
+      if (has("snap/db") && has("wal/reverting"))
+        assert.ok(has(`wal/${FENCE}`), `etcd's files are incomplete, but it may start: ${where}`);
       let expected = before;
       for (const product of isDone ? (["etcd"] as const) : (["etcd", "quorate"] as const)) {
         if (!(await site.tryStart(product))) continue;
