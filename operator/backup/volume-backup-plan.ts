@@ -132,7 +132,7 @@ function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): Volume
     return failed(
       facts,
       "DeadlineExceeded",
-      `the storage provider did not take the VolumeSnapshot within ${limitSeconds} s${errorSuffix}`,
+      `the storage provider did not ${isTaken ? "copy" : "take"} the VolumeSnapshot within ${limitSeconds} s${errorSuffix}`,
     );
   const status =
     creationTime === undefined

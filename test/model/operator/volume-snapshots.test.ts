@@ -43,6 +43,7 @@ async function backUp(
   sandbox: Sandbox,
   name: string,
   more: Partial<QuorateBackupSpec> = {},
+  wall = (): number => sandbox.time.wall(),
 ): Promise<readonly string[]> {
   const { api, time, gauges, world, events } = sandbox;
   const spec = { clusterRef: { name: CLUSTER }, destination: { volumeSnapshot: {} }, ...more };
@@ -56,7 +57,7 @@ async function backUp(
         void events.push({ type, reason, note }),
     },
     gauges,
-    wall: () => time.wall(),
+    wall,
     image: { image: "example.org/quorate:1", pullPolicy: "IfNotPresent", pullSecrets: [] },
   } as const;
   const messages: string[] = [];
@@ -243,6 +244,19 @@ describe("a VolumeSnapshot that is copied for longer than the deadline", () => {
       const messages = await backUp(sandbox, "large", { activeDeadlineSeconds: 60 });
       assert.match(messages.join(), /copying it: rate limit exceeded/);
       assert.equal(backupOf(sandbox, "large").status?.phase, "Complete");
+    });
+  });
+
+  it("says that the copy failed, if the storage still reports an error after a day", async () => {
+    await settled(49, async (sandbox) => {
+      sandbox.volumeSnapshots.copyingMs = Infinity;
+      sandbox.volumeSnapshots.pollError = "the bucket is full";
+      const wall = (): number => {
+        const isTaken = snapshotOf(sandbox, "large")?.status?.creationTime !== undefined;
+        return sandbox.time.wall() + (isTaken ? 25 * 60 * MINUTE : 0);
+      };
+      const messages = await backUp(sandbox, "large", {}, wall);
+      assert.match(messages.at(-1) ?? "", /did not copy the VolumeSnapshot .*: the bucket is full/);
     });
   });
 });
