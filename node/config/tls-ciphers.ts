@@ -54,10 +54,10 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
   TLS_ECDHE_RSA_WITH_RC4_128_SHA: "ECDHE-RSA-RC4-SHA",
   TLS_RSA_WITH_RC4_128_SHA: "RC4-SHA",
 };
-const VERSIONS: Readonly<Record<string, SecureVersion>> = {
-  "TLS1.2": "TLSv1.2",
-  "TLS1.3": "TLSv1.3",
-};
+const VERSIONS: ReadonlyMap<string, SecureVersion> = new Map([
+  ["TLS1.2", "TLSv1.2"],
+  ["TLS1.3", "TLSv1.3"],
+]);
 
 /** Reads --cipher-suites, --tls-min-version and --tls-max-version, and warns about weak and unsupported suites. */
 export function readProtocol(flags: MemberFlags, warnings: string[]): Protocol {
@@ -97,11 +97,11 @@ export function readProtocol(flags: MemberFlags, warnings: string[]): Protocol {
 function readVersion(flags: MemberFlags, flag: FlagOf<string>): SecureVersion | null {
   const text = flags[flag];
   if (text === "") return null;
-  return VERSIONS[text] ?? throwConfigError(`--${flag}=${text} must be TLS1.2 or TLS1.3`);
+  return VERSIONS.get(text) ?? throwConfigError(`--${flag}=${text} must be TLS1.2 or TLS1.3`);
 }
 
 function toOpenSsl(name: string): string {
-  const found = OPENSSL_NAMES[name];
+  const found = Object.hasOwn(OPENSSL_NAMES, name) ? OPENSSL_NAMES[name] : undefined;
   if (found === undefined) {
     return throwConfigError(
       `--cipher-suites: '${name}' is not a known cipher suite, such as ${TLS12_DEFAULT[0]}`,

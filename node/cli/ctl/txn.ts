@@ -27,12 +27,12 @@ import {
 } from "./kv-requests.ts";
 import { bytesOf, fieldsTxn, simpleTxn } from "./kv-text.ts";
 
-const RESULTS_BY_OPERATOR: Readonly<Record<string, number>> = {
-  "=": CompareResult.equal,
-  "!=": CompareResult.notEqual,
-  ">": CompareResult.greater,
-  "<": CompareResult.less,
-};
+const RESULTS_BY_OPERATOR: ReadonlyMap<string, number> = new Map([
+  ["=", CompareResult.equal],
+  ["!=", CompareResult.notEqual],
+  [">", CompareResult.greater],
+  ["<", CompareResult.less],
+]);
 
 /** The error on a terminal if the input ends early. Scripts get only "EOF", which is what etcdctl prints. */
 const EARLY_EOF_MESSAGE =
@@ -111,7 +111,7 @@ export function parseCompare(line: string): Compare {
     const got = `${target}(${quote(key ?? "")}) ${operator} ${quote(value ?? "")}`;
     throw malformed(`; got ${got}`);
   }
-  const result = RESULTS_BY_OPERATOR[operator];
+  const result = RESULTS_BY_OPERATOR.get(operator);
   if (result === undefined) throw malformed(` (unknown operator ${operator})`);
   const { wire, union } = parseTarget(target, value, line, malformed);
   return { result, target: wire, key, rangeEnd: EMPTY, targetUnion: union };

@@ -215,6 +215,8 @@ peer-transport-security:${side}`;
       ["--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "--tls-min-version=TLS1.3"],
       /--cipher-suites cannot be configured when only TLS1.3 is enabled/,
     ],
+    [["--cipher-suites=constructor"], /'constructor' is not a known cipher suite/],
+    [["--tls-min-version=constructor"], /constructor must be TLS1.2 or TLS1.3/],
     [["--tls-min-version=TLS1.1"], /--tls-min-version=TLS1.1 must be TLS1.2 or TLS1.3/],
     [["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], /is above --tls-max-version=TLS1.2/],
     [["--listen-peer-urls=unix://s"], /must start with http:\/\/ or https:\/\//],

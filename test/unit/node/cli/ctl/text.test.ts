@@ -137,6 +137,7 @@ describe("parseCompare", () => {
     for (const bad of [
       "x",
       'mod("k") ~ "1"',
+      'mod("k") constructor "1"',
       'mod("k") = "x"',
       'size("k") = "1"',
       'mod(k) = "1"',
