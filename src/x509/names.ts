@@ -51,6 +51,8 @@ function parseIpv4(text: string): Uint8Array | null {
 function parseIpv6(text: string): Uint8Array | null {
   const halves = text.split("::");
   if (!text.includes(":") || halves.length > 2) return null;
+  // An IPv4 address can only be at the very end.
+  if (/\..*:/.test(text)) return null;
   // The bytes before and after "::". A half is null if it is malformed, and `tail` is undefined if there is no "::".
   const [head, tail] = halves.map(parseGroups);
   if (head === undefined || head === null || tail === null) return null;

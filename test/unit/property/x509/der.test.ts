@@ -137,5 +137,6 @@ describe("parseAddress", () => {
       parseAddress("::ffff:10.0.0.1"),
       Buffer.from("00000000000000000000ffff0a000001", "hex"),
     );
+    assert.equal(parseAddress("10.0.0.1::"), null);
   });
 });
