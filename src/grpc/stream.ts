@@ -12,7 +12,7 @@
  * writeMessage        copied                      no
  * writeUnary          copied                      yes
  * writeMessageParts   a list of parts, uncopied   no
- * writeUnaryParts          a list of parts, uncopied   yes
+ * writeUnaryParts     a list of parts, uncopied   yes
  * writeParts          produced by a ReplySource   yes
  * ```
  */
