@@ -3,14 +3,15 @@
  * Other members forward renewals to the leader. The state machine's `lessor` holds the leases. It tracks their deadlines only
  * while it is "primary", from `promote` until `demote`.
  *
- * Renewals are not written to the log, and another member may have become the leader without this member knowing. So a lease is
- * renewed only shortly after a quorum has confirmed this member as the leader, which `linearize` asks for. Any newer leader was
- * elected after that confirmation, and then gave the lease its TTL plus an election timeout. That ends later than the TTL that
- * this member promises, so the renewal holds even though the new leader never hears of it.
+ * Renewals are not written to the log, and another member may have become the leader without this member knowing. So this member
+ * asks a quorum to confirm that it still leads (`linearize`) in two cases, which are tracked separately:
  *
- * A lease does not expire while its renewal waits for that confirmation, or for this member's disk.
- *
- * After a stall (more than half an election timeout between two ticks), no lease expires until a quorum has confirmed the leader.
+ * - Before it renews a lease, unless an earlier renewal has just had a confirmation. Any newer leader was elected after that
+ *   confirmation, and then gave the lease its TTL plus an election timeout. That ends later than the TTL that this member
+ *   promises, so the renewal holds even though the new leader never hears of it. A lease does not expire while its renewal waits
+ *   for the confirmation, or for this member's disk.
+ * - After a stall, which is more than half an election timeout in which neither `tick` nor `renew` ran. A newer leader may have
+ *   renewed leases in that time, so no lease expires here until the confirmation has succeeded or failed.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { encodeLeaseCheckpoint } from "../../src/api/gen/command.ts";
@@ -42,6 +43,7 @@ export interface LeaseManagerContext {
 
 type Clocks = Pick<Time, "now" | "wall">;
 
+/** How long a renewal of an expired lease waits before it looks again whether the lease has been revoked. */
 const RETRY_EXPIRING_MS = 50;
 const RENEW_ATTEMPTS = 100;
 /**
@@ -57,15 +59,14 @@ export class LeaseManager {
   readonly #context: LeaseManagerContext;
   readonly #clock: Clocks;
   readonly #electionMs: number;
-  #lastTickMs: number;
+  /** When this member last ticked, was asked for a renewal, or was elected. A long time since then is a stall. */
+  #lastActiveMs: number;
   /** The confirmation of leadership that is awaited after a stall, or null if none is awaited. */
   #stallConfirmation: Promise<void> | null = null;
   /** When a renewal last asked for a confirmation of leadership that then succeeded. No newer leader existed at that time. */
-  #confirmedAtMs = Number.NEGATIVE_INFINITY;
-  /**
-   * `#confirmedAtMs` by the wall clock, which is needed because the monotonic clock stands still while the machine is suspended.
-   */
-  #confirmedAtUnixMs = 0;
+  #renewalConfirmedAtMs = Number.NEGATIVE_INFINITY;
+  /** The same moment by the wall clock, which is needed because the monotonic clock stops while the machine is suspended. */
+  #renewalConfirmedAtUnixMs = 0;
   /** Whether the cluster was frozen at the last tick. While it is frozen, leases are neither renewed nor expired. */
   #isFrozen = false;
   /** The renewals that wait for a confirmation. Each is an object, because several may wait for the same lease. */
@@ -77,7 +78,7 @@ export class LeaseManager {
     this.#clock = clock;
     this.#context = context;
     this.#electionMs = electionMs;
-    this.#lastTickMs = clock.now();
+    this.#lastActiveMs = clock.now();
   }
 
   /**
@@ -86,7 +87,7 @@ export class LeaseManager {
    */
   onLeadershipGained(): void {
     const now = this.#clock.now();
-    this.#lastTickMs = now;
+    this.#lastActiveMs = now;
     this.#stallConfirmation = null;
     this.#isFrozen = false;
     const { following, lessor } = this.#context.machine;
@@ -105,12 +106,14 @@ export class LeaseManager {
     const { alarms, lessor } = this.#context.machine;
     const now = this.#clock.now();
     this.#confirmIfStalled(now);
+    // A lease whose renewal waits for a confirmation must not expire meanwhile.
     for (const { id } of this.#waitingRenewals) lessor.postpone(id, now);
     if (!lessor.isPrimary || this.#stallConfirmation !== null) return;
     const wasFrozen = this.#isFrozen;
     this.#isFrozen = alarms.isFrozen;
     if (this.#isFrozen) return;
-    if (wasFrozen) lessor.promote(now, this.#electionMs); // extends the leases, which could not be renewed while frozen
+    // Leases could not be renewed while the cluster was frozen, so they get new deadlines, as after an election.
+    if (wasFrozen) lessor.promote(now, this.#electionMs);
     this.#revokeExpired();
     const checkpoints = lessor.dueCheckpoints(now);
     if (checkpoints.length > 0) void this.#checkpoint([...checkpoints]);
@@ -123,7 +126,7 @@ export class LeaseManager {
    * acknowledged. Otherwise waits for a quorum first, because the lease may have been granted or revoked without this member's
    * knowledge. "No such lease" always waits for a quorum, because the client then gives up everything that depends on the lease.
    *
-   * `renewer` is told only about a renewal that is answered at once.
+   * `renewer` is passed on to the lessor only for a renewal that is tried at once, and not for one that waits for a quorum.
    */
   renew(id: bigint, renewer?: Renewer): Renewal | Promise<Renewal> {
     const now = this.#clock.now();
@@ -131,8 +134,8 @@ export class LeaseManager {
     const { loop, machine } = this.#context;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
     // The confirmation must be recent by both clocks. A wall clock that was set back makes it count as old too.
-    const wallAgeMs = Math.abs(this.#clock.wall() - this.#confirmedAtUnixMs);
-    const ageMs = Math.max(now - this.#confirmedAtMs, wallAgeMs);
+    const wallAgeMs = Math.abs(this.#clock.wall() - this.#renewalConfirmedAtUnixMs);
+    const ageMs = Math.max(now - this.#renewalConfirmedAtMs, wallAgeMs);
     const isConfirmed = ageMs < CONFIRMED_ELECTIONS * this.#electionMs;
     if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
     this.#assertNotFrozen();
@@ -149,11 +152,11 @@ export class LeaseManager {
 
   /** Detects a stall, and then asks a quorum to confirm this leader. */
   #confirmIfStalled(now: number): void {
-    const gap = now - this.#lastTickMs;
-    this.#lastTickMs = now;
-    if (gap <= this.#electionMs / 2 || !this.#context.machine.lessor.isPrimary) return;
+    const gapMs = now - this.#lastActiveMs;
+    this.#lastActiveMs = now;
+    if (gapMs <= this.#electionMs / 2 || !this.#context.machine.lessor.isPrimary) return;
     this.#context.logger.warn(
-      { gapMs: Math.round(gap) },
+      { gapMs: Math.round(gapMs) },
       "event loop was blocked; confirming leadership",
     );
     const confirming = linearize(this.#context);
@@ -178,9 +181,9 @@ export class LeaseManager {
     } finally {
       this.#waitingRenewals.delete(waiting);
     }
-    // Keep the times of the confirmation that was asked for last.
-    if (askedAtMs >= this.#confirmedAtMs) this.#confirmedAtUnixMs = askedAtUnixMs;
-    this.#confirmedAtMs = Math.max(this.#confirmedAtMs, askedAtMs);
+    // Several renewals may wait at once. Both times are those of the renewal that asked last, whichever finishes last.
+    if (askedAtMs >= this.#renewalConfirmedAtMs) this.#renewalConfirmedAtUnixMs = askedAtUnixMs;
+    this.#renewalConfirmedAtMs = Math.max(this.#renewalConfirmedAtMs, askedAtMs);
     this.#assertNotFrozen();
     const { lessor } = this.#context.machine;
     for (let attempt = 0; attempt < RENEW_ATTEMPTS; attempt++) {

@@ -2,9 +2,10 @@
  * Records stalls of the event loop and slow disk writes as events of the member. They are judged together, because each looks
  * like the other: the event loop does small disk writes itself, and a disk write seems slow if the whole process stood still.
  *
- * A stall is noticed when the heartbeat timer fires late. Unless the member's own work or its disk caused the stall, the stall's
- * time is excused: it is subtracted from the time of the disk writes. For example, if the process was paused for 900 ms, a write
- * that took 905 ms is not the disk's fault.
+ * The member has a timer that fires once per heartbeat interval, here called the heartbeat. A stall is a heartbeat that is at
+ * least `STALL_MS_MIN` late. A standstill is a stall that neither the member's own work nor its disk has caused. Its time is
+ * excused, which means that it is subtracted from the time of the disk writes. For example, if the process was paused for 900 ms,
+ * a write that took 905 ms is not the disk's fault.
  *
  * Repeated stalls or slow writes with the same cause are added up in one event, which is called an episode.
  */
@@ -44,10 +45,12 @@ export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
   // long.
   const half = stallMs / 2;
   if (evidence.wasContinued) return "paused";
+  // The quota is not to blame if the thread's own work would have made the heartbeat this late anyway.
   if (throttledMs >= half && cpuMs < stallMs) return "throttled";
   if (writeMs >= half) return "disk";
-  if (cpuMs >= Math.max(half, runQueueMs)) return "busy";
-  if (runQueueMs >= half) return "starved";
+  // If both running and waiting for a CPU explain the stall, the longer one is the cause.
+  const hasMostlyRun = cpuMs >= runQueueMs;
+  if (runQueueMs >= half && !hasMostlyRun) return "starved";
   return cpuMs >= half ? "busy" : "paused";
 }
 
@@ -61,6 +64,7 @@ export class DelayEvents {
    * other moment they may include a stall that is yet to be noticed.
    */
   #areCpuWaitsDue = false;
+  /** Whether the process got SIGCONT, which ends a pause, since the last heartbeat was judged. */
   #wasContinued = false;
   /**
    * How long the process stood still just before the last heartbeat. This time is also subtracted from the next writes, because a
@@ -74,10 +78,10 @@ export class DelayEvents {
   /** The current second's greatest delay of a heartbeat, and the number, total time, and worst time of its WAL writes. */
   #thisSecond = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
   // The same four figures for each of the last seconds.
-  readonly #delays = new Recent();
-  readonly #writes = new Recent();
-  readonly #writesMs = new Recent();
-  readonly #worstWrites = new Recent();
+  readonly #recentDelaysMs = new Recent();
+  readonly #recentWriteCounts = new Recent();
+  readonly #recentWritesMs = new Recent();
+  readonly #recentWorstWritesMs = new Recent();
 
   constructor(context: RecorderContext, group: ControlGroup) {
     this.#context = context;
@@ -118,19 +122,19 @@ export class DelayEvents {
     this.#areCpuWaitsDue ||= shouldReadCpuWaits;
     const { delayMs, writes, writesMs, worstMs } = this.#thisSecond;
     this.#thisSecond = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
-    this.#delays.push(delayMs);
-    this.#writes.push(writes);
-    this.#writesMs.push(writesMs);
-    this.#worstWrites.push(worstMs);
+    this.#recentDelaysMs.push(delayMs);
+    this.#recentWriteCounts.push(writes);
+    this.#recentWritesMs.push(writesMs);
+    this.#recentWorstWritesMs.push(worstMs);
   }
 
   get loopDelayMs(): number {
-    return Math.round(Math.max(this.#delays.at(GREATEST), this.#thisSecond.delayMs));
+    return Math.round(Math.max(this.#recentDelaysMs.at(GREATEST), this.#thisSecond.delayMs));
   }
 
   vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
-    const writes = this.#writes.sum + this.#thisSecond.writes;
-    const writesMs = this.#writesMs.sum + this.#thisSecond.writesMs;
+    const writes = this.#recentWriteCounts.sum + this.#thisSecond.writes;
+    const writesMs = this.#recentWritesMs.sum + this.#thisSecond.writesMs;
     const { samples, medianMs } = this.#context.stats.slowLogWrites.usual.read();
     return {
       writeMedianMicros: Math.round(1000 * medianMs),
@@ -138,19 +142,20 @@ export class DelayEvents {
       writes,
       writeMeanMicros: writes === 0 ? 0 : Math.round((1000 * writesMs) / writes),
       writeWorstMicros: Math.round(
-        1000 * Math.max(this.#worstWrites.at(GREATEST), this.#thisSecond.worstMs),
+        1000 * Math.max(this.#recentWorstWritesMs.at(GREATEST), this.#thisSecond.worstMs),
       ),
       hangingMs: this.#hangingMs,
     };
   }
 
-  #onStall(known: Omit<StallEvidence, "wasContinued" | "writeMs">): void {
+  /** Records a stall with its cause, and then judges the disk writes during it. */
+  #onStall(measured: Omit<StallEvidence, "wasContinued" | "writeMs">): void {
     const { config, events, stats } = this.#context;
-    const { stallMs } = known;
+    const { stallMs } = measured;
     const writes = stats.slowLogWrites.take();
     const wasContinued = this.#wasContinued;
     this.#wasContinued = false;
-    const cause = causeOfStall({ ...known, wasContinued, writeMs: writes.loopWorstMs });
+    const cause = causeOfStall({ ...measured, wasContinued, writeMs: writes.loopWorstMs });
     // Add one stall to its episode, which keeps a count, a total time, and a worst time.
     events.tally(events.episode({ kind: "stall", cause }, stallMs), 1, stallMs, stallMs);
     const isOwnFault = cause === "busy" || cause === "disk";
@@ -167,12 +172,15 @@ export class DelayEvents {
    */
   #judgeWrites(writes: TakenWrites, standstillMs: number): void {
     const { stats } = this.#context;
-    const excusedMs = Math.min(writes.worstMs, Math.max(standstillMs, this.#previousStandstillMs));
+    // The standstill is subtracted from the longest write, which cannot lose more time than it took.
+    const recentStandstillMs = Math.max(standstillMs, this.#previousStandstillMs);
+    const excusedMs = Math.min(writes.worstMs, recentStandstillMs);
     const second = this.#thisSecond;
     second.writes += writes.count;
     second.writesMs += writes.totalMs - excusedMs;
     second.worstMs = Math.max(second.worstMs, writes.worstMs - excusedMs);
     this.#noteSlow("wal", writes, stats.slowLogWrites.slowMs, excusedMs);
+    // The store's commits during a standstill are not judged. `#onStall` discards them.
     if (standstillMs === 0)
       this.#noteSlow(
         "store",

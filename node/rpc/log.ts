@@ -4,6 +4,9 @@
  * entries that the reader has not acknowledged. A reader may also send a ping, which is answered with the index of a linearizable
  * read.
  *
+ * Each stream is a `LogCall`. `#begin` checks the reader's request, and from then on `#pump` sends the entries, one message at a
+ * time. `Phase` says what the stream waits for between two runs of `#pump`.
+ *
  * A reader that is slow or paused costs the memory of one message, plus up to `QUEUED_BYTES_MAX`. If it falls behind the log's
  * oldest entry, it gets the response `gone`.
  */
@@ -180,6 +183,7 @@ class LogCall implements StreamReceiver, LogStream {
         appliedIndex: machine.appliedIndex,
       },
     });
+    // A reader with `keepOnly` wants no entries from this member (see `#tryRegister`).
     if (open.keepOnly) this.#call.end(Status.ok, "");
     else this.#pumpSoon();
   }
@@ -210,6 +214,7 @@ class LogCall implements StreamReceiver, LogStream {
       );
   }
 
+  /** Throws while this cluster follows another one, as a standby does. Readers must then read the log of that cluster. */
   #assertNotFollowing(): void {
     if (!this.#context.machine.following.isActive) return;
     const { code, text } = FOLLOW_ERRORS.logOfStandby;
@@ -237,7 +242,7 @@ class LogCall implements StreamReceiver, LogStream {
     if (this.#pendingPings >= PINGS_MAX)
       throw new QuorateError("resourceExhausted", "too many pings wait for their answer");
     this.#pendingPings++;
-    this.#acknowledge(0);
+    this.#acknowledge(0); // only notes that the reader is alive
     const unixMs = Date.now();
     loop.linearize({
       onReadable: () => {
@@ -260,7 +265,6 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Sends at most one message, and sets the phase that decides when this runs again. */
   readonly #pump = (): void => {
-    const { logReaders, logTimes } = this.#context;
     this.#timer = null;
     if (this.#call.ended) return;
     // The reader has made room in the queue, which shows that it is alive.
@@ -272,6 +276,7 @@ class LogCall implements StreamReceiver, LogStream {
         this.#call.onDrained(QUEUED_BYTES_MAX, this.#pump);
         return;
       }
+      // First try to get entries without waiting for the disk.
       if (this.#needsEntries()) {
         const isStillInLog = this.#readWithoutWaiting();
         if (!isStillInLog) {
@@ -279,26 +284,32 @@ class LogCall implements StreamReceiver, LogStream {
           return;
         }
       }
-      // If there are still no entries, they have to come from the disk.
+      // If that has found none, load them, and then start over.
       if (this.#needsEntries()) {
         this.#loadFromDisk().then(this.#pump, (error: unknown) => failWith(this.#call, error));
         return;
       }
-      // The oldest mark that has not been sent. If its entries were sent earlier, it goes in a message without entries.
-      const mark = logTimes.firstMarkFrom(this.#lastMarkIndex + 1);
-      const hasMarkOfSentEntries = mark !== null && mark.index < this.#nextIndex;
-      if (this.#entries.length === 0 && !hasMarkOfSentEntries) {
-        this.#phase = "idle";
-        return;
-      }
-      logReaders.sentBytes += this.#sendEntries(mark);
-      this.#sentAtMs = performance.now();
-      if (this.#entries.length > 0 || this.#hasUnsentEntries()) this.#pumpSoon();
-      else this.#phase = "idle";
+      this.#sendNextMessage();
     } catch (error) {
       failWith(this.#call, error);
     }
   };
+
+  /** Sends the entries that were read, or a mark, if there is either. The stream then goes idle, unless more entries wait. */
+  #sendNextMessage(): void {
+    const { logReaders, logTimes } = this.#context;
+    // The oldest mark that has not been sent. If its entries were sent earlier, it goes in a message without entries.
+    const mark = logTimes.firstMarkFrom(this.#lastMarkIndex + 1);
+    const hasMarkOfSentEntries = mark !== null && mark.index < this.#nextIndex;
+    if (this.#entries.length === 0 && !hasMarkOfSentEntries) {
+      this.#phase = "idle";
+      return;
+    }
+    logReaders.sentBytes += this.#sendEntries(mark);
+    this.#sentAtMs = performance.now();
+    if (this.#entries.length > 0 || this.#hasUnsentEntries()) this.#pumpSoon();
+    else this.#phase = "idle";
+  }
 
   /**
    * Whether there are applied entries to send. Applied entries are durable here, except right after a snapshot. Then the WAL must
@@ -335,13 +346,17 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   /**
-   * Sends the entries that were read, and returns their size. A message has at most one mark, which follows its entries. So if
-   * entries 10 to 20 were read and `mark` is at 15, this sends 10 to 15 with the mark, and keeps the rest.
+   * Sends entries that were read, and returns their size. A message has at most one mark, and no entries beyond that mark. If
+   * entries 10 to 20 were read, the message depends on `mark`:
+   * - At 15: entries 10 to 15, and the mark. The other entries stay for the next message.
+   * - At 8: only the mark.
+   * - At 25, or null: all entries, and no mark.
    */
   #sendEntries(mark: LogMark | null): number {
     const firstIndex = this.#nextIndex;
-    const end = mark === null ? Number.POSITIVE_INFINITY : Math.max(mark.index + 1, firstIndex);
-    const entries = this.#entries.slice(0, end - firstIndex);
+    const endIndex =
+      mark === null ? Number.POSITIVE_INFINITY : Math.max(mark.index + 1, firstIndex);
+    const entries = this.#entries.slice(0, endIndex - firstIndex);
     this.#entries = this.#entries.slice(entries.length);
     this.#nextIndex += entries.length;
     // The mark goes with the message once all of its entries have been sent.
@@ -352,7 +367,7 @@ class LogCall implements StreamReceiver, LogStream {
     return entries.reduce((sum, { data }) => sum + data.length, 0);
   }
 
-  /** Sends a copy of the message, in memory that is used again once it was sent. */
+  /** Sends a copy of the message. The copy's buffer is kept for a later message once the socket has sent it. */
   #sendFromSpare(message: Uint8Array): void {
     const { length } = message;
     let buffer = this.#spareBuffers.pop();

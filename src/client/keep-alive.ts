@@ -42,6 +42,7 @@ export class KeepAlive {
   #opening: Promise<void> | null = null;
   /** Resolved when a lease was added or removed, or when the stream was opened or has ended. */
   #changed: Deferred<void> = deferred();
+  /** Why a stream last failed or could not be opened. The error for a lease that was not renewed in time includes it. */
   #lastError: ClientError | null = null;
 
   constructor(calls: Calls) {
@@ -103,14 +104,16 @@ export class KeepAlive {
       await deadline.wait(wakeMs, this.#changed.promise);
     }
     this.#running = false;
-    this.#stream?.cancel();
+    this.#stream?.cancel(); // `#onEnd` clears `#stream` when the stream has ended
     if (closeSignal.aborted) this.#loseAll(abortedError(closeSignal));
   }
 
+  /** Opens a stream, and makes it `#stream`, unless it has ended or the last lease was removed meanwhile. Never rejects. */
   async #open(): Promise<void> {
-    let ended = false;
-    // The new stream, once it has become `#stream`. If it ends earlier, both are null, so `#onEnd` still records the error.
+    let hasEnded = false;
+    // The new stream, once it has become `#stream`.
     let adopted: OpenStream<LeaseKeepAliveRequest> | null = null;
+    // The stream opens without a request, because `#renewDue` sends all of them.
     const firstRequest = null;
     try {
       const stream = await this.#calls.stream(
@@ -120,14 +123,15 @@ export class KeepAlive {
         {
           onMessage: (message) => this.#onMessage(message),
           onEnd: (error) => {
-            ended = true;
-            // A stream that was canceled while it opened may end after the next one has taken its place.
+            hasEnded = true;
+            // The end is handled if this is the current stream, or if it was never adopted and there is no current one (both are
+            // null). It is ignored if this stream was canceled while it opened, and another has taken its place since.
             if (this.#stream === adopted) this.#onEnd(error);
           },
         },
         { timeoutMs: CHECK_MAX_MS },
       );
-      if (ended || this.#leases.size === 0) {
+      if (hasEnded || this.#leases.size === 0) {
         stream.cancel();
         return;
       }
@@ -160,7 +164,7 @@ export class KeepAlive {
     }
   }
 
-  /** Returns the milliseconds until the next lease is due. */
+  /** Returns the milliseconds until a lease expires or, if there is a stream, is due for renewal. At most `CHECK_MAX_MS`. */
   #msUntilDue(): number {
     const now = performance.now();
     let next = now + CHECK_MAX_MS;

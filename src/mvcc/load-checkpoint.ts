@@ -48,12 +48,15 @@ export async function loadCheckpoint(
   progress: CompactionProgress,
 ): Promise<(Rebuilt & { readonly header: CheckpointHeader }) | null> {
   const { backend, buffer, index } = parts;
-  const restored = await readCheckpoint(source, index, (header) => {
+  const checkpoint = await readCheckpoint(source, index, (header) => {
     const compactRevision = Math.max(progress.scheduled, progress.finished);
+    // A checkpoint that is newer than the store has changes that the store lacks. A compaction above the checkpoint's revision
+    // may have removed records that are needed to bring it up to date, such as the deletion of one of its keys.
     return header.appliedIndex <= buffer.appliedIndex && compactRevision <= header.main;
   });
-  if (restored === null) return null;
-  const { header, leases, keysWithUnknownLease } = restored;
+  if (checkpoint === null) return null;
+  const { header, leases } = checkpoint;
+  // Add the records that were written after the checkpoint.
   const builder = new IndexBuilder(index, leases);
   const firstNewerRecord = toRecordKey(
     Bucket.keys,
@@ -66,17 +69,37 @@ export async function loadCheckpoint(
   );
   builder.flush(); // The builder adds records to the index in batches. This adds the last batch.
   // A compaction has finished since the checkpoint was written. Repeat it on the index, whose copy still has those revisions.
-  if (progress.finished > header.compactRevision) {
-    // As a start, `OPEN_END` is the lowest key.
-    for (let from: Key | null = OPEN_END; from !== null;) {
-      from = index.compactSlice(from, progress.finished, Number.MAX_SAFE_INTEGER);
-    }
-  }
+  if (progress.finished > header.compactRevision) compactWholeIndex(index, progress);
   const isCompacting = progress.scheduled !== progress.finished;
   // The index must have one revision for each stored record, unless an unfinished compaction has already removed some records.
   if (!isCompacting && index.countRevisions() !== buffer.totals(Bucket.keys).count) return null;
-  // The checkpoint lacks the lease of a key that changed while it was written. Usually the scan has found that change, and with
-  // it the lease. If a crash has lost the change, the lease is read from the key's older record.
+  readUnknownLeases(checkpoint, index, buffer);
+  const hasNewerRecords = builder.main > header.main;
+  // The checkpoint has all changes of its revision, and `SUB_MAX` stands for the end of a revision.
+  const newest = hasNewerRecords
+    ? { main: builder.main, sub: builder.sub }
+    : { main: header.main, sub: SUB_MAX };
+  return { ...newest, leases, header };
+}
+
+/** Removes from the index what the last finished compaction has removed from the store. */
+function compactWholeIndex(index: TreeIndex, progress: CompactionProgress): void {
+  // As a start, `OPEN_END` is the lowest key.
+  for (let from: Key | null = OPEN_END; from !== null;) {
+    from = index.compactSlice(from, progress.finished, Number.MAX_SAFE_INTEGER);
+  }
+}
+
+/**
+ * Completes `leases`. The checkpoint lacks the lease of a key that changed while the checkpoint was written. Usually that change
+ * is among the newer records, which are in the index by now, and has provided the lease. If a crash has lost the change, the
+ * lease is read from the key's older record.
+ */
+function readUnknownLeases(
+  { header, leases, keysWithUnknownLease }: LoadedCheckpoint,
+  index: TreeIndex,
+  buffer: BackendBuffer,
+): void {
   for (const key of keysWithUnknownLease) {
     const version = index.current(key);
     if (version === null || version.main > header.main) continue;
@@ -85,12 +108,6 @@ export async function loadCheckpoint(
     const lease = record === undefined ? 0n : leaseOf(record);
     if (lease !== 0n) leases.set(key, lease);
   }
-  const hasNewerRecords = builder.main > header.main;
-  // The checkpoint has all changes of its revision, and `SUB_MAX` stands for the end of a revision.
-  const newest = hasNewerRecords
-    ? { main: builder.main, sub: builder.sub }
-    : { main: header.main, sub: SUB_MAX };
-  return { ...newest, leases, header };
 }
 
 /** What a checkpoint contains besides the keys and their revisions, which go straight into the index. */
@@ -107,14 +124,18 @@ async function readCheckpoint(
   index: TreeIndex,
   isUsable: (header: CheckpointHeader) => boolean,
 ): Promise<LoadedCheckpoint | null> {
-  const head = await readBlock(source);
-  if (head === null || head.byte() !== Block.header || head.varint() !== CHECKPOINT_FORMAT) {
+  const headerBlock = await readBlock(source);
+  if (
+    headerBlock === null ||
+    headerBlock.byte() !== Block.header ||
+    headerBlock.varint() !== CHECKPOINT_FORMAT
+  ) {
     return null;
   }
-  const appliedIndex = head.varint();
-  const main = head.varint();
+  const appliedIndex = headerBlock.varint();
+  const main = headerBlock.varint();
   // This revision is -1 before the first compaction. The format has no negative numbers, so it stores the revision plus 1.
-  const compactRevision = head.varint() - 1;
+  const compactRevision = headerBlock.varint() - 1;
   const header: CheckpointHeader = { appliedIndex, main, compactRevision };
   if (!isUsable(header)) return null;
   const keys = new KeyReader(index);
@@ -196,13 +217,14 @@ class KeyReader {
       // This short form is for a key whose only revision is the put that created it.
       const main = block.varint();
       const sub = block.varint();
-      // The last argument is the create revision and the version.
+      // The last argument says that the key was created at `main`, and has version 1.
       return index.restoreNext(block.bytes, key, [main, sub], [main, 1]);
     }
     const history = readGenerations(block, generationCount);
     const newest = history.mains.length - 1;
     const revision = [history.mains[newest] as number, history.subAt(newest)] as const;
     const { create, version } = history;
+    // `restoreNext` adds the key as if its newest revision were a put, and the only one. Any other history is added afterward.
     if (!index.restoreNext(block.bytes, key, revision, [create, version])) return false;
     if (!hasOnlyPut(history)) index.restoreHistory(history);
     return true;

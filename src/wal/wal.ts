@@ -3,6 +3,9 @@
  * at a time. The batches go into files called segments, which are created in advance and numbered by their generation. A segment
  * is released, to be reused or removed, when its entries are no longer needed.
  *
+ * `append` adds to a queue. `#writeNext` takes a group of appends from the queue and finds room for it, `#send` encodes and
+ * writes it as a batch, and `#onWritten` starts the next batch and calls the callbacks of the appends.
+ *
  * Each batch has Raft's hard state. A separate vote file has a second copy of the term and the vote, in two slots that are
  * written in turn. `format.ts` has the layout of both.
  */
@@ -73,7 +76,7 @@ export class Wal {
   #previousCrc: number;
   /** Hard state of the next batch, unless a queued append changes it. */
   #hardState: HardState;
-  /** Term and vote in both copies on disk, once the write in flight is durable. */
+  /** The term and the vote that the log and the vote file have, or will have once the write in flight is durable. */
   #votedTerm: Term;
   #votedFor: bigint;
   /** Numbers the writes of the vote file. It selects the slot, and tells recovery which slot is newer. */
@@ -85,7 +88,10 @@ export class Wal {
   /** The number of calls of `reset` that are not durable yet. */
   #pendingResets = 0;
   #inFlight: InFlight | null = null;
-  /** Set if recovery has found missing batches and ignored the segments before them. `release` removes those segments. */
+  /**
+   * Set if recovery has found that batches are missing between two segments. The log then begins after that gap, and `release`
+   * removes the segments before it.
+   */
   #gap: Gap | null;
   #failed = false;
   /** What `close` waits for. It resolves when the queue is written, or when it never will be. */
@@ -94,7 +100,7 @@ export class Wal {
   /**
    * Set if the disk was full while the log was closing. Queued appends are then never written, even if space is freed meanwhile.
    */
-  #gaveUp = false;
+  #hasAbandonedQueue = false;
 
   /** Counters since the log was opened. */
   #batches = 0;
@@ -165,6 +171,7 @@ export class Wal {
       // `roomBytes` leaves disk space for the store. The first segment is exempt, because the member cannot start without it.
       roomBytes: () => (this.#tail === null ? Infinity : (options.roomBytes?.() ?? Infinity)),
       usedBytes: () => this.#usedBytes(),
+      // Segments that an earlier run has created in advance, and has not used.
       empty: recovered.empty,
       generation: (recovered.empty.at(-1)?.generation ?? newest?.generation ?? 0) + 1,
       newestBytes: newest?.size ?? 0,
@@ -174,6 +181,7 @@ export class Wal {
       onReady: () => this.#writeNext(),
       onFull: (full) => {
         options.onFull?.(full);
+        // A closing log may be waiting for this segment, and must now give up (see `#awaitSegment`).
         if (full) this.#writeNext();
       },
       onFailure: this.#onWriteFailed,
@@ -206,8 +214,8 @@ export class Wal {
   }
 
   /**
-   * The error for a gap before the first entry; null if earlier entries were released normally. A gap is damage only if the store
-   * lacks the missing entries.
+   * The error for a gap that recovery has found before the first entry; null if there is none. The caller reports it only if the
+   * store lacks the missing entries, because the gap is harmless otherwise.
    */
   get gapError(): QuorateError | null {
     return this.#gap?.error ?? null;
@@ -224,8 +232,8 @@ export class Wal {
   }
 
   /**
-   * Durable entries of [from, end): at least one, then as many as fit in `bytesMax` of data; null if `from` is released. With
-   * `memory`, they are valid until that is used again. Blocks the event loop while it reads.
+   * Reads durable entries of [from, end): at least one, and then as many as fit in `bytesMax` of data. Returns null if `from` was
+   * released. If `memory` is given, the entries are valid only until the next read into it. Blocks the event loop while it reads.
    */
   entries(
     from: Index,
@@ -288,7 +296,7 @@ export class Wal {
     return { salt: this.#salt, segments: [...this.#map.segments], sequence: this.#sequence };
   }
 
-  /** There is no disk space for the next segment. */
+  /** Whether there is no disk space for the next segment. Appends go on while the current one has room (see `isStalled`). */
   get full(): boolean {
     return this.#allocator.full;
   }
@@ -354,6 +362,7 @@ export class Wal {
 
   /** Releases segments whose entries are all below `index`, the oldest first. Stops once the files take `bytesMax` or less. */
   release(index: Index, bytesMax = 0): void {
+    // The segments before a gap are not in `#map`, so the loop below would never remove them.
     if (this.#gap !== null && index >= this.#map.first) {
       for (const name of this.#gap.before) this.#allocator.remove(name);
       this.#gap = null;
@@ -389,17 +398,15 @@ export class Wal {
   /** Starts to write the next group of queued appends as one batch, unless a write is in flight or no segment is ready. */
   #writeNext(): void {
     if (this.#inFlight !== null || this.#queue.length === 0) return;
-    if (this.#failed || this.#gaveUp) return;
+    if (this.#failed || this.#hasAbandonedQueue) return;
     const { count, size: entryBytes } = this.#queue.group();
-    // The batch that opens a segment also holds the metadata, after a 4-byte length.
+    // The batch has one of two sizes, because the first batch of a segment also holds the metadata, after a 4-byte length.
     const metadataBytes = 4 + this.#options.metadata.length;
-    const openingBatchBytes = roundUpToBlock(HEADER_SIZE + entryBytes + metadataBytes);
-    if (openingBatchBytes > this.#segmentBytes) {
-      this.#segmentBytes = roundUpToPowerOfTwo(openingBatchBytes);
-      this.#allocator.growTo(this.#segmentBytes);
-    }
-    const room = this.#tail === null ? 0 : this.#tail.size - this.#tail.offset;
     const ordinaryBatchBytes = roundUpToBlock(HEADER_SIZE + entryBytes);
+    const openingBatchBytes = roundUpToBlock(HEADER_SIZE + entryBytes + metadataBytes);
+    this.#growSegmentsToHold(openingBatchBytes);
+    // Move on to the next segment if the current one has no room for the batch.
+    const room = this.#tail === null ? 0 : this.#tail.size - this.#tail.offset;
     if (ordinaryBatchBytes > room) {
       const next = this.#allocator.take(openingBatchBytes);
       if (next === null) return this.#awaitSegment();
@@ -407,13 +414,22 @@ export class Wal {
     }
     const tail = assertDefined(this.#tail, "a segment is open");
     const batchBytes = tail.offset === 0 ? openingBatchBytes : ordinaryBatchBytes;
-    // Segments start small and grow, so even an unused one may be too small for the group. Such a segment gets an empty batch,
-    // because recovery allows no unused segment within the log, and the group goes to the next one.
+    // The segment that was just taken may be too small even so, because it was created in advance, and sizes start small. It
+    // cannot be skipped, because recovery allows no unused segment within the log. So it gets a batch without entries, and the
+    // group stays in the queue for the next segment.
     const fits = batchBytes <= tail.size - tail.offset;
     assert(fits || tail.size < this.#segmentBytes, "an entry fits a whole segment");
     const group = fits ? this.#queue.take(count) : [];
     this.#resizeBuffer(fits ? batchBytes : roundUpToBlock(HEADER_SIZE + metadataBytes));
     this.#send(tail, group);
+  }
+
+  /** Raises the size of future segments if a batch of this size would not fit into one. */
+  #growSegmentsToHold(batchBytes: number): void {
+    if (batchBytes > this.#segmentBytes) {
+      this.#segmentBytes = roundUpToPowerOfTwo(batchBytes);
+      this.#allocator.growTo(this.#segmentBytes);
+    }
   }
 
   /**
@@ -422,7 +438,7 @@ export class Wal {
    */
   #awaitSegment(): void {
     if (!this.#closing || !this.#allocator.full) return;
-    this.#gaveUp = true;
+    this.#hasAbandonedQueue = true;
     this.#idle?.resolve();
   }
 
@@ -512,7 +528,7 @@ export class Wal {
     onWrite?.((clock.now() - startedAt) / 1000, batch.bytes.length);
     if (batch.reset) {
       this.#pendingResets--;
-      this.release(batch.first);
+      this.release(batch.first); // the snapshot has replaced all earlier entries
     }
     // The next write starts first, so that the disk works while the callbacks run.
     this.#writeNext();

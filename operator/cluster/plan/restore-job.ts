@@ -5,6 +5,10 @@
  * A restore in place, which is a restore into an existing cluster, has two stages with one Job each. `Build` writes the restored
  * data beside the old data, and can be canceled. `Replace` exchanges the two. If the operation has no `stage`, one Job does both.
  * That is the case in a new cluster, and with release 0.1.0, which has no stages.
+ *
+ * `restore.ts` calls `planRestoreJob` at each reconcile, once the StatefulSet is scaled to zero. The `source` of a restore is
+ * what the user has asked for, and its `origin` is where that data was found. A relay is another Job, which serves a claim with
+ * backups to nodes that cannot mount it.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
@@ -43,7 +47,7 @@ import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
 /** The message for an attempt to restore a VolumeSnapshot in place. */
 export const ONLY_INTO_NEW_CLUSTER = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
 
-/** Returns the next action: waits for the old pods to stop, creates the claim and the Job, and handles the Job's result. */
+/** Returns the next action. Handles what must be settled before a Job may run, and leaves the Job itself to `planByJobState`. */
 export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed } = view;
   const { stage, step, nonce } = operation;
@@ -65,7 +69,21 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   if (restore === null) return wait("AwaitJob", "the restore Job has not been read yet");
   if (claim !== undefined && isTerminating(claim))
     return wait("AwaitDiskGone", "the old claim of the first member is still being deleted");
-  // "absent" means that there is no Job. The stage `Replace` needs no source, because the built data is on the volume.
+  return planByJobState(view, operation, claim, restore);
+}
+
+/**
+ * Creates the Job, waits for it, or handles its result. `claim` is the first member's, and `restore` is the observed state of the
+ * Job, which is "absent" if there is no Job.
+ */
+function planByJobState(
+  view: ClusterView,
+  operation: Operation<"Restore">,
+  claim: Claim | undefined,
+  restore: RestoreProgress,
+): Action {
+  const { stage } = operation;
+  // The stage `Replace` needs no origin, because the built data is on the volume.
   if (restore.kind === "absent" && stage === "Replace") return { kind: "restoreJob", origin: null };
   if (restore.kind === "absent")
     return planFromSource(
@@ -108,20 +126,21 @@ function planFailedJob(
   { reason, message, harmless, lasting }: Extract<RestoreProgress, { readonly kind: "failed" }>,
 ): Action {
   const { stage, step, inPlace, isRelayed = false } = operation;
-  // The Job has run the program of an earlier release, which has no stages, so one Job does both. This needs no further check,
-  // because the failed Job has shown that its pod can start.
+  // The Job's image is of an earlier release, whose program has no stages. Falls back to one Job for both stages. That Job can
+  // be expected to start, because the failed one did.
   if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
     return proceed(view, operation, { step, stage: undefined });
+  // `Build` never touches the old data, so the members can start with it again.
   if (stage === "Build") return failAndRestartMembers(view, operation, message);
-  // The Job's pod may still write to the volume, so no other pod may start.
+  // The Job's node is lost. Its pod may still write to the volume, so no other pod may start.
   if (reason === NODE_LOST)
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
   // A restore in place gives up only if the old data is certainly untouched (`harmless`). A new cluster has no old data, and
   // gives up only if a retry cannot help (`lasting`). Neither gives up if the user has since changed `spec.follow`.
   if ((inPlace ? harmless : lasting) && !hasNewFollowSettings(view, operation))
     return giveUp(view, operation, reason, message);
-  // The Job could not reach the relay, which is a Job that serves the backup's claim to other nodes. Tries without the relay
-  // again, because the network may block the relay, and there may now be a node that can mount both volumes.
+  // The Job could not reach the relay. Tries without it again, because the network may block the relay, and there may now be a
+  // node that can mount both volumes.
   if (isRelayed && reason === "StoreUnreachable")
     return proceed(view, operation, { step, isRelayed: false });
   // A new Job completes what the old one may have started, or finds that the store answers again.
@@ -185,6 +204,7 @@ function planCopiedClaim(
   if (operation.inPlace) return giveUp(view, operation, "BackupUnusable", ONLY_INTO_NEW_CLUSTER);
   if (claim === undefined) return { kind: "createClaim", ordinal: 0, copy };
   const { name, uid = "", annotations } = claim.metadata;
+  // The Job needs no origin, because the copied data is on the volume.
   return annotations?.[COPY_ANNOTATION] === copy.name
     ? { kind: "restoreJob", origin: null }
     : { kind: "deleteClaim", name, uid, vacated: null };
@@ -244,6 +264,7 @@ function raiseFences(
   const { clusterId, memberId, revision } = result;
   const incarnation = incarnationOf(view.journal, operation);
   const boot: Record<string, BootFile> = {};
+  // Only the first member's ID is known. The other members get theirs when they join.
   for (const { name } of view.slots)
     boot[name] = { ticket: null, fence: { incarnation, clusterId, memberId: null } };
   boot[firstMemberOf(view)] = { ticket: null, fence: { incarnation, clusterId, memberId } };
@@ -283,8 +304,8 @@ export function withOrigin(
 }
 
 /**
- * Deletes a Job that has done its work, but whose pod would keep the first member's volume. If a restore still needs the Job's
- * result, the Job stays until the restore has recorded that result.
+ * Deletes a Job of `heldJobs`: one that has done its work, but whose pod would keep the first member's volume. If a restore still
+ * needs the Job's result, the Job stays until the restore has recorded that result.
  */
 export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const { operation } = journal;
@@ -310,6 +331,7 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
     needed.push(restoreJobName(name, operation.nonce, operation.stage));
     if (operation.isRelayed === true) needed.push(relayJobName(name, operation.nonce));
   }
+  // Only an abandoned restore leaves the first member's disk in doubt, because it may or may not have replaced the data.
   const wasRestoreAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
   const purposesToDelete = ["build", "relay", ...(wasRestoreAbandoned ? ["restore"] : [])];
   return observed.jobs

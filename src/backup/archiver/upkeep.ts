@@ -4,7 +4,7 @@
  *
  * - "snapshot" stores a snapshot, which the archive calls a base.
  * - "review" lists the archive to find the periods that can be restored.
- * - "deletion" removes the files that have become too old, and is due after a review.
+ * - "deletion" removes the files that have become too old. It is due after a review that finds the newest entry restorable.
  * - "tail" records how long the cluster has been idle.
  * - "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
  *
@@ -45,7 +45,7 @@ const PROOF_MS = 60_000;
 const DELETION_BACKOFF_FACTOR = 30;
 /** The pause of a chore that runs whenever it is due. */
 const NO_PAUSE_MS = 0;
-/** An index that every log has reached, so that a review after it is due at once. */
+/** For `#reviewAtIndexes`. Every log has reached this index, so adding it makes a review due at once. */
 const AT_ONCE = 0;
 
 type Chore = Exclude<Work, "log" | "store" | "time">;
@@ -56,15 +56,19 @@ export class Upkeep {
   readonly #failuresInARow = new Map<Chore, number>();
   /** A chore does not begin before this time. */
   readonly #notBeforeMs = new Map<Chore, number>();
-  /** A review is due once `markedIndex` reaches one of these indexes. Each new snapshot adds its index. */
+  /**
+   * A review is due once `markedIndex` reaches one of these indexes. Each new snapshot adds the index of its last entry, because
+   * a restore to a point in time needs the log and its marks up to there.
+   */
   #reviewAtIndexes = new Set<number>([AT_ONCE]);
   #isDeletionDue = false;
   /**
-   * Whether old files were deleted since the last snapshot. Once per snapshot is enough. A bucket's retention policy keeps
-   * releasing more files, so deletion and review would otherwise trigger each other forever.
+   * Limits deletions to one for each snapshot. A review makes a deletion due, and a deletion that removes files makes a review
+   * due. Without this limit, the two would alternate for as long as more files can be deleted, which never ends in a bucket whose
+   * retention policy releases them one after another.
    */
   #hasDeletedSinceSnapshot = false;
-  /** The time of the last handled proof whose restore differed from the cluster; empty if there was none. */
+  /** When a test restore last differed from the cluster; empty if none has. It keeps a difference from being handled twice. */
   #lastDifferedAt = "";
 
   constructor(options: UpkeepOptions) {
@@ -123,8 +127,9 @@ export class Upkeep {
     const onFailure = (thrown: unknown): void => {
       if (signal.aborted) return;
       const failures = (this.#failuresInARow.get(chore) ?? 0) + 1;
-      const waitMs =
-        backoffMs(BACKOFF, failures + 1) * (chore === "deletion" ? DELETION_BACKOFF_FACTOR : 1);
+      const factor = chore === "deletion" ? DELETION_BACKOFF_FACTOR : 1;
+      // Chores skip the first step of `BACKOFF`, so they wait 2 s, 4 s, 8 s, and so on, times the factor.
+      const waitMs = backoffMs(BACKOFF, failures + 1) * factor;
       this.#failuresInARow.set(chore, failures);
       this.#notBeforeMs.set(chore, time.now() + waitMs);
       logger.warn(state.onFailure(chore, thrown), PROBLEMS[chore]);
@@ -150,6 +155,7 @@ export class Upkeep {
    */
   async #review({ folder, clusterId, storedIndex, markedIndex }: LogWriter): Promise<void> {
     const { archive, state, signal } = this.#options;
+    // This review covers all that are due. If it fails, it makes another one due.
     for (const index of this.#reviewAtIndexes)
       if (index <= markedIndex) this.#reviewAtIndexes.delete(index);
     try {
@@ -185,6 +191,7 @@ export class Upkeep {
     if (!state.isRestorable) this.#reviewAtIndexes.add(AT_ONCE);
   }
 
+  /** Reads the result of the last test restore. If it differed from the cluster, requests a snapshot, unless one is newer. */
   async #readProof(folder: string): Promise<void> {
     const { archive, bases, state, signal, logger } = this.#options;
     const proof = await archive.lastProof(folder, signal);
