@@ -3,14 +3,17 @@
  * data, and revert.ts converts back. Only the subdirectory `member` and the WAL directory change, because the data directory may
  * be a mount point, and because kubeadm rolls an upgrade back by replacing `member`.
  *
+ * etcd's files are not deleted, but kept in directories with a name such as `kept-etcd.1` (`keptName`). The file `ADOPTING` holds
+ * that name, and exists only while an adoption is in progress. The process may be killed during any of the three steps:
+ *
  * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that the database lacks. Then create a log and the
  *    identity. etcd ignores these files and may serve again after an interruption, so each attempt starts over.
  *
  * 2. Raise the fence, a directory among etcd's WAL files that makes etcd fail to start. Rename `snap`, the directory with etcd's
- *    database, to the name in `ADOPTING`, under which etcd's files are kept. From then on, each start completes step 3.
+ *    database, to `keptName`. This rename is the point of no return: from then on, each start completes step 3.
  *
- * 3. Put a note in the place of `snap`, which also makes etcd fail. Move etcd's WAL files aside, move the new log in, and delete
- *    the fence and `ADOPTING`. Each part can be repeated, and etcd fails to start after each part.
+ * 3. Put a text file, the note, in the place of `snap`, which also makes etcd fail. Move etcd's WAL files aside, move the new log
+ *    in, and delete the fence and `ADOPTING`. Each part can be repeated, and etcd fails to start after each part.
  */
 import { createHash } from "node:crypto";
 import { existsSync, renameSync, rmSync, statSync } from "node:fs";
@@ -78,8 +81,8 @@ To go back to etcd with the current data, stop Quorate and run: quorate revert -
 
 /**
  * Adopts etcd's data directory, and resolves with the result of `checkCanStart`. That function runs before anything changes, and
- * should reject if the member could not start anyway, as with unreadable certificates. If step 1 or 2 fails, the directory is
- * left as it was.
+ * should reject if the member could not start anyway, as with unreadable certificates. After a failure before `snap` is
+ * renamed, the directory is left as it was.
  */
 export async function adopt<T>(
   config: Config,
@@ -90,10 +93,9 @@ export async function adopt<T>(
   await using cleanup = new AsyncDisposableStack();
   cleanup.adopt(await takeLock(dataDir), (lock) => lock.close());
   if (!needsAdoption(dataDir)) return await checkCanStart(); // another process was faster
-  // The name of the directories in which etcd's files are kept.
   let keptName = dataDir.readText("ADOPTING")?.trim() ?? null;
   let checkResult: T;
-  // If `snap` already has that name, an earlier attempt has completed step 2, and only step 3 is left.
+  // If `snap` is already renamed, an earlier attempt has completed step 2, and only step 3 is left.
   if (keptName !== null && existsSync(join(dataDir.member, keptName)))
     checkResult = await checkCanStart();
   else {
@@ -104,6 +106,7 @@ export async function adopt<T>(
       const isSnapRenamed = existsSync(join(dataDir.member, keptName));
       if (isSnapRenamed) throw error; // too late to undo, so the next start completes the attempt
       dropAttempt(dataDir);
+      // The lock is Quorate's too, and was not in etcd's directory before.
       rmSync(dataDir.lockPath, { recursive: true, force: true });
       throw error;
     }
@@ -136,7 +139,7 @@ async function buildAndLockOut<T>(
   await using cleanup = new AsyncDisposableStack();
   const paths = { database: databaseOf(dataDir), wal, lock: join(member, ETCD_LOCK) };
   const etcd = await openStoppedEtcd(paths, cleanup).catch(throwAdoptionError);
-  // The data is complete only if no other etcd member can have entries that this member lacks.
+  // `isComplete` is false if other etcd members may have entries that this member lacks, which an adoption would lose.
   if (!etcd.isComplete && !config.forceNewCluster) throw notSoleMemberError(root, etcd);
   if (etcd.v2Keys.length > 0 && !DROPPING_V2.includes(config.v2Deprecation))
     throw v2KeysError(root, etcd);
@@ -148,9 +151,9 @@ async function buildAndLockOut<T>(
     );
   const found = { dataDir: root, bytes: etcd.database.bytes, entries: etcd.pending.length };
   logger.info(found, "adopting etcd's data directory");
-  const { options, failed } = quietOptions(config);
-  dropAttempt(dataDir);
-  await Promise.race([createData(options, dataDir, etcd, keptName), failed]).catch(
+  const { options, failed: backgroundFailure } = quietOptions(config);
+  dropAttempt(dataDir); // removes what an interrupted attempt has left
+  await Promise.race([createData(options, dataDir, etcd, keptName), backgroundFailure]).catch(
     throwAdoptionError,
   );
   raiseFence(wal);
@@ -231,7 +234,10 @@ function startingTerm({ log }: StoppedEtcd): number {
   return isFreshlyRestored(log) ? BOOTSTRAP_TERM : Math.max(log.term, BOOTSTRAP_TERM);
 }
 
-/** Applies the entries that etcd's WAL has and its database lacks to the store at `path`. */
+/**
+ * Applies the entries that etcd's WAL has and its database lacks to the store at `path`. They are always applied under
+ * `ETCD_RULES_VERSION`. `clusterVersion` is the version that etcd really had, which tells `translate` what etcd has checked.
+ */
 async function applyPending(
   options: OpenOptions,
   path: string,
@@ -265,6 +271,7 @@ async function applyPending(
 /** Step 3: replaces etcd's remaining files with the note and the new log. */
 async function finish(dataDir: DataDir, keptName: string): Promise<void> {
   const { member, wal } = dataDir;
+  // The new log is still in `NEW_LOG`, unless an earlier attempt has moved it in.
   if (!dataDir.hasLog && !existsSync(join(wal, NEW_LOG)))
     throw new QuorateError(
       "configuration",

@@ -95,6 +95,7 @@ export class Member implements Replica {
   readonly identity: Identity;
   readonly logger: MemberLogger;
   readonly headerIds: HeaderIds;
+  /** Tags this member's proposals, so that it recognizes them when they are applied. */
   readonly requestIds: RequestIds;
   readonly loop: RaftLoop;
   readonly watch: WatchStore;
@@ -111,7 +112,9 @@ export class Member implements Replica {
   });
   /** Holds calls after a start, until the member has applied as much as it had before. */
   readonly restartGate: RestartGate;
+  /** Finds out whether this member is much slower than its peers. */
   readonly health: HealthMonitor;
+  /** Runs periodic work together with Raft's heartbeats. */
   readonly heartbeats: HeartbeatClock;
   /** Determines the states of this member and of its peers, such as impaired. */
   readonly states: StateKeeper = new StateKeeper(this);
@@ -119,20 +122,29 @@ export class Member implements Replica {
   readonly detours: Detours;
   readonly forwarder: Forwarder = new Forwarder(this);
   readonly authenticator: Authenticator;
+  /** Unary calls to other members. Raft messages travel on `links` instead. */
   readonly peers: PeerCalls;
   /** Limits the memory for the responses to large range requests. */
   readonly responses: ResponseBudget;
+  /** Limits how many bytes short range requests read from the disk at a time. */
   readonly diskReads: DiskReads = new DiskReads();
   readonly links: Links;
   readonly wal: Wal;
+  /** Tracks the archives, standbys, and read replicas that read the log. */
   readonly logReaders: LogReaders;
+  /** Records when entries were applied, for a restore to a point in time. */
   readonly logTimes: LogTimes;
+  /** Records who made each version of a key. */
   readonly authors: Authors;
+  /** What has happened to this member, for the doctor and the console. `recorder` observes the member and adds events. */
   readonly events: EventRecord;
   readonly recorder: Recorder;
   readonly snapshots: SnapshotTransfer;
+  /** Measures the store's size on disk, and reclaims unused space. */
   readonly space: StoreSpace;
+  /** Measures which keys fill the store. */
   readonly usage: Usage = new Usage(this);
+  /** Counts the writes of this member's clients, by client and prefix. */
   readonly writers: Writers = new Writers(performance.now(), (key) =>
     this.machine.store.sizeOf(key),
   );
@@ -140,11 +152,13 @@ export class Member implements Replica {
   readonly storeFormat: FormatKeeper;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
+  /** Looks for damaged data, and reacts to it. */
   readonly integrity: Integrity;
   /** Protects the cluster from members that have forgotten data, because they run on an empty disk or an older copy. */
   readonly admission: Admission;
   readonly version: ClusterVersion = new ClusterVersion(this);
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
+
   readonly #options: MemberOptions;
   readonly #raft: Raft;
   readonly #storage: MemberRaftStorage;
@@ -152,6 +166,7 @@ export class Member implements Replica {
   readonly #selfRemoval: SelfRemoval;
   readonly #spaceQuota: SpaceQuota = new SpaceQuota(this);
   readonly #periodicTasks: PeriodicTasks;
+  /** A snapshot from a peer replaces the state machine. So parts get a function that returns it, or read `machine`. */
   #machine: StateMachine;
   /** The directory of `#machine`'s store. It is cached because asking `dataDir` would wait for the disk. */
   #storePath: string;
@@ -508,7 +523,7 @@ export class Member implements Replica {
     this.#machine = machine;
     this.#storePath = path;
     this.#listenTo(machine);
-    this.prefixLimits.tick();
+    this.prefixLimits.tick(); // starts to count the sizes of prefixes in the new store
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();
     this.#onMembers();
@@ -517,6 +532,7 @@ export class Member implements Replica {
     old.close().then(drop).catch(this.#options.onFatal);
   }
 
+  /** Updates the parts that depend on the member list. Called at the start, after the list changes, and after a snapshot. */
   #onMembers(): void {
     const members = this.#machine.members.list();
     // A member that has just joined has no member list until its first snapshot, and uses the peers that it found at its start.
@@ -546,6 +562,7 @@ export class Member implements Replica {
     }
   }
 
+  /** Tells the parts about a change of the leader, the term, or this member's role. */
   #onSoftState(next: SoftState, before: SoftState): void {
     this.recorder.onSoftState(next, before);
     if (next.leader !== before.leader && next.leader !== NO_MEMBER) {

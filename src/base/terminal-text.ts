@@ -1,6 +1,6 @@
 /**
- * Wraps help texts and tables to the width of a terminal. A parameter named `columns` is that width in characters. For a pipe or
- * a file it is null, and the text stays unchanged.
+ * Wraps help texts and tables to the width of a terminal. A parameter named `lineWidth` is that width in characters. For a pipe
+ * or a file it is null, and the text stays unchanged.
  */
 
 /** For a terminal that does not tell its size. */
@@ -27,8 +27,8 @@ export function helpLine(name: string, nameColumns: number, explanation: string)
 }
 
 /** Wraps long lines between words. Text after two spaces is an explanation, and its wrapped lines stay in its column. */
-export function fitText(text: string, columns: number | null): string {
-  if (columns === null) return text;
+export function fitText(text: string, lineWidth: number | null): string {
+  if (lineWidth === null) return text;
   const lines: string[] = [];
   let previousLineContinues = false;
   for (const line of text.split("\n")) {
@@ -36,25 +36,26 @@ export function fitText(text: string, columns: number | null): string {
     lines.push(previousLineContinues && isProse ? `${lines.pop() ?? ""} ${line}` : line);
     previousLineContinues = isProse && line.length > PROSE_COLUMNS;
   }
-  return lines.flatMap((line) => fitLine(line, columns)).join("\n");
+  return lines.flatMap((line) => fitLine(line, lineWidth)).join("\n");
 }
 
-function fitLine(line: string, columns: number): string[] {
-  if (line.length <= columns) return [line];
+function fitLine(line: string, lineWidth: number): string[] {
+  if (line.length <= lineWidth) return [line];
   // `lead` is everything before the explanation: in "  --name   the member's name", it is "  --name   ". If the line has no
   // explanation, `lead` is only its indentation.
   const [lead = ""] = /^ *\S.*? {2,}/.exec(line) ?? /^ */.exec(line) ?? [];
   const rest = line.slice(lead.length);
   const indented = (indent: string): string[] =>
-    breakLines(rest, columns - indent.length).map((part) => indent + part);
-  const staysBesideLead =
-    lead.length <= EXPLANATION_INDENT.length || columns - lead.length >= EXPLANATION_COLUMNS_MIN;
-  if (staysBesideLead) {
+    breakLines(rest, lineWidth - indent.length).map((part) => indent + part);
+  const hasRoomBesideLead = lineWidth - lead.length >= EXPLANATION_COLUMNS_MIN;
+  const wouldGainRoomBelow = lead.length > EXPLANATION_INDENT.length;
+  if (hasRoomBesideLead || !wouldGainRoomBelow) {
+    // All lines are indented to the end of `lead`. In the first line, `lead` replaces that indentation.
     const [first = "", ...more] = indented(" ".repeat(lead.length));
     return [lead + first.slice(lead.length), ...more];
   }
   // Too little room is left beside the name, so the explanation goes below it.
-  const name = lead.trim() === "" ? [] : fitLine(lead.trimEnd(), columns);
+  const name = lead.trim() === "" ? [] : fitLine(lead.trimEnd(), lineWidth);
   return [...name, ...indented(EXPLANATION_INDENT)];
 }
 
@@ -63,9 +64,9 @@ function wordsOf(text: string): string[] {
   return text.split(/(?<=[ ,])(?=[^ ])/);
 }
 
-/** Wraps text into lines of at most `columns` characters. Breaks a word only if it is longer than a whole line. */
-function breakLines(text: string, columns: number): string[] {
-  const width = Math.max(1, columns);
+/** Wraps text into lines of at most `lineWidth` characters. Breaks a word only if it is longer than a whole line. */
+function breakLines(text: string, lineWidth: number): string[] {
+  const width = Math.max(1, lineWidth);
   const lines: string[] = [];
   let line = "";
   for (const word of wordsOf(text)) {
@@ -91,42 +92,50 @@ export interface Table {
 }
 
 /**
- * Fits a table into `columns` without losing a cell. First it wraps the cells. If the table is still too wide, it turns the rows
- * into columns, and returns as many tables as that takes. `gap` is the width between two columns. `columns` excludes the frame
- * around the table.
+ * Fits a table into `lineWidth` without losing a cell. First it wraps the cells. If the table is still too wide, it turns the
+ * rows into columns, and returns as many tables as that takes. `gap` is the width between two columns. `lineWidth` excludes the
+ * frame around the table.
  */
 export function fitTable(
   titles: Row,
   rows: readonly Row[],
-  columns: number | null,
+  lineWidth: number | null,
   gap: number,
 ): readonly Table[] {
-  if (columns === null) return [{ head: [titles], body: rows }];
-  const table = narrowTable([titles, ...rows], columns, gap, longestWord);
-  return table === null ? transposedTables(titles, rows, columns, gap) : [table];
+  if (lineWidth === null) return [{ head: [titles], body: rows }];
+  const table = narrowTable([titles, ...rows], lineWidth, gap, longestWord);
+  return table === null ? transposedTables(titles, rows, lineWidth, gap) : [table];
 }
 
 /**
- * Returns tables that have the titles in their first column, and one of `rows` in each further column. Each table takes as many
- * of the rows as fit. If even one row does not fit, its words are broken. If that fails too, the table stays too wide.
+ * Turns the rows into columns, and returns as many tables as that takes:
+ *
+ *     NAME  ROLE            NAME  kv-0    kv-1
+ *     kv-0  leader    =>    ROLE  leader  follower
+ *     kv-1  follower
+ *
+ * Each table takes as many of the rows as fit. If even one row does not fit, its words are broken. If that fails too, the table
+ * stays too wide.
  */
 function transposedTables(
   titles: Row,
   rows: readonly Row[],
-  columns: number,
+  lineWidth: number,
   gap: number,
 ): Table[] {
   const transposed = (some: readonly Row[]): Row[] =>
     titles.map((title, at) => [title, ...some.map((row) => row[at] ?? "")]);
   const tables: Table[] = [];
-  for (let from = 0, count = 1; from < rows.length; from += count) {
+  let from = 0;
+  while (from < rows.length) {
     const tableOfNextRows = (length: number): Table | null =>
-      narrowTable(transposed(rows.slice(from, from + length)), columns, gap, longestWord);
-    count = 1;
+      narrowTable(transposed(rows.slice(from, from + length)), lineWidth, gap, longestWord);
+    let count = 1;
     while (from + count < rows.length && tableOfNextRows(count + 1) !== null) count++;
     const single = transposed(rows.slice(from, from + 1));
-    const table = tableOfNextRows(count) ?? narrowTable(single, columns, gap, oneCharacter);
+    const table = tableOfNextRows(count) ?? narrowTable(single, lineWidth, gap, oneCharacter);
     tables.push(table ?? { head: single.slice(0, 1), body: single.slice(1) });
+    from += count;
   }
   return tables;
 }
@@ -147,7 +156,7 @@ function longestWord(cell: string): number {
  */
 function narrowTable(
   rows: readonly Row[],
-  columns: number,
+  lineWidth: number,
   gap: number,
   widthMin: (cell: string) => number,
 ): Table | null {
@@ -158,7 +167,7 @@ function narrowTable(
   const widthsMin = widthsBy(widthMin);
   const tableWidth = widths.reduce((sum, width) => sum + gap + width);
   // Each step takes one character from the widest column that is still above its minimum.
-  for (let excess = tableWidth - columns; excess > 0; excess--) {
+  for (let excess = tableWidth - lineWidth; excess > 0; excess--) {
     const shrinkable = widths.map((width, at) => (width > (widthsMin[at] ?? 0) ? width : 0));
     const widest = Math.max(...shrinkable);
     if (widest === 0) return null;

@@ -1,4 +1,10 @@
-/** TLS for listeners: handshakes with a deadline, ALPN, and a check of each client after its handshake. */
+/**
+ * TLS for the gRPC server's listeners, on the main thread or on a network thread. A new connection goes through these steps:
+ *
+ * 1. It waits in a `HandshakeQueue`, which then gives it to the TLS server from `createTlsListener` for the handshake.
+ * 2. If clients need a certificate, its chain is verified (`takeOverVerification`).
+ * 3. `admitClient` runs the caller's own check, `checkClient`. If that passes, the connection is served.
+ */
 import { constants, type X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -157,33 +163,19 @@ export function createTlsListener(
     noDelay: true,
   });
   setCertificates(listener, tls.options);
-  const addresses = new WeakMap<object, string>();
-  listener.on("connection", (socket: Socket) => addresses.set(socket, addressOf(socket)));
+  const savedAddressOf = saveAddresses(listener);
   const reject = (socket: TLSSocket, reason: string): void => {
-    // A destroyed socket has no address any more, so the address of the TCP socket below it was saved.
-    const tcpSocket: unknown = Reflect.get(socket, "_parent");
-    const savedAddress =
-      typeof tcpSocket === "object" && tcpSocket !== null ? addresses.get(tcpSocket) : undefined;
+    const savedAddress = savedAddressOf(socket);
     onRejected?.(savedAddress ?? addressOf(socket), reason);
     socket.destroy();
   };
-  // If clients need a certificate, OpenSSL checks the chain first, but its verdict is not final:
-  // - If OpenSSL rejects the chain, `findRejection` verifies it again, and may still accept it.
-  // - If OpenSSL accepts the chain, `keepAccepted` saves it for the check of revocations. It may still return a reason to reject
-  //   the client, which waits in `reasons` until the event `secureConnection`.
   const needsCertificate =
     tls.options.requestCert === true && tls.options.rejectUnauthorized !== false;
-  const reasons = new WeakMap<TLSSocket, string | null>();
-  const trusted = (): readonly X509Certificate[] => trustedCas.get(listener) ?? [];
-  if (needsCertificate) {
-    listener.on("keylog", (_line, socket) =>
-      takeOverVerdict(socket, () => reasons.set(socket, keepAccepted(socket, trusted()))),
-    );
-  }
+  const findChainError = needsCertificate ? takeOverVerification(listener) : null;
   listener.on("secureConnection", (socket) => {
     socket.on("error", ignore);
-    if (needsCertificate) {
-      const reason = reasons.get(socket) ?? findRejection(socket, trusted(), "client")?.reason;
+    if (findChainError !== null) {
+      const reason = findChainError(socket);
       if (reason !== undefined) return reject(socket, reason);
       socket.authorized = true;
     }
@@ -195,12 +187,47 @@ export function createTlsListener(
 }
 
 /**
- * Keeps Node.js from closing a connection whose chain OpenSSL rejects, so that `findRejection` decides. The public way,
- * `rejectUnauthorized: false`, would also drop the alert that tells a client without a certificate that it needs one. Only the
- * event `keylog` reveals every socket before its handshake ends. `onAccepted` runs before Node.js handles a chain that OpenSSL
- * has accepted.
+ * Saves the remote address of each connection, because a destroyed socket no longer has one. Returns a function that looks up the
+ * address of a TLS socket, by way of the TCP socket below it.
  */
-function takeOverVerdict(socket: TLSSocket & SocketInternals, onAccepted: () => void): void {
+function saveAddresses(listener: Server): (socket: TLSSocket) => string | undefined {
+  const addresses = new WeakMap<object, string>();
+  listener.on("connection", (socket: Socket) => addresses.set(socket, addressOf(socket)));
+  return (socket) => {
+    const tcpSocket: unknown = Reflect.get(socket, "_parent");
+    return typeof tcpSocket === "object" && tcpSocket !== null
+      ? addresses.get(tcpSocket)
+      : undefined;
+  };
+}
+
+/**
+ * Gives Quorate the last word on the certificate chains of clients. Returns a function to call after a handshake, which returns
+ * the reason to reject the client, or undefined. OpenSSL still verifies each chain first:
+ * - If OpenSSL accepts the chain, `keepAccepted` saves it for the check of revocations, and may find a reason to reject it after
+ *   all. `findRejection` has no objection to such a chain.
+ * - If OpenSSL rejects the chain, `findRejection` verifies it again by Go's rules, as etcd would, and may accept it.
+ */
+function takeOverVerification(listener: Server): (socket: TLSSocket) => string | undefined {
+  const keepAcceptedResults = new WeakMap<TLSSocket, string | null>();
+  const currentCas = (): readonly X509Certificate[] => trustedCas.get(listener) ?? [];
+  // The keys are of no interest. `keylog` is the only event that reveals every socket before its handshake ends.
+  listener.on("keylog", (_line, socket) =>
+    keepOpenIfRejected(socket, () =>
+      keepAcceptedResults.set(socket, keepAccepted(socket, currentCas())),
+    ),
+  );
+  return (socket) =>
+    keepAcceptedResults.get(socket) ?? findRejection(socket, currentCas(), "client")?.reason;
+}
+
+/**
+ * Keeps Node.js from closing the connection if OpenSSL rejects its chain. The public way, `rejectUnauthorized: false`, would also
+ * drop the alert that tells a client without a certificate that it needs one. If OpenSSL accepts the chain, `onAccepted` runs
+ * before Node.js handles it.
+ */
+function keepOpenIfRejected(socket: TLSSocket & SocketInternals, onAccepted: () => void): void {
+  // One handshake can emit `keylog` several times.
   if (socket._rejectUnauthorized === false) return;
   socket._rejectUnauthorized = false;
   socket.prependOnceListener("secure", () => {
@@ -214,7 +241,7 @@ interface SocketInternals {
   readonly ssl?: { verifyError?(): Error | null } | null;
 }
 
-/** Checks a client after its handshake. */
+/** Runs `checkClient` after a handshake, and passes the socket to `onSocket` or to `reject`. */
 export function admitClient<S extends SecureSocket & Duplex>(
   { checkClient }: TlsListenerOptions,
   deadlineMs: number,

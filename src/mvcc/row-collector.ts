@@ -1,7 +1,13 @@
 /**
- * Turns the rows (keys) that a range selects into encoded fields of the response. Records in memory are copied at once. Records
- * in value files stay there until they are sent. All other records are in LevelDB, and their rows are called "missing". They are
- * loaded afterward in the order of revisions, which is their order on disk, so that each of LevelDB's blocks is read once.
+ * Turns the rows (keys) that a range request selects into encoded fields of the response. `reader.ts` passes in each row, and
+ * then calls `load`.
+ *
+ * A row needs its record, which is the encoded KeyValue. A record is identified by `main`, the revision of its write, and `sub`,
+ * the number of the change within that write. It is in one of three places:
+ * - In memory. It is copied at once.
+ * - In a value file. It stays there until it is sent.
+ * - In LevelDB. Its row is called "missing", and stays empty until `load` fills it. Missing rows are loaded in the order of
+ *   revisions, which is their order on disk, so that each of LevelDB's blocks is read once.
  */
 import { EMPTY, type Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
@@ -52,8 +58,9 @@ export class RowCollector implements RowTarget {
   }
 
   /**
-   * Adds the key in a slot of the index as the next row. `rows.addRow` appends an empty row and returns its number. `rows.place`
-   * reserves that row's bytes in the buffer `rows.open`, and returns their offset.
+   * Adds the next row, whose key is in `slot` of the index's `leaf`. `create` and `version` are the key's create revision and
+   * version. Bytes are written straight into the response: `rows.addRow` appends an empty row and returns its number, and
+   * `rows.place` reserves that row's bytes in the buffer `rows.open`, and returns their offset.
    */
   select(
     leaf: Leaf,
@@ -93,13 +100,15 @@ export class RowCollector implements RowTarget {
     }
   }
 
-  /** Like `add` for any number of rows. The position must be pinned. */
+  /** Like `add` for any number of rows, with pauses for the event loop. The position must be pinned. */
   async addAll(sorted: readonly SelectedRow[]): Promise<void> {
     const rows = this.#rows;
     rows.throwIfReleased();
     let yieldAtBytes = TURN_BYTES;
     for (const row of sorted) {
-      if (rows.bytes > yieldAtBytes || (rows.count + 1) % STEP_SLOTS === 0) {
+      const hasEnoughBytesForTurn = rows.bytes > yieldAtBytes;
+      const hasEnoughRowsForTurn = (rows.count + 1) % STEP_SLOTS === 0;
+      if (hasEnoughBytesForTurn || hasEnoughRowsForTurn) {
         yieldAtBytes = rows.bytes + TURN_BYTES;
         await this.turn();
       }
@@ -130,7 +139,7 @@ export class RowCollector implements RowTarget {
     }
   }
 
-  /** Adds a row whose record is not in the cache. Returns false if the record is missing, so that `load` must fetch it. */
+  /** Adds a row whose record is not in the cache. Returns false if it was added as a missing row, which `load` must fill. */
   #addUncached(main: number, sub: number): boolean {
     const core = this.#core;
     const rows = this.#rows;
@@ -149,31 +158,42 @@ export class RowCollector implements RowTarget {
     return pending !== undefined;
   }
 
-  /** Loads the rows in batches. The next batches are read while the rows of the current batch are added. */
-  async #loadMany(ordered: MissingRows): Promise<void> {
-    const rows = this.#rows;
+  /**
+   * Loads the rows in batches. The next batches are read while the rows of the current batch are filled. `grouped` has rows with
+   * nearby revisions together, but is not fully sorted.
+   */
+  async #loadMany(grouped: MissingRows): Promise<void> {
     const runningLoads: Promise<StoredFields>[] = [];
-    for (let from = 0, nextLoadFrom = 0; from < ordered.count; from += LOAD_ROWS_MAX) {
+    for (let from = 0, nextLoadFrom = 0; from < grouped.count; from += LOAD_ROWS_MAX) {
       if (from > 0) await this.turn();
-      while (nextLoadFrom < ordered.count && runningLoads.length <= LOADS_AHEAD) {
-        runningLoads.push(this.#loadFields(ordered, nextLoadFrom));
+      while (nextLoadFrom < grouped.count && runningLoads.length <= LOADS_AHEAD) {
+        runningLoads.push(this.#loadFields(grouped, nextLoadFrom));
         nextLoadFrom += LOAD_ROWS_MAX;
       }
-      const { order, parts } = (await runningLoads.shift()) as StoredFields;
-      // The records arrive sorted by revision. `order` has the place of each in the batch, which leads to its row number.
-      const rowNumbers = new Uint32Array(order.length);
-      for (let at = 0; at < order.length; at++) {
-        rowNumbers[at] = ordered.rows[from + (order[at] as number)] as number;
-      }
-      rows.throwIfReleased();
-      for (const part of parts) rows.add(rowNumbers, part);
-      // The backend leaves out the records that it cannot return as ready-made fields. Those are loaded separately.
-      const leftOut: number[] = [];
-      for (let at = from; at < from + order.length; at++) {
-        if (!rows.isFilled(ordered.rows[at] as number)) leftOut.push(at);
-      }
-      if (leftOut.length > 0) await this.#loadEach(ordered, leftOut);
+      const batch = (await runningLoads.shift()) as StoredFields;
+      const leftOut = this.#fillRows(grouped, from, batch);
+      if (leftOut.length > 0) await this.#loadEach(grouped, leftOut);
     }
+  }
+
+  /**
+   * Fills the rows of the batch that begins at the place `from` in `missing`. The backend leaves out the records that it cannot
+   * return as ready-made fields. Returns the places of those rows in `missing`.
+   */
+  #fillRows(missing: MissingRows, from: number, { order, parts }: StoredFields): number[] {
+    const rows = this.#rows;
+    // `parts` has the records sorted by revision. `order` has the place of each in the batch, which leads to its row number.
+    const rowNumbers = new Uint32Array(order.length);
+    for (let at = 0; at < order.length; at++) {
+      rowNumbers[at] = missing.rows[from + (order[at] as number)] as number;
+    }
+    rows.throwIfReleased();
+    for (const part of parts) rows.add(rowNumbers, part);
+    const leftOut: number[] = [];
+    for (let place = from; place < from + order.length; place++) {
+      if (!rows.isFilled(missing.rows[place] as number)) leftOut.push(place);
+    }
+    return leftOut;
   }
 
   #loadFields({ mains, subs, count }: MissingRows, from: number): Promise<StoredFields> {

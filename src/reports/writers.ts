@@ -2,6 +2,10 @@
  * Reports which clients write the most, and under which prefixes, for the command line and the console. Each member counts the
  * writes of its own clients, and this file adds up those counts. Clients and prefixes are ranked by weight, which is the bytes
  * written plus a fixed amount for each write.
+ *
+ * A row of the report is one client under one prefix, such as `/registry/pods/`. The row can add that its writes are
+ * `mostlyUnder` a longer prefix, such as `/registry/pods/prod/`. `WriteLoad` finds that prefix by a majority vote: each count
+ * votes for its longer prefix `inner` with the weight `lead`, and a winner that surely has most of the weight is `dominant`.
  */
 import { Usage } from "../api/gen/methods.ts";
 import type { PrefixLimitState, WriterCount } from "../api/gen/usage.ts";
@@ -80,10 +84,12 @@ export async function readWriters(
 export function mergeWriters(counts: readonly MemberCount[]): Writer[] {
   // A count with `isOthers` is a member's sum for the clients that it does not name.
   const named = counts.filter(({ isOthers }) => !isOthers);
-  const clients = heaviestFirst(named, ({ host, program, user }) => `${host} ${program} ${user}`);
-  const others = [...clients.slice(CLIENTS_MAX).flat(), ...counts.filter((one) => one.isOthers)];
+  const unnamed = counts.filter(({ isOthers }) => isOthers);
+  const byClient = heaviestFirst(named, ({ host, program, user }) => `${host} ${program} ${user}`);
+  const topClients = byClient.slice(0, CLIENTS_MAX);
+  const others = [...byClient.slice(CLIENTS_MAX).flat(), ...unnamed];
   return [
-    ...clients.slice(0, CLIENTS_MAX).flatMap((group) => rowsOf(clientText(group), group)),
+    ...topClients.flatMap((group) => rowsOf(clientText(group), group)),
     ...rowsOf(OTHER_CLIENTS, others),
   ].toSorted(
     (a, b) => b.bytesPerSecond - a.bytesPerSecond || b.writesPerSecond - a.writesPerSecond,
@@ -98,9 +104,9 @@ export function showLimits(states: readonly PrefixLimitState[], prefix: string):
   const fullestFirst = states
     .filter((state) => overlaps(state, prefix))
     .toSorted((a, b) => b.usedBytes / b.limitBytes - a.usedBytes / a.limitBytes);
-  return [...Map.groupBy(fullestFirst, (state) => toKey(state.prefix)).values()]
-    .flatMap((same) => same.slice(0, 1))
-    .map((state) => ({ ...state, prefix: shownKey(state.prefix) }));
+  const byPrefix = Map.groupBy(fullestFirst, (state) => toKey(state.prefix));
+  const fullestOfEachPrefix = [...byPrefix.values()].flatMap((group) => group.slice(0, 1));
+  return fullestOfEachPrefix.map((state) => ({ ...state, prefix: shownKey(state.prefix) }));
 }
 
 /** Whether a key can have both prefixes. */
@@ -112,13 +118,13 @@ function overlaps({ prefix }: { readonly prefix: Uint8Array }, wantedPrefix: str
 /** Returns a client's rows: one for each of its heaviest prefixes, and one with an empty prefix for the rest. */
 function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   const weightMin = loadOf(counts).weight * PREFIX_SHARE_MIN;
-  const topGroups = heaviestFirst(
-    counts.filter(({ prefix }) => prefix.length > 0),
-    ({ prefix }) => toKey(prefix),
-  ).filter((group, at) => at < PREFIXES_MAX && loadOf(group).weight >= weightMin);
+  const withPrefix = counts.filter(({ prefix }) => prefix.length > 0);
+  const byPrefix = heaviestFirst(withPrefix, ({ prefix }) => toKey(prefix));
+  const topGroups = byPrefix.filter(
+    (group, rank) => rank < PREFIXES_MAX && loadOf(group).weight >= weightMin,
+  );
   const countsInTopGroups = new Set(topGroups.flat());
-  // A row such as `/registry/pods/` can add that its writes are `mostlyUnder` `/registry/pods/prod/`. The counts vote on that
-  // longer prefix, each with the weight `lead` (writers-load.ts). The row for the rest must name none, so its counts get no vote.
+  // The row for the rest mixes prefixes, and must have no `mostlyUnder`. With a `lead` of 0, its counts have no vote.
   const restGroup = counts
     .filter((count) => !countsInTopGroups.has(count))
     .map((count) => ({ ...count, prefix: new Uint8Array(0), lead: 0 }));

@@ -1,7 +1,9 @@
 /**
- * Holds back a new StorageClass or a smaller size until the setting is proven, which means that a member has such a volume. Until
- * then, the accepted spec, which is the one in the journal, keeps the earlier settings. So a mistake in the newest spec affects
- * neither repairs nor the quota.
+ * Holds back a new StorageClass or a smaller size until the setting is proven, which means that a member has such a volume.
+ *
+ * There are two specs here. The newest spec (`asked`) is the one in the QuorateCluster. The accepted spec (`view.spec`) is the
+ * one in the journal, on which the operator acts. It keeps the earlier volume settings until the proof. So a mistake in the
+ * newest spec affects neither repairs nor the store's quota, which is held back together with a smaller size.
  *
  * The first such volume usually comes from a move, which is a QuorateTask that puts all members on new volumes. A move begins by
  * adding a surge member with the new settings.
@@ -45,11 +47,11 @@ export function meetsDemand(claim: Claim, { storageClassName, size }: Demand): b
   );
 }
 
-/** Returns the settings in `asked` that need new volumes, or null if the `current` volumes can be changed in place. */
-function demandOf(asked: Storage, current: Storage): Demand | null {
-  const { storageClassName = current.storageClassName, size } = asked;
-  const isOtherClass = storageClassName !== current.storageClassName;
-  const isSmaller = quantityOf(size) < quantityOf(current.size);
+/** Returns the settings in `asked` that need new volumes, or null if the existing volumes can be changed in place. */
+function demandOf(asked: Storage, accepted: Storage): Demand | null {
+  const { storageClassName = accepted.storageClassName, size } = asked;
+  const isOtherClass = storageClassName !== accepted.storageClassName;
+  const isSmaller = quantityOf(size) < quantityOf(accepted.size);
   if (!isOtherClass && !isSmaller) return null;
   return { ...(isOtherClass ? { storageClassName } : {}), ...(isSmaller ? { size } : {}) };
 }
@@ -60,30 +62,27 @@ export function awaitsProof({ observed, spec }: ClusterView): boolean {
 }
 
 /**
- * Returns the spec to accept, given the newest spec `asked` and the `current` one. If `asked` needs new volumes and none of
- * `claims` is such a volume yet, the result keeps the current volume settings. If no claim is bound, nothing is at risk, and all
- * of `asked` is accepted.
+ * Returns the spec to accept next. If `asked` needs new volumes and none of `claims` is such a volume yet, the result keeps the
+ * volume settings of `accepted`. If no claim is bound, nothing is at risk, and all of `asked` is accepted.
  */
 export function withProvenVolumes(
   asked: DefaultedClusterSpec,
-  current: DefaultedClusterSpec,
+  accepted: DefaultedClusterSpec,
   claims: readonly Claim[],
   fallbackClass?: string,
 ): DefaultedClusterSpec {
   const bound = claims.filter(({ status }) => status?.phase === "Bound");
   if (bound.length === 0) return asked;
-  const demand = demandOf(asked.storage, current.storage);
-  // A return to the class from before a move needs no proof (see `fallbackClassOf`).
-  const returnsToFallbackClass =
-    demand?.size === undefined && demand?.storageClassName === fallbackClass;
-  if (
-    demand !== null &&
-    !returnsToFallbackClass &&
-    !bound.some((claim) => meetsDemand(claim, demand))
-  )
-    return withEarlierVolumes(asked, current);
-  // The default class is not known to work, so a spec without a class keeps the current class.
-  const { storageClassName = current.storage.storageClassName } = asked.storage;
+  const demand = demandOf(asked.storage, accepted.storage);
+  if (demand !== null) {
+    // A return to the class from before a move needs no proof (see `fallbackClassOf`), unless the size shrinks too.
+    const onlyReturnsToFallbackClass =
+      demand.size === undefined && demand.storageClassName === fallbackClass;
+    if (!onlyReturnsToFallbackClass && !bound.some((claim) => meetsDemand(claim, demand)))
+      return withEarlierVolumes(asked, accepted);
+  }
+  // The default class is not known to work, so a spec without a class keeps the accepted class.
+  const { storageClassName = accepted.storage.storageClassName } = asked.storage;
   return { ...asked, storage: withStorageClass(asked.storage, storageClassName) };
 }
 
@@ -103,11 +102,11 @@ export function fallbackClassOf({ journal, slots }: ClusterView): string | undef
 }
 
 /**
- * Returns the claims that can prove new settings, which are the claims of the voters. The claim of a surge member counts only
- * during a move, and only while the data fits.
+ * Returns the claims that can prove new settings, which are the claims of the voters. The claim of a surge member counts only if
+ * that member is healthy, the move is still wanted, and the data fits both the new quota and the new volume.
  */
 export function provingClaims(view: ClusterView): Claim[] {
-  const { journal, memberList, slots } = view;
+  const { memberList, slots } = view;
   const proves = (slot: MemberSlot): boolean => {
     if (isSurge(view, slot))
       return (
@@ -116,12 +115,17 @@ export function provingClaims(view: ClusterView): Claim[] {
         sizeOfExcessData(view) === null &&
         crampedMember(view) === undefined
       );
-    // Without a member list, every ordinal of the cluster counts as a voter. `wakeSize` is the size before hibernation.
+    // Without a member list, every ordinal of the cluster counts as a voter.
     return memberList === null
-      ? slot.ordinal < (journal.wakeSize ?? journal.size)
+      ? slot.ordinal < awakeMemberCount(view)
       : slot.member?.isLearner === false;
   };
   return slots.flatMap((slot) => (slot.claim !== null && proves(slot) ? [slot.claim] : []));
+}
+
+/** The number of members. For a cluster that hibernates, this is the number that it had before. */
+function awakeMemberCount({ journal }: ClusterView): number {
+  return journal.wakeSize ?? journal.size;
 }
 
 /** Whether a move has begun, and its task still exists. */
@@ -132,8 +136,8 @@ export function isMoveWanted({ journal: { volumeMove }, observed }: ClusterView)
 }
 
 /**
- * Checks whether the data fits the quota that the newest spec asks for. Returns the size of the largest database if that quota is
- * lower than a member's current one and would leave little space. Otherwise returns null.
+ * Returns the size of the largest database if it is too large for the quota in the newest spec, and otherwise null. It is too
+ * large if that quota is lower than a member's current one, and would leave little space.
  */
 export function sizeOfExcessData({ observed, slots }: ClusterView): number | null {
   const quota = quotaBackendBytes(specOf(observed.cluster));
@@ -144,8 +148,8 @@ export function sizeOfExcessData({ observed, slots }: ClusterView): number | nul
 }
 
 /**
- * Returns a member whose new volume is nearly full while a larger old volume still has the data. This checks the disk and not the
- * quota, because the log needs space too.
+ * Returns a member whose new volume is too small for the data: it is nearly full, and smaller than an old volume that another
+ * member still has. This checks the disk and not the quota, because the log needs space too.
  */
 export function crampedMember(view: ClusterView): MemberSlot | undefined {
   const onOldVolumes = onOutdatedVolumes(view);
@@ -175,7 +179,7 @@ export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
   const cannotGrow = (claim: Claim): boolean =>
     capacityOf(claim) < quantityOf(storage.size) &&
     refusedClaimChanges.has(changeKey({ kind: "expandClaim", name: claim.metadata.name }));
-  const memberCount = view.journal.wakeSize ?? view.journal.size;
+  const memberCount = awakeMemberCount(view);
   return view.slots.filter(
     (slot) =>
       slot.ordinal < memberCount &&
