@@ -58,6 +58,7 @@ interface HealthContext extends Replica {
 /** What a peer has reported about its health. This member compares its own delays with the peer's. */
 interface PeerHealth {
   readonly delays: Delays;
+  /** Whether the peer's health judge has reached a verdict, even one that has not taken effect. */
   readonly isImpaired: boolean;
 }
 
@@ -91,7 +92,8 @@ export class HealthMonitor {
   readonly #intervalMs: number;
   /** When the next report is due: half a heartbeat before the interval ends, so that a timer that fires early still sends it. */
   readonly #dueAfterMs: number;
-  readonly #lastReports = new Map<MemberId, ReceivedReport>();
+  /** The last report from each peer. */
+  readonly #receivedReports = new Map<MemberId, ReceivedReport>();
   /**
    * This member's delays during the last election timeout. Reports carry the longest ones. Otherwise, of two members with the
    * same fault, one could compare its bad moment with the other's good moment.
@@ -102,9 +104,11 @@ export class HealthMonitor {
   #isCutOff = false;
   #isDistant = false;
   #isOutrun = false;
-  #reportedState: MemberState | null = null;
-  readonly #reportedAtMs = new Map<MemberId, number>();
-  #trafficAtMs = NEVER;
+  /** This member's state at the previous heartbeat. */
+  #previousState: MemberState | null = null;
+  /** When this member last sent a report to each peer. A peer without an entry is due for one. */
+  readonly #reportSentAtMs = new Map<MemberId, number>();
+  #trafficMeasuredAtMs = NEVER;
   /** The earliest time for the next leadership transfer. */
   #transferAtMs = 0;
 
@@ -155,16 +159,19 @@ export class HealthMonitor {
 
   /** Whether the peer has echoed a new report of this member within the last election timeout. */
   isAnswering(peer: MemberId): boolean {
-    const { answeredAtMs = NEVER } = this.#lastReports.get(peer) ?? {};
+    const { answeredAtMs = NEVER } = this.#receivedReports.get(peer) ?? {};
     return performance.now() - answeredAtMs < this.#context.config.electionMs;
   }
 
   /** Returns the state in the peer's last report, or null if the peer has sent no report lately. */
   stateOf(peer: MemberId): MemberState | null {
-    const heard = this.#lastReports.get(peer);
-    if (heard === undefined || performance.now() - heard.atMs > this.#context.config.electionMs)
+    const received = this.#receivedReports.get(peer);
+    if (
+      received === undefined ||
+      performance.now() - received.atMs > this.#context.config.electionMs
+    )
       return null;
-    const { state, isImpaired, leader } = heard.report;
+    const { state, isImpaired, leader } = received.report;
     // A state that this release does not know counts as slow.
     if (state !== "") return toMemberState(state) ?? "slow";
     // A peer of 0.2.0 reports no state, so its state is inferred.
@@ -178,17 +185,19 @@ export class HealthMonitor {
    */
   takesCalls(peer: MemberId): boolean {
     if (this.#context.links.activeSinceMs(peer) === null) return false;
-    return (this.#lastReports.get(peer)?.report.state ?? "") !== "";
+    return (this.#receivedReports.get(peer)?.report.state ?? "") !== "";
   }
 
   /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */
   detourMs(peer: MemberId): number {
-    const heard = this.#lastReports.get(peer);
-    return heard === undefined ? ENDLESS_MS : lastRoundTripOf(heard) + heard.delays.leaderLink;
+    const received = this.#receivedReports.get(peer);
+    return received === undefined
+      ? ENDLESS_MS
+      : lastRoundTripOf(received) + received.delays.leaderLink;
   }
 
   isPeerImpaired(peer: MemberId): boolean {
-    return this.#lastReports.get(peer)?.isImpaired === true;
+    return this.#receivedReports.get(peer)?.isImpaired === true;
   }
 
   onReport(peer: MemberId, report: HealthReport): void {
@@ -199,7 +208,7 @@ export class HealthMonitor {
       network: networkMs,
       leaderLink: leaderLinkMs,
     };
-    const previous = this.#lastReports.get(peer);
+    const previous = this.#receivedReports.get(peer);
     const atMs = performance.now();
     const silentMs = atMs - (previous?.atMs ?? 0);
     // A peer that returns after a silence and knows no leader was down or cut off itself. Its silence was not this member's
@@ -208,7 +217,7 @@ export class HealthMonitor {
       for (const judge of [this.#healthJudge, this.#distanceJudge]) judge.forget();
     const isNewEcho = report.echoMs !== 0 && report.echoMs !== previous?.report.echoMs;
     const answeredAtMs = isNewEcho ? atMs : (previous?.answeredAtMs ?? NEVER);
-    this.#lastReports.set(peer, {
+    this.#receivedReports.set(peer, {
       report,
       delays,
       isImpaired: report.isImpaired,
@@ -228,7 +237,7 @@ export class HealthMonitor {
    * previous one.
    */
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
-    const { config, identity, links, machine } = this.#context;
+    const { identity, links, machine } = this.#context;
     const allLinks = links.all();
     if (allLinks.length === 0 && !this.#wantsSuccessor) return;
     const { voters } = machine.membership();
@@ -237,34 +246,48 @@ export class HealthMonitor {
     // The number of peers that form a quorum together with this member.
     const peersNeeded = quorum - Number(voters.includes(identity.memberId));
     const own = this.#measure(nowMs, lateMs, otherVoters, peersNeeded);
-    this.#recentDelays = this.#recentDelays.filter(({ atMs }) => nowMs - atMs < config.electionMs);
-    this.#recentDelays.push({ delays: own, atMs: nowMs });
+    this.#rememberDelays(own, nowMs);
     this.#noteSlowLeader(own, nowMs);
 
     const verdictBefore = this.#healthJudge.impairment;
     let isAnyDiskSlow = false;
     if (!this.#canSkipComparison(own, otherVoters))
       isAnyDiskSlow = this.#compareWithPeers(own, otherVoters, nowMs, cpuMs);
-    // Time a read from the disk, but only if the peers could form a quorum without this member. While any disk is slow, do so at
-    // every heartbeat, because the fault may have ended, or may affect all members.
-    if (otherVoters.length >= quorum)
-      void this.#readProbe.maybeRead(nowMs, isAnyDiskSlow ? 0 : config.electionMs);
+    // Reads from the disk are timed only if the peers could form a quorum without this member.
+    if (otherVoters.length >= quorum) this.#maybeProbeReads(nowMs, isAnyDiskSlow);
     this.#updateCutOff(otherVoters, peersNeeded, lateMs);
     this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(otherVoters, quorum, nowMs);
 
     this.#measureTraffic(allLinks, nowMs);
-    // Make all reports due at once if the verdict or the state has changed. Do so after a late heartbeat too: the process may
-    // have been paused, and a Raft message may just have carried a report with the delays from before the pause.
-    const state = this.#context.states.own;
-    if (
-      lateMs > this.#healthJudge.harmlessMs ||
-      verdictBefore !== this.#healthJudge.impairment ||
-      state !== this.#reportedState
-    )
-      this.#reportedAtMs.clear();
-    this.#reportedState = state;
+    this.#maybeMakeReportsDue(verdictBefore, lateMs);
     this.#sendReports(allLinks, nowMs);
     if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+  }
+
+  #rememberDelays(own: Delays, nowMs: number): void {
+    const { electionMs } = this.#context.config;
+    this.#recentDelays = this.#recentDelays.filter(({ atMs }) => nowMs - atMs < electionMs);
+    this.#recentDelays.push({ delays: own, atMs: nowMs });
+  }
+
+  /**
+   * Times a read from the disk once per election timeout. While any member's disk is slow, it does so at every heartbeat, because
+   * the fault may have ended, or may affect all members.
+   */
+  #maybeProbeReads(nowMs: number, isAnyDiskSlow: boolean): void {
+    void this.#readProbe.maybeRead(nowMs, isAnyDiskSlow ? 0 : this.#context.config.electionMs);
+  }
+
+  /**
+   * Makes all reports due at once if the verdict or the state has changed. It does so after a late heartbeat too: the process may
+   * have been paused, and a Raft message may just have carried a report with the delays from before the pause.
+   */
+  #maybeMakeReportsDue(verdictBefore: Impairment | null, lateMs: number): void {
+    const state = this.#context.states.own;
+    const { harmlessMs, impairment: verdict } = this.#healthJudge;
+    if (lateMs > harmlessMs || verdict !== verdictBefore || state !== this.#previousState)
+      this.#reportSentAtMs.clear();
+    this.#previousState = state;
   }
 
   #updateCutOff(otherVoters: readonly Link[], peersNeeded: number, lateMs: number): void {
@@ -290,7 +313,7 @@ export class HealthMonitor {
       return false;
     const { harmlessMs } = this.#healthJudge;
     return otherVoters.every(
-      ({ peer }) => (this.#lastReports.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
+      ({ peer }) => (this.#receivedReports.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
     );
   }
 
@@ -307,14 +330,14 @@ export class HealthMonitor {
     const peerDelays = peers.map((peer) => peer.delays);
     const elapsedMs = config.heartbeatMs + own.process;
     const isLoopBusy = cpuMs > BUSY_CPU_SHARE * elapsedMs;
-    const ownWithoutLoad = this.#withoutOwnWork(own, nowMs, isLoopBusy);
+    const ownWithoutLoad = this.#withoutOwnLoad(own, nowMs, isLoopBusy);
     const cause = this.#healthJudge.causeOf(ownWithoutLoad, peerDelays, quorum);
     this.#healthJudge.observe(cause, elapsedMs);
     this.#distanceJudge.observe(
       this.#distanceJudge.causeOf(ownWithoutLoad, peerDelays, quorum),
       elapsedMs,
     );
-    if (cause === "disk") this.#probeDisk();
+    if (cause === "disk") this.#probeWrites();
     this.#applyVerdicts(own, peers, quorum);
     return [own, ...peerDelays].some(({ disk }) => disk > this.#healthJudge.harmlessMs);
   }
@@ -346,7 +369,7 @@ export class HealthMonitor {
     if (nowMs - (wal.writeBeganMs ?? nowMs) < config.electionMs) return false;
     const { commit, persisted } = this.#context.raftStatus();
     const isFast = ({ peer }: Link): boolean =>
-      (this.#lastReports.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
+      (this.#receivedReports.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
     // The commit index can be ahead of this leader's disk only if a quorum has written the entries without it.
     return commit > persisted && this.#usableVoters(otherVoters).filter(isFast).length >= quorum;
   }
@@ -383,8 +406,8 @@ export class HealthMonitor {
    * Returns `delays` without the part that the member's own load causes. Avoiding the member would not cure that part, because
    * the load would move with the leadership and the clients to the next member.
    */
-  #withoutOwnWork(delays: Delays, nowMs: number, isLoopBusy: boolean): Delays {
-    // A leader's slow links count as inherited if those of the previous leader were slow too, which points to the load.
+  #withoutOwnLoad(delays: Delays, nowMs: number, isLoopBusy: boolean): Delays {
+    // The load explains slow links if they carry many bytes, or if this member leads and the previous leader's were slow too.
     const areLinksBusy =
       this.#linkLoad.isBusy(nowMs) ||
       (this.#context.isLeader() && this.#linkLoad.isInherited(nowMs));
@@ -404,7 +427,7 @@ export class HealthMonitor {
   #noteSlowLeader({ network }: Delays, nowMs: number): void {
     const { harmlessMs } = this.#healthJudge;
     const isLeader = this.#context.isLeader();
-    const leader = this.#lastReports.get(this.#context.leader());
+    const leader = this.#receivedReports.get(this.#context.leader());
     // Only an echo that came late counts. A leader that has fallen silent says nothing about the load.
     const isSlow = isLeader
       ? network > harmlessMs
@@ -414,10 +437,10 @@ export class HealthMonitor {
 
   /** Returns the round-trip time of the link. The time grows without bound while the link fails in either direction. */
   #roundTripOf(link: Link, nowMs: number): number {
-    const heard = this.#lastReports.get(link.peer);
-    if (heard === undefined || heard.report.echoMs === 0) return ENDLESS_MS;
-    const overdueMs = nowMs - heard.report.echoMs - ECHO_INTERVALS * this.#intervalMs;
-    return Math.max(lastRoundTripOf(heard), overdueMs);
+    const received = this.#receivedReports.get(link.peer);
+    if (received === undefined || received.report.echoMs === 0) return ENDLESS_MS;
+    const overdueMs = nowMs - received.report.echoMs - ECHO_INTERVALS * this.#intervalMs;
+    return Math.max(lastRoundTripOf(received), overdueMs);
   }
 
   /**
@@ -430,12 +453,12 @@ export class HealthMonitor {
    */
   #healthOf(otherVoters: readonly Link[]): PeerHealth[] {
     const newestMs = Math.max(
-      ...otherVoters.map(({ peer }) => this.#lastReports.get(peer)?.atMs ?? 0),
+      ...otherVoters.map(({ peer }) => this.#receivedReports.get(peer)?.atMs ?? 0),
     );
     const recentReport = (peer: MemberId): ReceivedReport | null => {
-      const heard = this.#lastReports.get(peer);
-      return heard !== undefined && newestMs - heard.atMs < this.#context.config.electionMs
-        ? heard
+      const received = this.#receivedReports.get(peer);
+      return received !== undefined && newestMs - received.atMs < this.#context.config.electionMs
+        ? received
         : null;
     };
     const isNamedAsLeader = (id: MemberId): boolean =>
@@ -460,7 +483,7 @@ export class HealthMonitor {
   /**
    * Times the disk with an empty write to the WAL. Otherwise an idle member would keep judging its disk by its last slow write.
    */
-  #probeDisk(): void {
+  #probeWrites(): void {
     const { wal } = this.#context;
     if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
   }
@@ -475,8 +498,8 @@ export class HealthMonitor {
   }
 
   #measureTraffic(links: readonly Link[], nowMs: number): void {
-    if (nowMs - this.#trafficAtMs < this.#dueAfterMs) return;
-    this.#trafficAtMs = nowMs;
+    if (nowMs - this.#trafficMeasuredAtMs < this.#dueAfterMs) return;
+    this.#trafficMeasuredAtMs = nowMs;
     const { peerBytesReceived } = this.#context.stats;
     const bytesOf = ({ peer, bytesSent }: Link): [MemberId, number] => [
       peer,
@@ -508,28 +531,28 @@ export class HealthMonitor {
    */
   #takeReport(peer: MemberId, nowMs: number, afterMs: number): HealthReport | null {
     const current = this.#recentDelays.at(-1)?.delays;
-    if (current === undefined || nowMs - (this.#reportedAtMs.get(peer) ?? NEVER) < afterMs)
+    if (current === undefined || nowMs - (this.#reportSentAtMs.get(peer) ?? NEVER) < afterMs)
       return null;
-    this.#reportedAtMs.set(peer, nowMs);
-    const longest = (cause: Impairment): number => {
+    this.#reportSentAtMs.set(peer, nowMs);
+    const longestRecentMs = (cause: Impairment): number => {
       let ms = current[cause];
-      // A peer or a leader that was unknown a moment ago says nothing about the network.
+      // An earlier `ENDLESS_MS` is skipped. It means that a peer or the leader was unknown then, not that the network was slow.
       for (const { delays } of this.#recentDelays)
         if (delays[cause] < ENDLESS_MS) ms = Math.max(ms, delays[cause]);
       return Math.ceil(Math.min(ENDLESS_MS, ms));
     };
-    const heard = this.#lastReports.get(peer);
+    const received = this.#receivedReports.get(peer);
     return {
-      processMs: longest("process"),
-      diskMs: longest("disk"),
-      networkMs: longest("network"),
-      leaderLinkMs: longest("leaderLink"),
+      processMs: longestRecentMs("process"),
+      diskMs: longestRecentMs("disk"),
+      networkMs: longestRecentMs("network"),
+      leaderLinkMs: longestRecentMs("leaderLink"),
       isImpaired: this.#healthJudge.impairment !== null,
       leader: this.#context.leader(),
       state: this.#context.states.own,
       sentMs: Math.ceil(nowMs),
-      echoMs: heard?.report.sentMs ?? 0,
-      heldMs: Math.round(nowMs - (heard?.atMs ?? nowMs)),
+      echoMs: received?.report.sentMs ?? 0,
+      heldMs: Math.round(nowMs - (received?.atMs ?? nowMs)),
     };
   }
 
@@ -537,9 +560,11 @@ export class HealthMonitor {
     if (nowMs < this.#transferAtMs) return;
     const { electionMs } = this.#context.config;
     this.#transferAtMs = nowMs + TRANSFER_PAUSE_ELECTIONS * electionMs;
-    // If the transfer takes an election timeout, try to force it. If no transfer could be tried, the pause does not apply.
+    // If the transfer takes an election timeout, try to force it.
     const timer = setTimeout(() => this.#maybeForceTransfer(), electionMs);
-    if (!(await transferLeadershipAway(this.#context))) this.#transferAtMs = nowMs;
+    const wasTried = await transferLeadershipAway(this.#context);
+    // The pause applies only after an attempt.
+    if (!wasTried) this.#transferAtMs = nowMs;
     clearTimeout(timer);
   }
 

@@ -1,4 +1,8 @@
-/** Arranges the observed state by member: its pod, its claim, its entry in the member list, its health, and whether it leads. */
+/**
+ * Builds the `ClusterView`, from which the operator plans its next action in each reconcile. The view arranges the observed state
+ * by member: its pod, its claim, its entry in the member list, its health, and whether it leads. The other functions answer
+ * questions about a view, such as whether a member may be removed.
+ */
 import { type BootFile, type BootReport, isSidelined } from "../../../src/api/boot.ts";
 import { MEMBER_STATES, type StateTraits, toMemberState } from "../../../src/api/member-states.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
@@ -40,10 +44,10 @@ import {
 /** A member may be this many log entries behind and still count as healthy, or be promoted. */
 const LAG_MAX = 1_000;
 /**
- * How long a voter must be unhealthy before it counts as down. This is longer than an election, a few calls that time out, and
- * the probes that make a pod ready again.
+ * How long a running voter must be unhealthy before the operator assumes that it no longer serves (see `mayServe`). This is
+ * longer than an election, a few calls that time out, and the probes that make a pod ready again.
  */
-const DOWN_AFTER_MS = 60_000;
+const UNHEALTHY_GRACE_MS = 60_000;
 
 /** One ordinal of the StatefulSet, with its pod, claim and member. */
 export interface MemberSlot {
@@ -62,7 +66,10 @@ export interface MemberSlot {
   readonly boot: BootReport | null;
   /** The status that the member reports over gRPC, such as its leader and log indexes. Null if it is unknown. */
   readonly state: MemberState | null;
-  /** A voter with a ready pod that knows a leader, answers linearizable reads and is not far behind. */
+  /**
+   * Whether this is a voter on which a quorum can rely: its pod is ready, and it knows a leader, answers linearizable reads, is
+   * not far behind, and is not fenced by a user. `mayBeUnready` and `mayFailReads` have the exceptions.
+   */
   readonly isHealthy: boolean;
   /**
    * Whether the member reports that it is much slower than its peers. An impaired member can still be healthy, because a
@@ -91,7 +98,7 @@ export function buildView(observed: ObservedState, journal: Journal): ClusterVie
   const memberList = valueOf(observed.memberList);
   const states = [...observed.members.values()].flatMap(({ state }) => valueOf(state) ?? []);
   const highestRaftIndex = states.reduce((most, { raftIndex }) => Math.max(most, raftIndex), 0);
-  const slots = ordinals(observed, journal, memberList).map((ordinal) =>
+  const slots = slotOrdinals(observed, journal, memberList).map((ordinal) =>
     buildSlot(observed, journal, memberList, ordinal, highestRaftIndex),
   );
   const belongsToSlot = (url: string): boolean =>
@@ -110,7 +117,7 @@ export function buildView(observed: ObservedState, journal: Journal): ClusterVie
   };
 }
 
-function ordinals(
+function slotOrdinals(
   observed: ObservedState,
   journal: Journal,
   memberList: readonly MemberEntry[] | null,
@@ -169,12 +176,14 @@ function buildSlot(
   const state = valueOf(answers?.state);
   const member = memberList?.find(({ peerUrls }) => peerUrls.some(isOwn)) ?? null;
   const pod = observed.pods.get(name) ?? null;
-  // The listed member runs in its pod, knows a leader, is not far behind, and has answered a linearizable read.
-  const isActive =
+  const isListedAndRunning =
     member !== null &&
     pod !== null &&
     !isTerminating(pod) &&
-    (isReady(pod) || mayBeUnready(observed, journal, boot)) &&
+    (isReady(pod) || mayBeUnready(observed, journal, boot));
+  // The pod answers as the listed member, knows a leader, is not far behind, and has answered a linearizable read.
+  const isServing =
+    isListedAndRunning &&
     state !== null &&
     state.memberId === member.id &&
     state.leader !== null &&
@@ -182,7 +191,7 @@ function buildSlot(
     (answers?.linearizableRead.known === true || mayFailReads(observed));
   // `counts` says whether a quorum can rely on a member in the state that it reports. The member knows that several seconds
   // before the kubelet's probes do.
-  const isReliable = isActive && traitsOf(boot).counts;
+  const isReliable = isServing && traitsOf(boot).counts;
   return {
     ordinal,
     name,
@@ -241,6 +250,7 @@ function leaderOf(slots: readonly MemberSlot[]): MemberSlot | null {
   );
 }
 
+/** Returns the transport of each pod and the scheme of its peer URL, from which a move to TLS or away from it is planned. */
 export function runningMembersOf({ slots }: ClusterView): readonly RunningMember[] {
   return slots
     .filter(({ pod, member }) => pod !== null || member !== null)
@@ -270,17 +280,19 @@ export function healthyVoters(view: ClusterView, without: string | null = null):
 }
 
 /**
- * Whether this is a voter that is healthy, or that runs and has been unhealthy for less than `DOWN_AFTER_MS`. `isHealthy` is a
- * single observation, which may be wrong. That is enough to delay an action, but not enough to give up a copy of the data.
+ * Whether this voter might still serve: it is healthy, or it runs and has been unhealthy for less than `UNHEALTHY_GRACE_MS`.
+ *
+ * `isHealthy` comes from a single observation, which may be wrong. One bad observation is reason enough to delay an action. A
+ * decision that gives up the member's copy of the data asks this function instead.
  */
 export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): boolean {
   const { member, pod, boot, name } = slot;
   if (slot.isHealthy) return true;
-  if (member?.isLearner !== false || isFencedByUser(journal, name)) return false;
+  if (member === null || member.isLearner || isFencedByUser(journal, name)) return false;
   if (pod === null || isTerminating(pod) || isDown(slot)) return false;
   // A sidelined member runs, but stays out of the cluster because it has the wrong disk.
   if (boot !== null && (boot.phase !== "Running" || isSidelined(boot.reason))) return false;
-  return (observed.unhealthyMs?.get(member.id) ?? 0) < DOWN_AFTER_MS;
+  return (observed.unhealthyMs?.get(member.id) ?? 0) < UNHEALTHY_GRACE_MS;
 }
 
 /** Whether the remaining healthy voters form a quorum once this member is removed (rule operator-2 in operator/DESIGN.md). */
@@ -314,13 +326,15 @@ export function isCaughtUp(view: ClusterView, slot: MemberSlot): boolean {
  */
 export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: MemberSlot): number {
   if (boot === null) return 0;
-  // A learner always counts as behind. After a restore the log is short, however much data the learner has to copy.
+  // A learner always counts as behind, because its distance in entries can mislead. After a restore the log is short, so even an
+  // empty learner may be within `LAG_MAX` of the leader, however much data it has to copy.
   const isBehind =
     member?.isLearner === true ||
     (boot.appliedIndex ?? 0) + LAG_MAX < (leader?.state?.raftIndex ?? 0);
   const isReceivingData = boot.leader !== null && isBehind;
   if (boot.phase !== "Starting" && !isReceivingData) return 0;
-  return 1_000 * copySeconds(Math.max(...slots.map(({ state }) => state?.dbSize ?? 0)));
+  const largestDbBytes = Math.max(...slots.map(({ state }) => state?.dbSize ?? 0));
+  return 1_000 * copySeconds(largestDbBytes);
 }
 
 export function slotOf(view: ClusterView, name: string): MemberSlot | null {
@@ -376,7 +390,10 @@ export function containerOf(pod: Pod): ContainerStatus | null {
   return pod.status?.containerStatuses?.find(({ name }) => name === CONTAINER) ?? null;
 }
 
-/** Whether nothing runs in this pod, so that its deletion stops no member. */
+/**
+ * Whether the slot has a pod in which nothing runs, so that deleting the pod stops no member. False if there is nothing to
+ * delete, because the pod is missing or already terminating.
+ */
 export function isDown({ pod, boot }: MemberSlot): boolean {
   // A member that answers runs, even if the pod's status does not say so yet.
   if (pod === null || boot !== null || isTerminating(pod)) return false;

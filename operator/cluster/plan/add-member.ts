@@ -61,7 +61,8 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
 }
 
 /**
- * Returns what may interrupt the join:
+ * Returns what may interrupt the join (`yieldsTo`). An outage here means that the cluster takes no writes, and the administrator
+ * has asked to recover, restore, or stop it.
  * - While the join is being undone, only an outage.
  * - Before the learner is in the member list, any waiting work, such as a repair or a newer spec.
  * - After that, only an outage, because the learner will probably be promoted soon.
@@ -70,10 +71,10 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
 export function exitOfJoin(view: ClusterView, operation: Operation<"AddMember">): Exit {
   if (operation.abandoned !== null) return { yieldsTo: "outage" };
   if (slotOf(view, operation.member)?.member == null) return { yieldsTo: "otherWork" };
-  // The deadline may have been extended for a learner that is catching up. That must not delay repairs, so the time since the
-  // start counts too.
-  const isSlow = view.observed.now - Date.parse(operation.startedAt) > STEP_MS;
-  if (!isSlow && !isLate(view, operation)) return { yieldsTo: "outage" };
+  // `isLate` checks the deadline of the current step, which is extended while a learner catches up. That must not delay repairs,
+  // so the duration of the whole join counts too.
+  const isWholeJoinSlow = view.observed.now - Date.parse(operation.startedAt) > STEP_MS;
+  if (!isWholeJoinSlow && !isLate(view, operation)) return { yieldsTo: "outage" };
   return {
     yieldsTo: "otherWork",
     undo: (why) => proceed(view, operation, { step: "Abandon", abandoned: why }),
@@ -86,24 +87,60 @@ export function exitOfJoin(view: ClusterView, operation: Operation<"AddMember">)
  */
 function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): string | null {
   const ordinal = slotOf(view, operation.member)?.ordinal ?? 0;
-  const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
+  const wantedReplicas = view.observed.cluster.spec.replicas ?? view.spec.replicas;
   const isVoter = view.voters.some(({ peerUrls }) =>
     peerUrls.includes(slotOf(view, operation.member)?.peerUrl ?? ""),
   );
   if (isVoter) return null;
+  return (
+    whySurgeShouldEnd(view, operation, ordinal) ??
+    whyMemberIsSurplus(view, ordinal, wantedReplicas) ??
+    whyReplacementComesFirst(view, operation)
+  );
+}
+
+/**
+ * Applies only if the joining member is the surge member: the temporary extra member that joins before a healthy one is replaced,
+ * such as in a move to new volumes.
+ */
+function whySurgeShouldEnd(
+  view: ClusterView,
+  operation: Operation<"AddMember">,
+  ordinal: number,
+): string | null {
   const { surge, volumeMove } = view.journal;
-  if (surge?.ordinal === ordinal && isLate(view, operation))
-    return "the join of the additional member is taking too long";
-  if (surge?.ordinal === ordinal && volumeMove !== undefined && !isMoveWanted(view))
+  if (surge?.ordinal !== ordinal) return null;
+  if (isLate(view, operation)) return "the join of the additional member is taking too long";
+  if (volumeMove !== undefined && !isMoveWanted(view))
     return "the move to new volumes was canceled";
-  // The member is surplus if the cluster no longer needs its ordinal, such as ordinal 3 after a change from 5 replicas to 3.
-  const isSurplus = neededMembers(view, wanted) <= ordinal && ordinal > 0;
+  return null;
+}
+
+/** A member is surplus if the cluster no longer needs its ordinal, such as ordinal 3 after a change from 5 replicas to 3. */
+function whyMemberIsSurplus(
+  view: ClusterView,
+  ordinal: number,
+  wantedReplicas: number,
+): string | null {
+  const isSurplus = neededMembers(view, wantedReplicas) <= ordinal && ordinal > 0;
   // A surplus member joins anyway if the spec asks for hibernation, or if a voter has a higher ordinal, so that it fills a gap.
-  const wantsHibernation = wanted <= 0;
+  const wantsHibernation = wantedReplicas <= 0;
   const fillsGap = ordinal < view.voters.length;
-  if (isSurplus && !wantsHibernation && !fillsGap) return `the spec asks for ${wanted} members now`;
-  // Only one operation runs at a time, so the join gives way to another member that needs to be replaced. It does not if that
-  // replacement would wait for this join, or if the removal would leave fewer than two voters.
+  if (isSurplus && !wantsHibernation && !fillsGap)
+    return `the spec asks for ${wantedReplicas} members now`;
+  return null;
+}
+
+/**
+ * Only one operation runs at a time, so the join gives way to another member that needs to be replaced. The join continues in two
+ * cases:
+ * - The replacement would have to wait anyway (`awaitReplacement`), for example for this very join.
+ * - Removing the broken member would leave fewer than two voters.
+ */
+function whyReplacementComesFirst(
+  view: ClusterView,
+  operation: Operation<"AddMember">,
+): string | null {
   const broken = view.slots.find(
     (slot) =>
       slot.name !== operation.member &&
@@ -133,9 +170,9 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
       "AwaitLearner",
       `${slot.name} cannot join while there is another learner: ${otherLearner.peerUrls.join(", ")}`,
     );
-  const file = bootFileOf(view, slot.name);
-  if (file.ticket !== null || file.fence !== null)
-    return write(view, { boot: withBootFile(view.journal, slot.name, null) });
+  const { ticket, fence } = bootFileOf(view, slot.name);
+  const hasOldBootFile = ticket !== null || fence !== null;
+  if (hasOldBootFile) return write(view, { boot: withBootFile(view.journal, slot.name, null) });
   // The disk is not empty: it has the data of an earlier member.
   if (boot !== null && boot.memberId !== null) {
     if (isOfRemovedMember(view, boot) && view.spec.storage.retention.onScaleIn === "Delete")
@@ -176,7 +213,8 @@ function planPromotion(
   if (boot.phase === "AwaitingTicket") {
     // The pod has an empty disk, so the learner either has not started yet or has lost its disk. A start leaves two traces: the
     // learner's name appears in the member list, and the operator revokes its ticket.
-    const hasRunBefore = ticket === null || slot.member?.name !== "";
+    const isNamedInMemberList = slot.member?.name !== "";
+    const hasRunBefore = ticket === null || isNamedInMemberList;
     return hasRunBefore
       ? proceed(view, operation, {
           step: "Abandon",
@@ -206,11 +244,12 @@ function planPromotion(
       `${slot.name} has applied ${at} of ${end} entries: ${describePod(view, slot)}`,
     );
   }
-  const voters = view.voters.length + 1;
-  if (healthyVoters(view) + 1 < quorumOf(voters))
+  // After the promotion, the learner is one more voter, and a healthy one.
+  const quorum = quorumOf(view.voters.length + 1);
+  if (healthyVoters(view) + 1 < quorum)
     return wait(
       "AwaitQuorum",
-      `${slot.name} cannot be promoted yet, because the quorum would then need ${quorumOf(voters)} healthy members`,
+      `${slot.name} cannot be promoted yet, because the quorum would then need ${quorum} healthy members`,
     );
   return { kind: "memberPromote", id };
 }

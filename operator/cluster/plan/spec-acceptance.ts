@@ -64,26 +64,33 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   // `awaitsProof` means that a new StorageClass or a smaller size is held back until a member has such a volume.
   const isFullyAccepted = journal.accepted.refusal === null && !awaitsProof(view);
   if ((isSameGeneration && isFullyAccepted) || !mayAccept(view)) return null;
+
+  // Three steps decide what takes effect: the version, then the other settings, and then the quota that the volumes allow.
   const versionChoice = chooseVersion(view, askedSpec(view));
   const { spec } = versionChoice;
   const acceptance = acceptSpec(spec, generation, versionChoice.pinned, versionChoice.refusal);
   const { accepted } = acceptance;
   const pinned = withPossibleQuota(view, { spec, pinned: acceptance.pinned });
+
   const isSameStorage = isSameJson(spec.storage, view.spec.storage);
   // The same spec was checked again with the same result: the same parts are rejected, and the same storage settings held back.
   if (isSameGeneration && accepted.refusal === journal.accepted.refusal && isSameStorage)
     return null;
-  // A task's permission covers one downgrade, and only from the minor version that the cluster had when the task ran.
-  const isDowngradePermissionUsed =
+
+  // A task's permission to downgrade ends when the cluster gets the permitted version. It also ends with any other change of the
+  // minor version, because it applies only to the minor version that the cluster had when the task ran.
+  const endsDowngradePermission =
     pinned.version === journal.downgradeTo ||
     minorOf(pinned.version) !== minorOf(journal.pinned.version);
   return write(view, {
     pinned,
     accepted,
+    // A failed rollout is forgotten, unless the new spec results in the same template.
     ...rolloutStateFor(view, { spec, pinned }),
+    // If the version changes, the journal remembers what the members ran before, for the checks of later version changes.
     ...olderVersionsOnDisk(view, pinned.version),
     ...(pinned.version === journal.pinned.version ? {} : buildBeforeUpgrade(view)),
-    ...(isDowngradePermissionUsed ? { downgradeTo: null } : {}),
+    ...(endsDowngradePermission ? { downgradeTo: null } : {}),
   });
 }
 
@@ -104,9 +111,9 @@ function chooseVersion(view: ClusterView, asked: DefaultedClusterSpec): VersionC
     tag === journal.pinned.version ? null : pinnedBeforeFailedRollout(view);
   const current = beforeFailedRollout ?? journal.pinned;
   const target = { ...current, version: tag ?? current.version };
-  const refusal = refuseChange(view, current.version, { spec: asked, pinned: target });
+  const refusal = refuseTarget(view, current.version, { spec: asked, pinned: target });
   if (refusal === null) return { spec: asked, pinned: target, refusal };
-  return { spec: withCurrentRepository(asked, journal), pinned: current, refusal };
+  return { spec: withAcceptedImage(asked, journal), pinned: current, refusal };
 }
 
 /** The newest spec as it would be accepted now, with the settings that the operator has chosen or holds back. */
@@ -114,8 +121,10 @@ export function askedSpec(view: ClusterView): DefaultedClusterSpec {
   const { observed, journal, spec: accepted } = view;
   const claims = provingClaims(view);
   const fallbackClass = fallbackClassOf(view);
-  // A new StorageClass or a smaller size is held back until one of these claims has it. The accepted access mode stays.
+  // A new StorageClass or a smaller size is held back until a member's claim proves that such a volume works. A return to the
+  // class from before a stuck move, `fallbackClass`, needs no proof.
   let asked = withProvenVolumes(specOf(observed.cluster), accepted, claims, fallbackClass);
+  // The access mode that was accepted earlier stays.
   asked = withAccessMode(asked, accepted.storage.accessMode);
   asked = withNextPullPolicy(view, asked);
   return withCurrentTls(asked, journal);
@@ -137,7 +146,7 @@ function withCurrentTls(
  * Returns the spec with the accepted image settings, for use when the spec's version is rejected. The repository of a rejected
  * version may lack the current version, and the digest would run the rejected version.
  */
-function withCurrentRepository(
+function withAcceptedImage(
   spec: DefaultedClusterSpec,
   { accepted }: Journal,
 ): DefaultedClusterSpec {
@@ -147,16 +156,18 @@ function withCurrentRepository(
 }
 
 /**
- * Returns why the cluster cannot change to the target version, or null if it can. If the data formats are known, the formats
- * decide, and no task overrides them. Otherwise the version numbers decide.
+ * Returns why the cluster cannot change to the target version, or null if it can. The first of these reasons is returned:
+ * 1. The target certainly cannot read a member's data, or does not know a flag in the spec. No task overrides that.
+ * 2. The step between the two version numbers is not allowed (`refuseVersion`).
+ * 3. Version skew: a member has not finished an earlier rollout, and may still be two minor versions away from the target.
  */
-function refuseChange(view: ClusterView, from: string, target: TemplateSource): string | null {
+function refuseTarget(view: ClusterView, from: string, target: TemplateSource): string | null {
   const { journal, slots } = view;
   const to = target.pinned.version;
   const skew = refuseVersionSkew(view, to);
   if (to === from) return skew;
-  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it. `refuseVersion` compares the
-  // permission with the whole tag, so it gets `to` itself in these cases.
+  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it. A task may name a version, such
+  // as 1.4.2, while `to` is a tag, such as 1.4.2-0a1b2c3d. `refuseVersion` needs an exact match, so `to` becomes the permission.
   const mayDowngrade = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
   const permittedDowngrade = mayDowngrade ? to : journal.downgradeTo;
   return (
@@ -168,8 +179,10 @@ function refuseChange(view: ClusterView, from: string, target: TemplateSource): 
 }
 
 /**
- * Returns the accepted spec and the pinned settings. `versionRefusal` says why `pinned` does not have the spec's version, and is
- * null if `pinned` has that version.
+ * Checks the settings other than the version, and returns the accepted spec and the pinned settings. The spec is stored whole,
+ * even if parts of it are rejected, and `accepted.refusal` lists those parts. An unknown layout is not pinned.
+ *
+ * `versionRefusal` says why `pinned` does not have the spec's version, and is null if `pinned` has that version.
  */
 export function acceptSpec(
   spec: DefaultedClusterSpec,

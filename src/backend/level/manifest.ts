@@ -1,7 +1,10 @@
 /**
  * Finds the tables of a LevelDB store, for code that reads them without LevelDB. The file CURRENT names the manifest. Each record
  * of the manifest is a version edit, which lists the tables that were added and deleted (see doc/impl.md and doc/log_format.md of
- * LevelDB).
+ * LevelDB). Applying all edits in order gives the current tables.
+ *
+ * The manifest is divided into blocks of 32 KiB. A record is stored as one fragment, or as several if it crosses the end of a
+ * block. Each fragment has a head, followed by its data.
  */
 import { access, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,14 +15,14 @@ import { QuorateError } from "../../base/errors.ts";
 const BLOCK_BYTES = 32 * 1024;
 /** Version edits applied in one turn of the event loop: well under a millisecond of work. */
 const EDITS_PER_TURN = 500;
-/** CRC (4, masked), length (2), type (1). The CRC covers the type and the data after it. */
-const RECORD_HEAD_BYTES = 7;
-const RECORD_LENGTH_OFFSET = 4;
-const RECORD_TYPE_OFFSET = 6;
-/** A record that crosses a block boundary is split into a first part, any middle parts, and a last part. Others are full. */
-const RECORD_FULL = 1;
-const RECORD_FIRST = 2;
-const RECORD_LAST = 4;
+/** The head of a fragment has a masked CRC (4 bytes), the data's length (2), and a type (1). The CRC covers type and data. */
+const FRAGMENT_HEAD_BYTES = 7;
+const FRAGMENT_LENGTH_OFFSET = 4;
+const FRAGMENT_TYPE_OFFSET = 6;
+/** The types of fragments: a full record, or the first or last part of one. The parts in between have type 3. */
+const FRAGMENT_FULL = 1;
+const FRAGMENT_FIRST = 2;
+const FRAGMENT_LAST = 4;
 const CRC_MASK_DELTA = 0xa282ead8;
 /** LevelDB appends a sequence number and a type to each key. */
 export const KEY_TAIL_BYTES = 8;
@@ -74,7 +77,7 @@ export class ManifestReader {
   /** Like `readSortedRuns`. Calls must not overlap. */
   async read(): Promise<readonly (readonly LiveTable[])[]> {
     await this.#readEdits();
-    return runsOf(this.#tablesByLevel);
+    return sortedRunsOf(this.#tablesByLevel);
   }
 
   /**
@@ -94,7 +97,7 @@ export class ManifestReader {
       this.#readUpTo = 0;
       this.#logNumber = 0;
     }
-    // Records are divided at block boundaries, which are counted from the beginning of the file.
+    // The file is read from the start of the block, because `records` needs to know where the block boundaries are.
     const blockStart = this.#readUpTo - (this.#readUpTo % BLOCK_BYTES);
     const bytes = await readFrom(path, blockStart);
     let edits = 0;
@@ -108,11 +111,11 @@ export class ManifestReader {
   }
 }
 
-function runsOf(
-  files: ReadonlyMap<number, ReadonlyMap<number, LiveTable>>,
+function sortedRunsOf(
+  tablesByLevel: ReadonlyMap<number, ReadonlyMap<number, LiveTable>>,
 ): readonly (readonly LiveTable[])[] {
   const runs: (readonly LiveTable[])[] = [];
-  for (const [level, tables] of [...files].toSorted(([a], [b]) => a - b)) {
+  for (const [level, tables] of [...tablesByLevel].toSorted(([a], [b]) => a - b)) {
     const oldestFirst = [...tables].toSorted(([a], [b]) => a - b).map(([, table]) => table);
     if (level === 0) runs.push(...oldestFirst.toReversed().map((table) => [table]));
     else if (tables.size > 0)
@@ -161,40 +164,42 @@ export async function isManifestWhole(path: string): Promise<boolean> {
 
 /**
  * Yields the records of a file in LevelDB's log format, each with the offset in `bytes` at which it ends. `bytes` must begin at a
- * block boundary. An incomplete record at the end is still being written: it is left out, and the generator returns false.
+ * block boundary, and reading begins at the offset `from`.
+ *
+ * The generator's return value says whether `bytes` ends with a complete record. An incomplete one is still being written, and is
+ * left out.
  */
 function* records(
   bytes: Buffer,
   path: string,
   from = 0,
 ): Generator<{ readonly record: Buffer; readonly end: number }, boolean> {
-  let parts: Buffer[] = [];
+  let fragments: Buffer[] = [];
   let at = from;
-  /** Where the last complete record ends. */
-  let wholeEnd = from;
-  while (at + RECORD_HEAD_BYTES <= bytes.length) {
+  let lastRecordEnd = from;
+  while (at + FRAGMENT_HEAD_BYTES <= bytes.length) {
     const room = BLOCK_BYTES - (at % BLOCK_BYTES);
-    // The rest of a block is padding if it is too short for the head of a record.
-    if (room < RECORD_HEAD_BYTES) {
+    // The rest of a block is padding if it is too short for the head of a fragment.
+    if (room < FRAGMENT_HEAD_BYTES) {
       at += room;
       continue;
     }
-    const length = bytes.readUInt16LE(at + RECORD_LENGTH_OFFSET);
-    const type = bytes[at + RECORD_TYPE_OFFSET] ?? 0;
-    const end = at + RECORD_HEAD_BYTES + length;
+    const length = bytes.readUInt16LE(at + FRAGMENT_LENGTH_OFFSET);
+    const type = bytes[at + FRAGMENT_TYPE_OFFSET] ?? 0;
+    const end = at + FRAGMENT_HEAD_BYTES + length;
     if (end > bytes.length) return false;
     const masked = bytes.readUInt32LE(at);
-    if (unmask(masked) !== crc32c(bytes.subarray(at + RECORD_TYPE_OFFSET, end))) {
+    if (unmask(masked) !== crc32c(bytes.subarray(at + FRAGMENT_TYPE_OFFSET, end))) {
       throw new QuorateError("corruption", `${path}: the record at offset ${at} is damaged`);
     }
-    if (type === RECORD_FULL || type === RECORD_FIRST) parts = [];
-    parts.push(bytes.subarray(at + RECORD_HEAD_BYTES, end));
+    if (type === FRAGMENT_FULL || type === FRAGMENT_FIRST) fragments = [];
+    fragments.push(bytes.subarray(at + FRAGMENT_HEAD_BYTES, end));
     at = end;
-    if (type !== RECORD_FULL && type !== RECORD_LAST) continue;
-    wholeEnd = end;
-    yield { record: Buffer.concat(parts), end };
+    if (type !== FRAGMENT_FULL && type !== FRAGMENT_LAST) continue;
+    lastRecordEnd = end;
+    yield { record: Buffer.concat(fragments), end };
   }
-  return wholeEnd === bytes.length;
+  return lastRecordEnd === bytes.length;
 }
 
 /** Undoes the mask that LevelDB applies to the CRCs that it stores (see its util/crc32c.h). */
@@ -203,7 +208,7 @@ export function unmask(masked: number): number {
   return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }
 
-/** A version edit while it is decoded. */
+/** Decodes one version edit, which is a series of fields. Each field is an `EditTag` followed by its values. */
 class Edit {
   readonly #bytes: Buffer;
   readonly #path: string;
@@ -218,12 +223,13 @@ class Edit {
     this.#directory = directory;
   }
 
-  applyTo(files: Map<number, Map<number, LiveTable>>): void {
+  /** Adds and deletes the edit's tables, and sets `logNumber`. The other fields are read only to get past them. */
+  applyTo(tablesByLevel: Map<number, Map<number, LiveTable>>): void {
     while (this.#at < this.#bytes.length) {
       const tag = this.#varint();
       switch (tag) {
         case EditTag.comparator:
-          this.#slice();
+          this.#lengthPrefixedBytes();
           break;
         case EditTag.logNumber:
           this.logNumber = this.#varint();
@@ -235,13 +241,14 @@ class Edit {
           break;
         case EditTag.compactPointer:
           this.#varint();
-          this.#slice();
+          this.#lengthPrefixedBytes();
           break;
         case EditTag.deletedFile:
-          files.get(this.#varint())?.delete(this.#varint());
+          // The values are the level, and then the file number.
+          tablesByLevel.get(this.#varint())?.delete(this.#varint());
           break;
         case EditTag.newFile:
-          this.#addFile(files);
+          this.#addFile(tablesByLevel);
           break;
         default:
           throw this.#damaged(`it has an unknown field ${tag}`);
@@ -249,25 +256,26 @@ class Edit {
     }
   }
 
-  #addFile(files: Map<number, Map<number, LiveTable>>): void {
+  #addFile(tablesByLevel: Map<number, Map<number, LiveTable>>): void {
     const level = this.#varint();
     const number = this.#varint();
     const size = this.#varint();
     const smallest = this.#userKey();
     const largest = this.#userKey();
     const path = join(this.#directory, `${String(number).padStart(6, "0")}.ldb`);
-    let tables = files.get(level);
-    if (tables === undefined) files.set(level, (tables = new Map()));
+    let tables = tablesByLevel.get(level);
+    if (tables === undefined) tablesByLevel.set(level, (tables = new Map()));
     tables.set(number, { path, size, smallest, largest });
   }
 
+  /** Reads a key, and returns it without the tail that LevelDB has appended. */
   #userKey(): Uint8Array {
-    const key = this.#slice();
+    const key = this.#lengthPrefixedBytes();
     if (key.length < KEY_TAIL_BYTES) throw this.#damaged("it contains a key that is too short");
     return key.subarray(0, key.length - KEY_TAIL_BYTES);
   }
 
-  #slice(): Uint8Array {
+  #lengthPrefixedBytes(): Uint8Array {
     const length = this.#varint();
     const from = this.#at;
     this.#at += length;

@@ -1,7 +1,7 @@
 /**
  * Reads records from the value files, which hold the store's large values. The public methods implement those of `Values` in
  * `backend.ts`, where they are documented. A record is named by its revision (`main` and `sub`), and its payload is read into the
- * buffer `into` at the offset `at`. A `Place` has the record's file, and in `place.at`, the record's number in that file.
+ * buffer `into` at the byte offset `at`. A `Place` says where a record is: in `place.file`, as the record number `place.at`.
  *
  * A read from the page cache takes a tenth of the time that passing it to the thread pool would, so the event loop does that
  * itself. Only a miss, a read whose bytes are not cached, goes to the pool.
@@ -71,7 +71,7 @@ export class ValueReader {
     const place = findIn(this.#files.all, main, sub);
     if (place === null) return false;
     const payload = roomFor(place, into, at);
-    if (!this.#tryRead(place, payload)) return false;
+    if (!this.#readCachedUnlessPoolFull(place, payload)) return false;
     place.file.check(place.at, payload);
     return true;
   }
@@ -83,26 +83,29 @@ export class ValueReader {
   }
 
   /**
-   * Implements `Values.readMany`. A view passes its own `files`. Records that are neighbors both in `reads` and in their file
-   * share one read.
+   * Implements `Values.readMany`. It reads batches in the order of `reads` until the first miss, and then the rest in waves.
+   * Records that are neighbors both in `reads` and in their file share one read.
+   *
+   * A view passes `files`, the value files as they were when it was opened. By default, the current files are read.
    */
   async readMany(reads: readonly ValueRead[], files?: Files): Promise<void> {
     const progress: Progress = { done: 0, hasMissed: false };
-    let untilMs = performance.now() + SLICE_MS;
+    let yieldAtMs = performance.now() + SLICE_MS;
     while (progress.done < reads.length && !progress.hasMissed) {
       this.#readBatch(reads, progress, files);
-      if (performance.now() < untilMs) continue;
+      if (performance.now() < yieldAtMs) continue;
       await nextTurn();
-      untilMs = performance.now() + SLICE_MS;
+      yieldAtMs = performance.now() + SLICE_MS;
     }
     if (progress.done === reads.length) return;
+
     // The remaining reads are sorted by revision, the order in the files. Neighbors then share a read whatever their keys are.
     const remaining = reads
       .slice(progress.done)
       .toSorted((a, b) => a.main - b.main || a.sub - b.sub);
     const isSingle = remaining.length === 1;
-    // If one read remains, it is the one at which the last batch stopped, and trying the cache again at once would be useless.
-    // The exception is a full pool, with which `#tryRead` gives up without trying the cache.
+    // A single remaining read is the one at which the last batch stopped. It has just missed the cache, so another try would be
+    // useless. But if the pool is full, the batch stopped without trying the cache at all.
     const hasJustMissed = isSingle && !this.#pool.isFull;
     let next = 0;
     // Tries the cache for the next runs, and then waits for those that missed. A failed try makes Linux fetch the bytes, which is
@@ -128,20 +131,22 @@ export class ValueReader {
   }
 
   /**
-   * Fills `readBuffer` with the bytes from `place` on, and returns true. Returns false if that would wait for the disk, or if too
-   * many misses are already in progress.
+   * Like `#readCached`, for a read that is not yet counted in the pool's limit on misses. While that limit is reached, it returns
+   * false without trying, because a failed try makes Linux fetch the bytes, and so adds to the queue of the disk.
    */
-  #tryRead(place: Place, room: Uint8Array): boolean {
-    return !this.#pool.isFull && this.#readCached(place, room);
+  #readCachedUnlessPoolFull(place: Place, buffer: Uint8Array): boolean {
+    return !this.#pool.isFull && this.#readCached(place, buffer);
   }
 
-  #readCached({ file, at }: Place, room: Uint8Array): boolean {
-    const outcome = this.#cacheGuess === null ? file.readCached(at, room) : "unknown";
+  /** Fills `buffer` with the bytes from the given place on, and returns true. Returns false if that would wait for the disk. */
+  #readCached({ file, at }: Place, buffer: Uint8Array): boolean {
+    const outcome = this.#cacheGuess === null ? file.readCached(at, buffer) : "unknown";
     if (outcome !== "unknown") return outcome === "read";
     this.#cacheGuess ??= new CacheGuess();
-    return this.#cacheGuess.tryRead(room.length, () => file.readSync(at, room));
+    return this.#cacheGuess.tryRead(buffer.length, () => file.readSync(at, buffer));
   }
 
+  /** Reads the run and delivers its payloads, if its bytes are cached. Returns whether they were. */
   #finishIfCached(run: Run): boolean {
     const isCached = this.#readCached(run.place, run.readBuffer);
     if (isCached) run.finish();
@@ -166,11 +171,11 @@ export class ValueReader {
   }
 
   async #readInPool(run: Run): Promise<void> {
-    const { place, readBuffer: room } = run;
-    const read = (): Promise<void> => place.file.read(place.at, room);
+    const { place, readBuffer } = run;
+    const read = (): Promise<void> => place.file.read(place.at, readBuffer);
     await this.#pool.runRead(
       () => this.#cacheGuess?.measure(read) ?? read(),
-      () => this.#readCached(place, room),
+      () => this.#readCached(place, readBuffer),
     );
     run.finish();
   }
@@ -183,8 +188,9 @@ export class ValueReader {
   }
 
   /**
-   * Does the next cached reads, and updates `progress`. The system calls follow each other with little code between them,
-   * because some processors forget their branch predictions at each call.
+   * Reads the next batch up to its first miss, and updates `progress`. It first collects the runs, then reads them, and only then
+   * checks and delivers them. That leaves little code between the system calls, at each of which some processors forget their
+   * branch predictions.
    */
   #readBatch(reads: readonly ValueRead[], progress: Progress, files?: Files): void {
     const runs: Run[] = [];
@@ -197,7 +203,9 @@ export class ValueReader {
     }
     // Without a run, the very next record is in no value file.
     if (runs.length === 0) return this.#readFromLevelDb(reads[progress.done++] as ValueRead);
-    const missedAt = runs.findIndex(({ place, readBuffer: room }) => !this.#tryRead(place, room));
+    const missedAt = runs.findIndex(
+      ({ place, readBuffer }) => !this.#readCachedUnlessPoolFull(place, readBuffer),
+    );
     progress.hasMissed = missedAt >= 0;
     for (const run of progress.hasMissed ? runs.slice(0, missedAt) : runs) {
       run.finish();

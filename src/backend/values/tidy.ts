@@ -7,7 +7,14 @@
  * one range of them. `StoreParts` has the components of the store, of which `records` is LevelDB. `rewrite.ts` moves the records.
  *
  * The work is done in runs, each of which takes steps until nothing is due. A routine run is the periodic one. A thorough run is
- * part of a defragmentation, and also rewrites files with few dead records.
+ * part of a defragmentation, and also rewrites files with few dead records. There are three kinds of work:
+ * - Freeing space (`#reclaim`): a file's live records are copied to a new file, which replaces it.
+ * - Converting to format 2 (`#convertSome`): a search walks through LevelDB, and moves the large records to value files. Their
+ *   old copies, the duplicates, take space until LevelDB's tables are compacted, so searching and compacting alternate.
+ * - Converting back to format 1 (`#nextStepBack`): one file after another is copied to LevelDB, and then deleted.
+ *
+ * The active file is the one to which new records are appended. A file is sealed when it is finished and its index is written at
+ * its end. It is faulty if a part of it was unreadable or damaged.
  */
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -110,11 +117,14 @@ export class Tidier {
    */
   #copied: { readonly file: ValueFile; readonly views: readonly object[] } | null = null;
 
-  /** `found` describes the store when it was opened. `isMarked` says whether it had the file `SEPARATED`. */
-  constructor(parts: StoreParts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
+  /** `atOpen` describes the store when it was opened. `isMarked` says whether it had the file `SEPARATED`. */
+  constructor(
+    parts: StoreParts,
+    atOpen: { readonly isMarked: boolean; readonly isEmpty: boolean },
+  ) {
     this.#parts = parts;
-    this.#hasSeparatedFile = found.isMarked;
-    this.#searchFrom = found.isMarked || found.isEmpty ? null : KEYS_BUCKET_RANGE.from;
+    this.#hasSeparatedFile = atOpen.isMarked;
+    this.#searchFrom = atOpen.isMarked || atOpen.isEmpty ? null : KEYS_BUCKET_RANGE.from;
   }
 
   /** Whether the store is completely in the format that `writer.usesValueFiles` asks for. */
@@ -136,7 +146,7 @@ export class Tidier {
     await files.deleteReplaced();
     await this.#updateSeparatedFile();
     // After a start, the dead records of each file must be counted again. A routine run counts only one file.
-    const uncounted = files.all.filter(({ areDeadBytesCounted: isCounted }) => !isCounted);
+    const uncounted = files.all.filter((file) => !file.areDeadBytesCounted);
     for (const file of isThorough ? uncounted : uncounted.slice(0, 1)) {
       await countDead(this.#parts, file);
     }
@@ -204,7 +214,8 @@ export class Tidier {
       };
       return { file, work: copy };
     }
-    // The last file waits until the earlier views are closed. LevelDB's final compaction would keep the summaries that they see.
+    // Dropping the last file also compacts LevelDB, to remove the summaries that the copies have overwritten. LevelDB keeps
+    // whatever an open view can see, so this step waits until the views from the time of the copy are closed.
     if (files.all.length === 1 && this.#copied.views.some((view) => reader.views.has(view)))
       return null;
     const drop = async (): Promise<void> => {
@@ -217,15 +228,15 @@ export class Tidier {
   /** Whether the file should be rewritten now. */
   #isDue(file: ValueFile): boolean {
     if (file.isFaulty) return true;
-    const { active, fileBytes, fileOfLastDelete: shrinking } = this.#parts.files;
+    const { active, fileBytes, fileOfLastDelete } = this.#parts.files;
     const effort = this.#thoroughFiles.has(file) ? "thorough" : "routine";
     const isRoutine = effort === "routine";
     // The file with the latest delete is left alone. A compaction of old revisions may still be working through it, and may soon
     // leave nothing to copy.
-    if (isRoutine && file === shrinking) return false;
-    // The active file, to which new records go, may still be short. It is rewritten only if that frees enough bytes.
+    if (isRoutine && file === fileOfLastDelete) return false;
+    // The active file may still be short. It is rewritten only if that frees enough bytes.
     if (isRoutine && file === active && file.deadBytes < fileBytes * SMALL_SHARE) return false;
-    // A file without an index is rewritten, because each start has to read all of it.
+    // A file that was left unsealed has no index on disk. It is rewritten, because each start has to read all of it.
     if (file !== active && !file.isSealed) return true;
     return file.deadBytes > file.index.bytes * DEAD_SHARE[effort];
   }
@@ -295,17 +306,25 @@ export class Tidier {
     const isWithinPrevious =
       previous !== undefined && Buffer.compare(found.from, rangeOf([previous]).end) < 0;
     const replacedFiles = isWithinPrevious ? [await this.#ensureSealed(previous)] : [];
-    const following = files.all[previous === undefined ? 0 : files.all.indexOf(previous) + 1];
-    const limit = following === undefined ? KEYS_BUCKET_RANGE.end : rangeOf([following]).from;
-    const end = Buffer.compare(found.end, limit) < 0 ? found.end : limit;
-    const range = isWithinPrevious ? rangeOf(replacedFiles) : { from: found.from, end };
+    const newFileRange = this.#cutAtFileAfter(previous, found);
+    const range = isWithinPrevious ? rangeOf(replacedFiles) : newFileRange;
     this.duplicateBytes += await rewrite(this.#parts, range, replacedFiles);
     return range.end;
   }
 
+  /** Shortens `range` so that it does not reach into the file after `previous`. Without `previous`, that is the first file. */
+  #cutAtFileAfter(previous: ValueFile | undefined, range: KeyRange): KeyRange {
+    const { all } = this.#parts.files;
+    const following = all[previous === undefined ? 0 : all.indexOf(previous) + 1];
+    const limit = following === undefined ? KEYS_BUCKET_RANGE.end : rangeOf([following]).from;
+    const end = Buffer.compare(range.end, limit) < 0 ? range.end : limit;
+    return { from: range.from, end };
+  }
+
   /**
-   * Searches for the next whole large records. `found` is their range, or null if the searched part has none. `next` is the key
-   * after the searched part, or null if the search has reached the end.
+   * Searches LevelDB for large records that it still holds whole, until they would fill a file or `SEARCH_SLICES` are read.
+   * - `found` is the range of these records, or null if the searched part has none.
+   * - `next` is where to continue if none were found: the key after the searched part, or null if the search has reached the end.
    */
   async #search(
     from: Uint8Array,
