@@ -1,7 +1,10 @@
 /**
- * Tracks proposals, which are writes that wait until their log entry is applied. A proposal comes from a client or from the
- * member itself. It is first held here, and then submitted to Raft. "Sent" in a name means submitted, and a submitted proposal is
- * in flight until it is applied or fails.
+ * Tracks proposals, which are writes that wait until their log entry is applied. A proposal comes from a client (`mayWait` is
+ * true) or from the member itself. It is "waiting" for as long as it is tracked, in one of two states:
+ *
+ * - Held: `add` has queued it here.
+ * - In flight, or "sent": the Raft loop has taken it with `takeUnsent`, and submitted it to Raft. It stays in flight until it is
+ *   applied (`settle`), fails, or is held again.
  *
  * If the leader is lost while a proposal is in flight, the client gets an error. The exception is a leadership transfer: the
  * proposal is then submitted again, once it is certain that the old leader has dropped it.
@@ -89,7 +92,7 @@ export class Proposals {
   #progressAtMs = Number.NEGATIVE_INFINITY;
   /** Whether Raft rejected the last submission. `isDue` is then false, so the Raft loop does not retry in a busy loop. */
   #wasRejected = false;
-  /** The Raft term that the last call of `takeUnsent` was given. */
+  /** The Raft term as of the last call of `takeUnsent`. `#markSent` records it for each proposal, for `resubmitBefore`. */
   #term = 0;
   #stopped = false;
   failedCount = 0;
@@ -107,7 +110,7 @@ export class Proposals {
     return this.#bytes;
   }
 
-  /** Bytes of clients' requests that still fit into the budget; not positive if it is used up. */
+  /** Bytes of clients' requests that the server may still accept. Not positive once `ROOM_SHARE` of the budget is used. */
   get roomBytes(): number {
     return this.#budgetBytes * ROOM_SHARE - this.#bytes;
   }
@@ -138,20 +141,32 @@ export class Proposals {
 
   /**
    * Returns the proposals to submit now, and marks them as submitted: all of the member's own and, if `withClients`, as many of
-   * the clients' as the budget allows. `withClients` is false while the member is behind in applying or storing entries. An
-   * abandoned proposal fails instead of being submitted.
+   * the clients' as the budget allows. `withClients` is false while the member is behind in applying or storing entries.
+   *
+   * An abandoned proposal fails instead of being submitted. `ProposalFailure` has no value for that, so the member's own proposal
+   * gets "leaderChanged", and a client's gets "timedOut".
    */
   takeUnsent(now: number, withClients: boolean, term: number): readonly Proposal[] {
     const taken: Proposal[] = [];
     this.#term = term;
     this.#wasRejected = false;
+    this.#takeOwn(now, taken);
+    if (withClients && this.#heldOfClients.length > 0) this.#takeOfClients(now, taken);
+    return taken;
+  }
+
+  /** Moves all held proposals of the member itself to `taken`. */
+  #takeOwn(now: number, taken: Proposal[]): void {
     for (const waiting of this.#heldOwn) {
       if (!this.#isStillWaiting(waiting)) continue;
       if (waiting.proposal.isAbandoned === true) this.#fail(waiting, "leaderChanged");
       else this.#markSent(waiting, now, taken);
     }
     if (this.#heldOwn.length > 0) this.#heldOwn = [];
-    if (!withClients || this.#heldOfClients.length === 0) return taken;
+  }
+
+  /** Moves the held proposals of clients to `taken`, in order, and stops at the first one that does not fit in flight. */
+  #takeOfClients(now: number, taken: Proposal[]): void {
     let dequeued = 0;
     for (const waiting of this.#heldOfClients) {
       const { proposal } = waiting;
@@ -169,7 +184,6 @@ export class Proposals {
     if (dequeued > 0) this.#clientsSubmittedAtMs = now;
     this.#heldOfClients =
       dequeued === this.#heldOfClients.length ? [] : this.#heldOfClients.slice(dequeued);
-    return taken;
   }
 
   /** Returns whether a queued proposal is still waiting. It is not if it has timed out while it was held. */
@@ -273,15 +287,19 @@ export class Proposals {
     this.#hasProgress = true;
   }
 
-  /** Fails the proposals whose deadlines have passed. */
+  /**
+   * Fails the proposals whose deadlines have passed. A held proposal is spared if there is a leader, and if the member has
+   * applied a proposal or stored data within the last timeout. The member is then busy, not stuck, and the proposal only waits
+   * for its turn.
+   */
   expire(now: number, noLeader: boolean): void {
     if (this.#hasProgress) this.#progressAtMs = now;
     this.#hasProgress = false;
     for (const waiting of this.#waiting.values()) {
       if (waiting.deadline > now) continue;
-      // A held proposal does not time out while other proposals make progress, because it only waits for its share of the budget.
       const hasRecentProgress = !noLeader && this.#progressAtMs + this.#timeoutMs > now;
-      if (waiting.proposal.sentAtMs < 0 && hasRecentProgress) continue;
+      const isHeld = waiting.proposal.sentAtMs < 0;
+      if (isHeld && hasRecentProgress) continue;
       this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");
     }
   }

@@ -1,6 +1,8 @@
 /**
- * Drives the periodic work of a member. `#onHeartbeat` calls the parts that run at each heartbeat interval, and `#everySecond`
- * those that run once a second.
+ * Drives the periodic work of a member, by calling each of its parts in one of two rhythms:
+ * - `#onHeartbeat` runs once in each of Raft's heartbeat intervals. "Heartbeat" means this local timer here, which fires on every
+ *   member, whether or not it leads. How late the timer fires shows how long the event loop was blocked.
+ * - `#everySecond` runs the work that is less urgent. It ends with the tasks that only the leader has.
  */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
@@ -78,10 +80,10 @@ export class PeriodicTasks {
   readonly #clusterVersion: ClusterVersion;
   readonly #timeKeeper: TimeKeeper;
   readonly #diskWatch: DiskWatch;
-  #lastTickMs = 0;
+  #lastHeartbeatAtMs = 0;
   /** The thread's total CPU time at the last heartbeat. */
   #lastCpuMs = 0;
-  #isSampling = false;
+  #isMeasuringStore = false;
 
   constructor(
     context: TaskContext,
@@ -100,10 +102,10 @@ export class PeriodicTasks {
 
   start(): void {
     const { heartbeats, space, storeFormat } = this.#context;
-    this.#lastTickMs = performance.now();
+    this.#lastHeartbeatAtMs = performance.now();
     this.#lastCpuMs = threadCpuMs();
     this.#diskWatch.start();
-    storeFormat.tick(this.#lastTickMs);
+    storeFormat.tick(this.#lastHeartbeatAtMs);
     this.#context.prefixLimits.tick();
     heartbeats.start(() => this.#onHeartbeat());
     heartbeats.every(SECOND_MS, () => this.#everySecond());
@@ -122,17 +124,22 @@ export class PeriodicTasks {
   #onHeartbeat(): void {
     const { config, leases, links, loop, stats, watch } = this.#context;
     const now = performance.now();
-    const lateMs = Math.max(0, now - this.#lastTickMs - config.heartbeatMs);
+    // First, measure the interval that has just ended: how much too long it was, and how much CPU time the thread used in it.
+    const lateMs = Math.max(0, now - this.#lastHeartbeatAtMs - config.heartbeatMs);
     stats.loopDelay.observe(lateMs / 1000);
     // For etcd's metric of failed heartbeats: a leader that is a whole interval late has missed one heartbeat to each peer.
     if (lateMs > config.heartbeatMs && this.#context.isLeader()) {
       stats.lateHeartbeats += links.all().length;
     }
-    this.#lastTickMs = now;
+    this.#lastHeartbeatAtMs = now;
     const cpuMs = threadCpuMs() - this.#lastCpuMs;
     this.#lastCpuMs += cpuMs;
     this.#context.recorder.onHeartbeat(lateMs, cpuMs);
+
+    // Then let each part do its work.
     this.#context.admission.tick(now);
+    // Raft takes a tick that is on time at once. A late tick waits until the received messages are read, so that a blocked event
+    // loop does not look like a silent leader.
     const isOnTime = lateMs <= ON_TIME_MS;
     loop.tick(isOnTime);
     this.#context.health.tick(now, lateMs, cpuMs);
@@ -140,8 +147,8 @@ export class PeriodicTasks {
     this.#context.detours.tick(now);
     this.#context.holders.tick(now);
     leases.tick();
-    // A removed leader still needs its connections to transfer leadership. Any other removed member probes its peers
-    // often, to learn whether they have applied the removal.
+    // A member that was removed from the cluster stops only when a quorum has applied the removal. It probes its peers at each
+    // heartbeat to learn that soon. A removed leader does not, because it still needs its connections to transfer leadership.
     if (this.#selfRemoval.isRemoved && !this.#context.isLeader()) links.probe();
     watch.tick(now);
     this.#diskWatch.tick(now);
@@ -162,10 +169,14 @@ export class PeriodicTasks {
     this.#timeKeeper.tick();
     this.#context.authors.tick(this.#context.machine);
     this.#context.freshness.tick();
-    if (!this.#context.isLeader()) return;
+    if (this.#context.isLeader()) this.#everySecondAsLeader();
+  }
+
+  #everySecondAsLeader(): void {
     this.#clusterVersion.tick();
     const { following, store } = this.#context.machine;
-    if (following.isActive) return; // a cluster that follows another one gets its compactions from there
+    // A standby or read replica gets its compactions from the cluster that it follows.
+    if (following.isActive) return;
     const revision = this.#autoCompaction.tick(performance.now(), store.revision);
     if (revision !== null) this.#compact(revision);
   }
@@ -175,10 +186,10 @@ export class PeriodicTasks {
     const { dataDir, logger, space } = this.#context;
     // Run one measurement at a time. On a stalled disk, each further one would block another thread of libuv's pool, which also
     // writes the log output.
-    if (this.#isSampling) return;
-    this.#isSampling = true;
+    if (this.#isMeasuringStore) return;
+    this.#isMeasuringStore = true;
     await space.sample();
-    this.#isSampling = false;
+    this.#isMeasuringStore = false;
     await space.maybeReclaim(dataDir.space).catch((error: unknown) => {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "corruption") throw error;

@@ -2,9 +2,14 @@
  * Helps a slow member send etcd's Go client to a faster one (see detours.ts). That client uses its endpoints in turn, whatever
  * their state. But if a call is rejected before it was executed, the client repeats it on its next endpoint.
  *
- * A member cannot see whether a client has another endpoint. So it rejects each call once, and serves the call if it comes back.
- * If most rejected calls of a host never come back, that host has other endpoints. A wrong guess delays a call, but never fails
- * it.
+ * A member cannot see whether a client has another endpoint. So it rejects a call, and notes whether the call comes back. If most
+ * rejected calls of a host never come back, that host has other endpoints. What `maybeReject` does depends on what it has learned
+ * about the host in this way:
+ * - Nothing yet: it rejects each call once, and serves the call if it comes back.
+ * - The host has other endpoints: it rejects a call up to four times before it serves the call.
+ * - The host has none: it rejects only one call in each period of a second, to notice if that changes.
+ *
+ * So a wrong guess delays a call, but never fails it.
  */
 import { crc32 } from "../../src/base/checksum.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -72,6 +77,9 @@ export class Repeats {
     const key = keyOf(call, request);
     const priorRejection = this.#find(key);
     const client = this.#clientOf(call);
+    const hasOnlyThisEndpoint = client.score <= -DECISIVE_SCORE;
+    const wasRejectedInThisPeriod = client.lastRejectedPeriod === this.#periodNumber;
+    // With a count of 0, the earlier call was served in the end, so this is a new call that only looks the same.
     if (priorRejection !== undefined && priorRejection.count > 0) {
       // The call has come back. It is served now, or after a few more rejections if its client has other endpoints.
       priorRejection.hasComeBack = true;
@@ -81,12 +89,8 @@ export class Repeats {
         priorRejection.count = 0;
         return false;
       }
-    } else if (
-      client.score <= -DECISIVE_SCORE &&
-      client.lastRejectedPeriod === this.#periodNumber
-    ) {
-      // The client has no other endpoint, and one of its calls was already rejected in this period. One rejection in each period
-      // is enough to notice that the client has found another endpoint.
+    } else if (hasOnlyThisEndpoint && wasRejectedInThisPeriod) {
+      // One rejection in each period is enough to notice that the client has found another endpoint.
       return false;
     }
     this.#remember(key, priorRejection ?? { client, count: 0, hasComeBack: false });
@@ -109,25 +113,27 @@ export class Repeats {
     return priorRejection !== undefined;
   }
 
-  /**
-   * Called at each heartbeat. At the end of a period, adds the rejections of the period before it to the scores, and forgets
-   * them.
-   */
+  /** Called at each heartbeat. At the end of a period, updates the scores, and forgets idle hosts and old rejections. */
   tick(): void {
     if (this.#clients.size === 0) return;
     this.#ticks++;
     if (this.#ticks * this.#heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;
     this.#periodNumber++;
+    this.#scorePreviousPeriod();
+    for (const [host, { lastRejectedPeriod }] of this.#clients)
+      if (this.#periodNumber - lastRejectedPeriod > IDLE_PERIODS_MAX) this.#clients.delete(host);
+    this.#previous = this.#current;
+    this.#current = new Map();
+  }
+
+  /** Adds the rejections in `#previous` to the scores. Their calls have had at least one whole period to come back. */
+  #scorePreviousPeriod(): void {
     const changes = new Map<Client, number>();
     for (const { client, hasComeBack } of this.#previous.values())
       changes.set(client, (changes.get(client) ?? 0) + (hasComeBack ? -1 : 1));
     for (const [client, change] of changes)
       client.score = Math.max(-SCORE_MAX, Math.min(SCORE_MAX, client.score + change));
-    for (const [host, { lastRejectedPeriod }] of this.#clients)
-      if (this.#periodNumber - lastRejectedPeriod > IDLE_PERIODS_MAX) this.#clients.delete(host);
-    this.#previous = this.#current;
-    this.#current = new Map();
   }
 
   #find(key: string): Rejection | undefined {

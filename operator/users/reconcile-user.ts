@@ -4,6 +4,9 @@
  *
  * The members do not reveal a user's password. So each password has a random ID, and `status.credentialID` records which one was
  * set in which cluster, as `PASSWORD_ID/CLUSTER_ID`. The password is set again when either part changes.
+ *
+ * A reconcile ends with an `Outcome`, which becomes the status. A step that cannot go on returns one in place of its result:
+ * `waiting` if the problem may pass by itself, and `blocked` if a person has to solve it.
  */
 import { QUORATE_CLUSTER, QUORATE_USER, SECRET } from "../kube/resources.ts";
 import { withUserDefaults } from "../api/apply-defaults.ts";
@@ -109,6 +112,7 @@ async function provide(
   const { user, spec, userName } = subject;
   const { name } = spec.clusterRef;
   if (cluster === null) return waiting("ClusterNotFound", `there is no QuorateCluster ${name}`);
+  // If several QuorateUsers name the same user, the oldest one manages it.
   const others = await namesakes(kube, subject);
   const olderNamesake = others.find((other) => isOlder(other, user));
   if (olderNamesake !== undefined)
@@ -132,12 +136,13 @@ async function provide(
   // deleted earlier, the name has to leave that record before the user is recreated.
   await forgetDeletion(kube, cluster, userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
-  const result = await setUser(admin, storeUser(subject, login), {
+  const authEnabledOrOutcome = await setUser(admin, storeUser(subject, login), {
     inStatus: user.status?.credentialID ?? "",
     wanted: credentialID,
   });
-  if (typeof result !== "boolean") return result;
-  const isAuthEnabled = result;
+  if (typeof authEnabledOrOutcome !== "boolean") return authEnabledOrOutcome;
+  const isAuthEnabled = authEnabledOrOutcome;
+  // The spec asks for authentication, but it is not on yet.
   if (!isAuthEnabled && cluster.spec.auth !== undefined)
     return waiting(
       "ClusterNotReady",
@@ -194,6 +199,7 @@ async function ensureSecret(
     await kube.get<Secret>(SECRET, { namespace, name });
   const existing = await read(secretName);
   const isOwned = existing !== null && isOwnedBy(existing, user);
+  // A Secret of this user that has lost its owner, as in a restored namespace, is taken over. A foreign one is left alone.
   if (existing !== null && !isOwned && !isOrphanOfUser(existing, cluster, userName))
     return blocked(
       "ForeignObject",
@@ -206,41 +212,67 @@ async function ensureSecret(
       "NoCertificates",
       `the cluster ${cluster.metadata.name} does not request client certificates: set credential to Password`,
     );
+
+  // The password comes from the Secret in `spec.passwordSecretRef`. Without that reference, the operator generates one.
   const passwordSecretName = spec.passwordSecretRef?.name;
   const passwordSecret = passwordSecretName === undefined ? null : await read(passwordSecretName);
   // An earlier release may have decoded the same password Secret in another way, for example by keeping a trailing newline. If
   // the password in use is such a reading of the Secret, `givenPassword` keeps it, because applications log in with it.
-  const inUse = existing === null ? [] : [verbatimPassword(existing) ?? ""];
-  const { password: given, problem } = givenPassword(passwordSecret ?? undefined, inUse);
-  if (passwordSecretName !== undefined && given === null)
+  const passwordsInUse = existing === null ? [] : [verbatimPassword(existing) ?? ""];
+  const { password: requested, problem } = givenPassword(
+    passwordSecret ?? undefined,
+    passwordsInUse,
+  );
+  if (passwordSecretName !== undefined && requested === null)
     return blocked(
       "SecretNotFound",
       problem ?? `there is no Secret ${passwordSecretName} with the key password: create it`,
     );
-  const password = byCertificate ? null : passwordFor(existing, given);
-  const names = clusterNames(cluster.metadata.name);
+  const password = byCertificate ? null : passwordFor(existing, requested);
+
   let loginTls: Login["tls"] = null;
   if (tls !== undefined) {
-    const clientTls = await read(names.clientTls);
-    const ca = textOf(clientTls ?? undefined, "ca.crt");
-    const sources = { authority: await read(names.authority), userSecret: existing };
     const commonName = byCertificate ? userName : null;
-    const pair =
-      clientTls === null ? null : certificateFor({ ...sources, clientTls }, commonName, wall());
-    if (ca === null || pair === null)
+    loginTls = await tlsForLogin(read, cluster, existing, commonName, wall);
+    if (loginTls === null)
       return waiting("NotIssued", "the certificate authority of the cluster cannot sign yet");
-    loginTls = { certificate: pair.certificate, key: pair.key, ca };
   }
+
   const login = { userName, endpoint, tls: loginTls, password };
   const secret = buildSecret(user, secretName, login, cluster.spec.inheritedMetadata);
-  const isCurrent =
-    isOwned &&
-    isSameJson(existing?.data ?? {}, secret.data ?? {}) &&
-    isSameJson(existing?.metadata.labels ?? {}, secret.metadata.labels ?? {}) &&
-    isSameJson(existing?.metadata.annotations ?? {}, secret.metadata.annotations ?? {});
+  const isCurrent = isOwned && hasSameContent(existing, secret);
   if (!isCurrent) await kube.apply(SECRET, secret);
   await deleteFormerSecret(kube, subject);
   return login;
+}
+
+/**
+ * Resolves to the user's certificate and key, with the trusted CAs, or to null if the cluster's CA cannot sign yet. A user with a
+ * password gets a certificate too, but its `commonName` is null, so that it names no user.
+ */
+async function tlsForLogin(
+  read: (secretName: string) => Promise<Secret | null>,
+  cluster: QuorateCluster,
+  userSecret: Secret | null,
+  commonName: string | null,
+  wall: UserContext["wall"],
+): Promise<Login["tls"]> {
+  const names = clusterNames(cluster.metadata.name);
+  const clientTls = await read(names.clientTls);
+  const ca = textOf(clientTls ?? undefined, "ca.crt");
+  const sources = { authority: await read(names.authority), userSecret };
+  const pair =
+    clientTls === null ? null : certificateFor({ ...sources, clientTls }, commonName, wall());
+  if (ca === null || pair === null) return null;
+  return { certificate: pair.certificate, key: pair.key, ca };
+}
+
+function hasSameContent(existing: Secret | null, wanted: Secret): boolean {
+  return (
+    isSameJson(existing?.data ?? {}, wanted.data ?? {}) &&
+    isSameJson(existing?.metadata.labels ?? {}, wanted.metadata.labels ?? {}) &&
+    isSameJson(existing?.metadata.annotations ?? {}, wanted.metadata.annotations ?? {})
+  );
 }
 
 /** Deletes the user's previous Secret after `secretName` has changed. */
@@ -295,12 +327,12 @@ async function finalize(
   const { kube, admins } = context;
   const { user, spec, userName } = subject;
   // If the cluster is gone or is being deleted, there is nothing to remove the user from.
-  const staysInCluster =
+  const skipsRemoval =
     cluster === null ||
     cluster.metadata.deletionTimestamp !== undefined ||
     spec.deletionPolicy === "Retain" ||
     (await namesakes(kube, subject)).length > 0;
-  if (!staysInCluster) {
+  if (!skipsRemoval) {
     // The deletion is recorded, so that the user is removed again if a restore brings it back. The user is removed first, because
     // a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
     const outcome =

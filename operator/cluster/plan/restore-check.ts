@@ -6,12 +6,14 @@
  * 2. The result is recorded in the operation as `verdict`. Its `refusal` says why the restore fails, or is null if it may go on.
  * 3. The Job is deleted.
  * 4. Depending on the verdict, the restore either fails or stops the members.
+ *
+ * The "first member" is the one whose pod has the ordinal 0. The later Jobs of the restore write the data to its volume.
  */
 import { unreachable } from "../../../src/base/assert.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
 import { type RestoreCheckResult, type Operation, isBeforeStop } from "../model/journal.ts";
 import { finish, proceed, stepMs } from "../model/step.ts";
-import type { SnapshotLocation } from "../model/backup-port.ts";
+import type { FoundSnapshot, RunningJob, SnapshotLocation } from "../model/backup-port.ts";
 import { type ClusterView, slotOf } from "../model/cluster-view.ts";
 import { isOnSilentNode } from "./pod-diagnosis.ts";
 import {
@@ -55,47 +57,21 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   const { check, now } = view.observed;
   if (check === null) return wait("AwaitSource", "the snapshot has not been looked up yet");
   const { verdict } = operation;
-  const isPendingOrPassed = verdict?.refusal == null;
+  const hasFailed = verdict?.refusal != null;
   // Deleting the task fails the restore, even after the check has passed.
-  if (isPendingOrPassed && isCanceled(view, operation))
+  if (!hasFailed && isCanceled(view, operation))
     return recordVerdict(view, operation, TASK_DELETED);
+  // Steps 3 and 4: a verdict takes effect only when the Job is gone.
   if (verdict !== null)
     return check.kind === "absent"
       ? applyVerdict(view, operation, verdict)
       : { kind: "deleteCheckJob" };
   const isOutOfTime = now - Date.parse(operation.startedAt) > CHECK_WAIT_MS;
   switch (check.kind) {
-    // The Job does not exist yet.
-    case "absent": {
-      const { source } = check;
-      if (source.kind === "found") {
-        const next = planCheckJob(view, operation, source.origin);
-        return next.kind === "wait" && isOutOfTime
-          ? recordVerdict(view, operation, next.message)
-          : next;
-      }
-      // The source is a VolumeSnapshot, which can be restored only into a new cluster.
-      if (source.kind === "volume") return recordVerdict(view, operation, ONLY_INTO_NEW_CLUSTER);
-      return source.kind === "refused" || isOutOfTime
-        ? recordVerdict(view, operation, source.message)
-        : wait(source.reason, source.message, 5_000);
-    }
-    case "running": {
-      // If the Job cannot mount the claim with the backups, it is created again and reads them through a relay Job.
-      const detour = planSwitchToRelay(view, operation, check, "deleteCheckJob");
-      if (detour !== null) return detour;
-      const isIdleTooLong = (check.idleMs ?? 0) > CHECK_WAIT_MS;
-      const problem = check.note || (isIdleTooLong ? "its pod has not started" : "");
-      // Without a problem the check may take as long as a large snapshot needs.
-      if (problem !== "" && isOutOfTime)
-        return recordVerdict(
-          view,
-          operation,
-          `it could not be verified within ten minutes: ${problem}`,
-        );
-      const suffix = problem === "" ? "" : `: ${problem}`;
-      return wait("AwaitCheck", `the snapshot is being verified before the members stop${suffix}`);
-    }
+    case "absent":
+      return planWithoutJob(view, operation, check.source, isOutOfTime);
+    case "running":
+      return planWhileJobRuns(view, operation, check, isOutOfTime);
     // An attempt has failed, but another container keeps its pod running. The Job tries again once that pod is deleted.
     case "held":
       return { kind: "deletePod", ...check.pod };
@@ -109,7 +85,52 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   }
 }
 
-/** Fails a check that has been stalled for minutes. Waiting longer would block repairs, which cannot begin during a restore. */
+/** Creates the Job if the snapshot was found. Otherwise waits for the snapshot, or fails the check if waiting cannot help. */
+function planWithoutJob(
+  view: ClusterView,
+  operation: Operation<"Restore">,
+  source: FoundSnapshot,
+  isOutOfTime: boolean,
+): Action {
+  if (source.kind === "found") {
+    const next = planCheckJob(view, operation, source.origin);
+    if (next.kind === "wait" && isOutOfTime) return recordVerdict(view, operation, next.message);
+    return next;
+  }
+  // The source is a VolumeSnapshot, which can be restored only into a new cluster.
+  if (source.kind === "volume") return recordVerdict(view, operation, ONLY_INTO_NEW_CLUSTER);
+  if (source.kind === "refused" || isOutOfTime)
+    return recordVerdict(view, operation, source.message);
+  return wait(source.reason, source.message, 5_000);
+}
+
+/** Waits for the Job. Only a Job with a problem can run out of time, because a large snapshot may take long to verify. */
+function planWhileJobRuns(
+  view: ClusterView,
+  operation: Operation<"Restore">,
+  job: RunningJob,
+  isOutOfTime: boolean,
+): Action {
+  // If the Job cannot mount the PersistentVolumeClaim with the backups, it is created again. It then reads them through a relay,
+  // which is another Job that serves the claim's files to other nodes.
+  const switchToRelay = planSwitchToRelay(view, operation, job, "deleteCheckJob");
+  if (switchToRelay !== null) return switchToRelay;
+  const isIdleTooLong = (job.idleMs ?? 0) > CHECK_WAIT_MS;
+  const problem = job.note || (isIdleTooLong ? "its pod has not started" : "");
+  if (problem !== "" && isOutOfTime)
+    return recordVerdict(
+      view,
+      operation,
+      `it could not be verified within ten minutes: ${problem}`,
+    );
+  const suffix = problem === "" ? "" : `: ${problem}`;
+  return wait("AwaitCheck", `the snapshot is being verified before the members stop${suffix}`);
+}
+
+/**
+ * Fails a check that has been stalled for minutes. Waiting longer would block repairs, which cannot begin during a restore. The
+ * last argument is the wait that was planned for the operation. Returns null if the operation should keep waiting.
+ */
 export function planStuckCheck(
   view: ClusterView,
   operation: Operation,
@@ -119,8 +140,8 @@ export function planStuckCheck(
   if (!stalled || stepMs(view, operation) < IDLE_MS_MAX) return null;
   const { verdict } = operation;
   if (verdict === null) return recordVerdict(view, operation, message);
-  // The check has a result, but its Job cannot be deleted. After a success, Kubernetes removes the Job when its TTL ends, and the
-  // restore continues.
+  // The check has a verdict, but its Job cannot be deleted. A failed check ends the restore anyway. A passed check keeps waiting:
+  // Kubernetes removes the Job when its TTL ends, and the restore then continues.
   return verdict.refusal === null ? null : applyVerdict(view, operation, verdict);
 }
 

@@ -1,7 +1,12 @@
 /**
  * Pings the member from which the archiver reads the log. The answer has the cluster's last committed index and the member's
- * time. From the answers, the archiver learns whether it can trust the member's marks, which are the timestamps of entries. Also
- * detects that the cluster is frozen, which means that it rejects writes because another cluster takes over from it.
+ * time. From the answers, the archiver learns three things:
+ * - Whether the member still responds (`silentMs`).
+ * - Whether it can trust the member's marks, which are the timestamps of entries (`confirms`). For that, the member's clock must
+ *   agree with the clock of the archiver or with that of the object store.
+ * - Whether the cluster is frozen, which means that it rejects writes because another cluster takes over from it.
+ *
+ * `atMs` is a time of the archiver's monotonic clock, and `unixMs` is a time of a wall clock.
  */
 import { reportsFreeze } from "../../api/freeze-alarm.ts";
 import { deferred } from "../../base/deferred.ts";
@@ -33,9 +38,9 @@ export class MemberWatch {
   #freezeCheckedIndex = 0;
   /** The entry at which the cluster was found frozen; null if it is not. */
   #frozenIndex: number | null = null;
-  /** The errors in the member's last status. */
+  /** The errors in the member's last status response. A freeze is reported as one of them. */
   #errors: readonly string[] = [];
-  /** What the member's clock showed at the last ping, if no other clock agreed; otherwise null. */
+  /** The member's time at the last ping, if neither the archiver's nor the object store's clock agreed; otherwise null. */
   #wrongClockMs: number | null = null;
 
   /** When the first ping was sent that has no answer yet; null if all have one. */
@@ -52,7 +57,7 @@ export class MemberWatch {
     return this.#answered.promise;
   }
 
-  /** Whether a ping has succeeded. The first one always includes the check for a freeze. */
+  /** Whether a ping has succeeded. The first ping always ends with `#askIfFrozen`, which sets `#freezeCheckedIndex`. */
   get hasAnswered(): boolean {
     return this.#freezeCheckedIndex > 0;
   }
@@ -84,17 +89,15 @@ export class MemberWatch {
         "the cluster is frozen, so its archive ends here: archive the cluster that has taken over from it",
       );
     if (this.#wrongClockMs === null) return null;
-    // A clock has jumped if it moves by more than half of `SKEW_MS_MAX`. The message has that limit in seconds.
+    // The message also names a jump, because `Clocks` ignores one for a while, so that two equal times can still disagree. A jump
+    // is a change of more than half of `SKEW_MS_MAX`, which the division by 2000 gives in seconds.
     return new TransferError(
       "Misconfigured",
       `the clock of ${reader.endpoint} shows ${timeText(this.#wrongClockMs)} and that of the archiver ${timeText(time.wall())}, or one of them just jumped by more than ${SKEW_MS_MAX / 2000} s: until they agree, changes can be restored only by revision`,
     );
   }
 
-  /**
-   * Pings, unless the last ping is still on its way. `onSeen` gets the answer: the last committed index, and the time of
-   * the ping.
-   */
+  /** Pings, unless the last ping is still on its way. Calls `onSeen` with the answer, and not at all if the ping fails. */
   maybePing(onSeen: (seen: PingAnswer) => void): void {
     if (this.#isPinging) return;
     this.#isPinging = true;
@@ -131,28 +134,37 @@ export class MemberWatch {
     const memberMs = reader.unixMs;
     const isClockWrong = memberMs !== NOT_REPORTED && !clocks.confirms(memberMs, atMs);
     this.#wrongClockMs = isClockWrong ? memberMs : null;
+    // The cluster is idle if it has committed nothing since the previous ping.
     const isIdle = this.#pings.at(-1)?.index === index;
-    const earlierPings = this.#pings.slice(-PINGS_MAX);
-    if (isIdle) earlierPings.pop(); // Only the last ping of each index is kept.
-    this.#pings = [...earlierPings, { index, atMs }];
+    this.#rememberPing(index, atMs, isIdle);
     const isFirst = !this.hasAnswered;
     // The log does not show a freeze: it stands still, or grows by logins and rejected writes. So ask whenever the index changes.
     if (this.#freezeCheckedIndex !== index) await this.#askIfFrozen(index);
-    // The archiver uses the wall time of a ping to record until when nothing was written. Only the first ping and those of an
-    // idle cluster get one. It is the member's time, or else the time on which the archiver and the object store agree.
-    const isTimed = (isIdle || isFirst) && this.obstacle === null;
-    if (!isTimed) return { index, atMs, unixMs: null };
-    return { index, atMs, unixMs: memberMs === NOT_REPORTED ? clocks.agreedAt(atMs) : memberMs };
+    // The archiver uses a ping's `unixMs` to record that nothing was written after `index` until that time. Only the first ping
+    // and those of an idle cluster get this time, and only if there is neither a freeze nor a wrong clock.
+    const getsWallTime = (isIdle || isFirst) && this.obstacle === null;
+    if (!getsWallTime) return { index, atMs, unixMs: null };
+    // Without the member's time, use the time on which the archiver and the object store agree, if they do.
+    const unixMs = memberMs === NOT_REPORTED ? clocks.agreedAt(atMs) : memberMs;
+    return { index, atMs, unixMs };
   }
 
+  /** Adds a ping to `#pings`. If the cluster is idle, it replaces the previous ping, so that each index has only its last one. */
+  #rememberPing(index: number, atMs: number, isIdle: boolean): void {
+    const earlierPings = this.#pings.slice(-PINGS_MAX);
+    if (isIdle) earlierPings.pop();
+    this.#pings = [...earlierPings, { index, atMs }];
+  }
+
+  /** Updates `#frozenIndex` from the member's status. */
   async #askIfFrozen(index: number): Promise<void> {
     const { client, reader, signal } = this.#options;
     // The status is used because listing the alarms would add a log entry. It covers `index`, which the member has applied.
     const status = await client.maintenance.status({ endpoint: reader.endpoint, signal });
     const { errors, raftAppliedIndex } = status;
     const isFrozen = reportsFreeze(errors);
-    // Each freeze has its own error text, so a text that the last status had too is the same freeze, which keeps its index. A new
-    // freeze gets a new index, because the cluster may have accepted writes between the two.
+    // Each freeze has its own error text. If the last status had the same text, the freeze has lasted, and `#frozenIndex` stays.
+    // Another text is a new freeze, which gets a new index, because the cluster may have accepted writes between the two.
     const isSameFreeze = reportsFreeze(errors.filter((text) => this.#errors.includes(text)));
     if (!isSameFreeze) this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
     this.#errors = errors;

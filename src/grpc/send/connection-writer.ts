@@ -1,10 +1,16 @@
 /**
- * The sending side of one HTTP/2 connection. Streams write their frames into `output`, which is given to the socket ("pushed") at
- * the end of the event-loop turn. "Turn" always means an event-loop turn here.
+ * The sending side of one HTTP/2 connection of the gRPC server. Streams write their frames into `output`, which is given to the
+ * socket ("pushed") at the end of the event-loop turn. "Turn" always means an event-loop turn here. The `Engine`, which all
+ * connections share, makes the calls at the end of a turn.
  *
  * A stream is "blocked" if it has more to send than flow control or the socket allows now. It keeps the rest in its own queue,
  * and `pump` later serves the blocked streams round-robin. A large reply, whose parts are produced only when they can be sent,
- * always goes through `pump`.
+ * always goes through `pump`. So unsent data passes through up to three places: a stream's queue, `output`, and the socket.
+ *
+ * Three limits keep a busy stream or connection from delaying the others:
+ * - `QUANTUM_BYTES`: after one blocked stream has written this much, `pump` moves on to the next stream.
+ * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for the next turn.
+ * - `TURN_BYTES`: after the connection has pushed this much in one turn, all its streams wait for the next turn.
  */
 import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
@@ -42,10 +48,10 @@ const LEAD_BYTES = 2_097_152;
  * services that produce them might give up.
  */
 const LEAD_MS = 100;
-/** Bytes that one connection may send in a turn. */
+/** Bytes that one connection may push in a turn. */
 const TURN_BYTES = 1_835_008;
 /**
- * Bytes that a connection's blocked streams may send in one turn. Large replies are read and encoded while they are sent, which
+ * Bytes that `pump` may send before it waits for the next turn. Large replies are read and encoded while they are sent, which
  * makes turns long. That would delay other requests: a put, for example, needs several turns, and would wait in each of them.
  */
 const PUMP_BYTES = 262_144;
@@ -66,7 +72,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly output: OutputBuffer = new OutputBuffer();
   sendWindow: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
-  /** Whether streams must stop writing: the socket's queue is full, or the connection has sent `TURN_BYTES` in this turn. */
+  /** Whether streams must stop writing: the socket's queue is full, or the connection has pushed `TURN_BYTES` in this turn. */
   congested = false;
   /** How many more WINDOW_UPDATEs the client may send before they count as abuse. Each frame sent to it allows one more. */
   updateCredit = 0;
@@ -91,7 +97,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #isTurnEndScheduled = false;
   /** Total bytes given to the socket. */
   #pushedBytes = 0;
-  /** How many of those had left the socket at `#progressAtMs`. */
+  /** How many of those bytes had left the socket at `#progressAtMs`. */
   #progressBytes = 0;
   /** When `sweep` last saw that the client had read something, or that little was queued. */
   #progressAtMs: number;
@@ -100,9 +106,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** Bytes given to the socket in this turn. The clock is read once a turn, so its time, `#turnMs`, identifies the turn. */
   #turnBytes = 0;
   #turnMs = 0;
-  /** More than `TURN_BYTES` were sent, so that the rest waits for the next turn. */
-  #isPaused = false;
-  /** What the blocked streams may still send in this turn. */
+  /** Whether the callback is scheduled that ends a pause in the next turn. The pause itself is `congested`: see `#maybePause`. */
+  #isResumeScheduled = false;
+  /** What is left of `PUMP_BYTES`. Once it is used up, `#pumpAgain` refills it in the next turn. */
   #pumpBytesLeft = PUMP_BYTES;
   #closed = false;
   #endAfterFlush = false;
@@ -213,9 +219,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   /** Lets the blocked streams write round-robin, `QUANTUM_BYTES` each, until none can or they have sent `PUMP_BYTES`. */
   pump(): void {
-    let hasProgressed = this.#pumpBytesLeft > 0;
-    while (hasProgressed && this.#blocked.size > 0 && !this.congested) {
-      hasProgressed = this.#pumpRound();
+    let canContinue = this.#pumpBytesLeft > 0;
+    while (canContinue && this.#blocked.size > 0 && !this.congested) {
+      canContinue = this.#pumpRound();
       if (this.#pumpBytesLeft <= 0) {
         // The rest waits for the next turn.
         setImmediate(this.#pumpAgain);
@@ -256,18 +262,19 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   };
 
   /** Counts what a large reply has sent, and gives it the lead if it had none. Returns false when that lead is over. */
-  #advanceLead({ id }: Stream, sent: number): boolean {
+  #advanceLead({ id }: Stream, sentBytes: number): boolean {
     const now = this.#engine.clock.now();
     if (id !== this.#leadId) {
       this.#leadId = id;
       this.#leadBytes = 0;
       this.#leadUntilMs = now + LEAD_MS;
     }
-    this.#leadBytes += sent;
+    this.#leadBytes += sentBytes;
     if (this.#leadBytes >= LEAD_BYTES || now >= this.#leadUntilMs) this.#leadId = 0;
     return this.#leadId !== 0;
   }
 
+  /** Called after a stream has written a HEADERS or DATA frame into `output`. */
   onWrote(): void {
     if (!this.#isFlushScheduled) this.scheduleFlush();
     // After the server has sent something, the next PING of the client does not count as abuse.
@@ -276,10 +283,12 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (this.output.size > PUSH_BYTES) this.#push();
   }
 
+  /** Calls back once everything that is in `output` now has left the socket. Never calls back if the connection is lost. */
   onSent(callback: () => void): void {
     this.#sentCallbacks.add(this.#pushedBytes + this.output.size, callback);
   }
 
+  /** Runs the callbacks of `onSent` whose bytes have left the socket. */
   #reportSent(): void {
     this.#sentCallbacks.reach(this.#pushedBytes - this.#socket.writableLength);
   }
@@ -295,8 +304,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   /**
-   * Called when the streams' queues have grown, or shrunk if `bytes` is negative. Once a backlog has drained, the services that
-   * wait for it continue at the end of the turn.
+   * Called when the streams' queues have grown, or shrunk if `bytes` is negative. Services stop producing data while `replies` or
+   * `messages` counts too many bytes. Once that backlog has drained, `onTurnEnd` lets them continue.
    */
   onQueued(bytes: number): void {
     // `flush` closes the connection if far too much is queued. It runs at the end of the turn, outside any call of a service.
@@ -332,6 +341,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#owner.onFinished(stream, reset);
   }
 
+  /** Total bytes given to the socket, including those that are still in its queue. */
   get sentBytes(): number {
     return this.#pushedBytes;
   }
@@ -360,10 +370,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#turnBytes += bytes;
     if (this.#turnBytes <= TURN_BYTES) return;
     this.congested = true;
-    if (this.#isPaused) return;
-    this.#isPaused = true;
+    if (this.#isResumeScheduled) return;
+    this.#isResumeScheduled = true;
     setImmediate(() => {
-      this.#isPaused = false;
+      this.#isResumeScheduled = false;
       this.#turnBytes = 0;
       this.congested = this.#socket.writableLength > SOCKET_QUEUE_BYTES;
       if (!this.congested) this.scheduleFlush();

@@ -1,5 +1,6 @@
 /**
- * Delivers the changes of the store to watchers.
+ * Delivers the changes of the store to watchers. Each watcher belongs to a stream, which is one Watch call of a client. The
+ * stream's sink queues the responses, and several streams can share one connection. watcher.ts describes the fields of both.
  *
  * A watcher is synced or unsynced. A synced one gets its events from the write path, in the same turn of the event loop as the
  * write. An unsynced one reads the history in slices, and becomes synced in the turn in which it reaches the newest revision,
@@ -37,10 +38,7 @@ const BUSY_CONNECTION_BYTES = 8 * 1024 * 1024;
 const BUSY_STREAM_BYTES_MAX = 64 * 1024;
 /** The interval between progress notifications is longer by a random share of up to this much. */
 const NOTIFY_JITTER = 0.1;
-/**
- * The most progress notifications per tick, which take about 10 ms. The others wait, since a stream can have a hundred thousand
- * watchers.
- */
+/** The most progress notifications per tick, which take about 10 ms. The others wait: a stream can have 100,000 watchers. */
 const NOTIFIED_PER_TICK = 5_000;
 const NO_EVENTS: readonly Uint8Array[] = [];
 /** A key or range with at least this many watchers is a crowd. */
@@ -209,10 +207,7 @@ export class WatchStore {
     this.#streams.delete(stream);
   }
 
-  /**
-   * Creates a watcher. The caller must check permissions first, and limit the requests of clients that do not read their
-   * responses.
-   */
+  /** Creates a watcher. The caller must check permissions first, and limit the requests of clients that read no responses. */
   create(stream: WatchStream, request: WatchRequest): WatchCreateOutcome {
     assert(!stream.closed, "a closed stream creates no watcher");
     if (request.startRevision < 0) return { kind: "compacted" };
@@ -236,6 +231,7 @@ export class WatchStore {
    */
   handOver(stream: WatchStream): WatchRequest[] {
     this.#flushAll();
+    // `minRevision` is the first revision that a watcher needs. It lags for a synced watcher, which has everything up to now.
     return Array.from(stream.watchers.values(), (watcher) =>
       watcher.requestFrom(Math.max(watcher.minRevision, watcher.synced ? this.#revision + 1 : 0)),
     );
@@ -322,10 +318,7 @@ export class WatchStore {
     this.#fallingBehind.length = 0;
   }
 
-  /**
-   * Called at the end of each turn of the event loop. Delivers the events of the turn, in one response for each watcher. Those
-   * of a crowd that rests wait for a later turn.
-   */
+  /** Called at the end of each turn. Delivers each watcher's pending events in one response, unless its crowd rests. */
   flush(): void {
     this.#readPendingPrevKvs();
     this.#deliverPending(this.#withPending);
@@ -355,6 +348,11 @@ export class WatchStore {
       this.#scheduleNotify(stream, nowMs);
       if (!this.#notifying.has(stream)) this.#notifying.set(stream, stream.watchers.values());
     }
+    this.#continueNotifying();
+  }
+
+  /** Works through `#notifying`. After `NOTIFIED_PER_TICK` watchers, it leaves the rest to the next tick. */
+  #continueNotifying(): void {
     let notificationsLeft = NOTIFIED_PER_TICK;
     for (const [stream, watchers] of this.#notifying) {
       while (notificationsLeft > 0) {
@@ -415,7 +413,7 @@ export class WatchStore {
     this.#memory.reset();
   }
 
-  /** Completes the pending events with their prev_kv. If that would have to wait for the disk, their watchers fall behind. */
+  /** Reads the prev_kv records that pending events still lack. If a read would wait for the disk, their watchers fall behind. */
   #readPendingPrevKvs(): void {
     if (!this.#memory.hasUnread || this.#memory.readNow(this.#history)) return;
     for (const watcher of this.#listsWithPending().flat()) {
@@ -552,6 +550,7 @@ export class WatchStore {
     const bytesMax = sink.hasBackpressure ? 1 : this.#bytesMaxOf(stream);
     if (sink.queuedBytes < bytesMax) return false;
     stream.blocked = true;
+    // The sink calls back at half of the size that it is given, which is a quarter of `bytesMax`.
     sink.onDrained(bytesMax / 2, () => {
       stream.blocked = false;
       if (!stream.closed) this.#catchUp.unpark(stream);
@@ -560,8 +559,8 @@ export class WatchStore {
   }
 
   /**
-   * Whether a turn's events exceed the stream's limit on a busy connection. They are then read again from the history, in smaller
-   * parts.
+   * Whether the connection is busy, and these events are too large for one response on it. They are then read again from the
+   * history, in smaller parts. A single event cannot be divided, so it is never too large.
    */
   #exceedsBusyLimit({ stream }: Watcher, events: readonly Uint8Array[]): boolean {
     if (events.length === 1 || stream.sink.connectionQueuedBytes < BUSY_CONNECTION_BYTES)
