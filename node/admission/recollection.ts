@@ -1,12 +1,17 @@
 /**
- * Keeps what a member remembers across restarts in order to detect an empty or outdated disk. The file `RUNS` lists the member's
- * own runs (the lifetimes of its process). The file `SEEN` has a sighting of each peer: the peer's newest run, term, and applied
- * index.
+ * Holds and saves what a member remembers across restarts, so that it and its peers can detect an empty or outdated disk.
+ * admission.ts and own-standing.ts make the decisions, and record them here. The file `RUNS` lists the member's own runs (the
+ * lifetimes of its process). The file `SEEN`, which is saved in the background, has four things:
  *
- * `SEEN` also records whether this member is suspended, which means that it has forgotten data and its vote does not count toward
- * a majority. A suspension is stored as a made-up sighting of the member itself, with a run number that its disk has not reached.
- * The suspension ends when the member raises its run number past that one. For example, a member in run 7 that is suspended
- * stores a sighting of run 65,543 (see `SKIPPED_RUNS`), and continues as run 65,544 once it has caught up.
+ * - A sighting of each peer: the peer's newest run, term, and applied index.
+ * - The history of the member's last leader: the terms of its log, each with a random ID. Peers compare histories to tell whether
+ *   their logs have diverged (history.ts).
+ * - Whether this member is suspended: it has forgotten data, and its vote does not count toward a majority.
+ * - The settled runs: runs of this member whose data the disk lacks, but whose loss has been dealt with, such as by catching up.
+ *
+ * A suspension is stored as a made-up sighting of the member itself, with a run number that its disk has not reached. The
+ * suspension ends when the member raises its run number past that one. For example, a member in run 7 that is suspended stores a
+ * sighting of run 65,543 (see `SKIPPED_RUNS`), and continues as run 65,544 once it has caught up.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../src/api/gen/peer.ts";
@@ -26,7 +31,7 @@ const SAVE_INTERVAL_MS = 5_000;
 const SKIPPED_RUNS = 2 ** 16;
 /** The run ID in the sighting that stands for a suspension, which names no real run. */
 const NO_RUN_ID = 0n;
-/** How many settled runs are kept. See `settleRun`. */
+/** How many settled runs are kept. The oldest is dropped first. */
 const SETTLED_RUNS_MAX = 16;
 
 /** What the disk knew when the member started. */
@@ -50,8 +55,8 @@ export class Recollection {
   readonly #context: RecollectionContext;
   #runs: Runs;
   #seen: Seen;
-  /** Whether `SEEN` has the current suspension, and also the current history of the leader. See `isSuspensionUnsaved`. */
-  #isSuspensionSaved: boolean;
+  /** Matters only while the member is suspended. See `isSuspensionUnsaved`. */
+  #areSuspensionAndHistorySaved: boolean;
   #savedAtMs = 0;
   /** When `SEEN` must be written: not at all, at the next periodic save, or as soon as no other save is in progress. */
   #saveDue: "never" | "later" | "now" = "never";
@@ -62,21 +67,22 @@ export class Recollection {
     this.#runs = runs;
     this.#seen = seen;
     const disk = { run: runs.count, runIds: runs.ids, term, lastIndex };
-    // If `RUNS` is past the suspension's run number, the suspension has ended, and only `SEEN` was not saved afterward.
-    if (!hasForgotten(disk, this.#suspension)) seen.sightings.delete(context.identity.memberId);
-    this.#isSuspensionSaved = this.isSuspended;
+    // `reinstate` writes `RUNS` before `SEEN`. After a crash between the two, `SEEN` has a suspension that the disk has passed.
+    const isStillSuspended = hasForgotten(disk, this.#suspension);
+    if (!isStillSuspended) seen.sightings.delete(context.identity.memberId);
+    this.#areSuspensionAndHistorySaved = this.isSuspended;
   }
 
   get runs(): Runs {
     return this.#runs;
   }
 
-  /** The IDs of this member's settled runs. See `settleRun`. */
+  /** The IDs of this member's settled runs. */
   get settled(): readonly bigint[] {
     return this.#seen.settled;
   }
 
-  /** The history (the terms of the log, with their random IDs) of the last leader that this member has followed, or has been. */
+  /** The history of the last leader that this member has followed, which may be the member itself. */
   get followed(): History {
     return this.#seen.history;
   }
@@ -91,7 +97,7 @@ export class Recollection {
    * where its new entries came from.
    */
   get isSuspensionUnsaved(): boolean {
-    return this.isSuspended && !this.#isSuspensionSaved;
+    return this.isSuspended && !this.#areSuspensionAndHistorySaved;
   }
 
   get #suspension(): Sighting | null {
@@ -116,11 +122,12 @@ export class Recollection {
   suspend(seenRun: number): void {
     const stored = this.#suspension;
     const highestUsedRun = Math.max(seenRun, this.#runs.count);
-    // A stored suspension is enough if its run number is still above every one that the member is known to have used.
+    // A stored suspension is enough if its run number is still above every one that the member is known to have used. An earlier
+    // release may have stored a peer's real sighting instead of a made-up one, and that is always replaced.
     const isStoredEnough = stored?.runId === NO_RUN_ID && stored.run > highestUsedRun;
     if (isStoredEnough) return;
     const run = Math.max(highestUsedRun, stored?.run ?? 0) + SKIPPED_RUNS;
-    this.#isSuspensionSaved = false;
+    this.#areSuspensionAndHistorySaved = false;
     this.recordSighting(this.#context.identity.memberId, {
       run,
       runId: NO_RUN_ID,
@@ -147,8 +154,8 @@ export class Recollection {
   }
 
   /**
-   * Settles a run whose data this disk lacks, after the loss has been dealt with, for example by catching up. A peer may still
-   * report a sighting of that run, but that no longer suspends this member. The current run is never settled.
+   * Records that the loss of a run's data has been dealt with. A peer may still report a sighting of that run, but that no longer
+   * suspends this member. The current run is never settled.
    */
   settleRun(runId: bigint): void {
     if (this.settled.includes(runId) || runId === this.#runs.ids.at(-1)) return;
@@ -160,7 +167,7 @@ export class Recollection {
   saveLeaderHistory(history: History): void {
     if (isDeepStrictEqual(history, this.#seen.history)) return;
     this.#seen = { ...this.#seen, history };
-    this.#isSuspensionSaved = false;
+    this.#areSuspensionAndHistorySaved = false;
     this.#saveNow();
   }
 
@@ -190,12 +197,13 @@ export class Recollection {
       if (peer !== identity.memberId && machine.members.isRemoved(peer))
         this.#seen.sightings.delete(peer);
     }
-    const [suspension, followed] = [this.#suspension, this.followed];
+    const [savedSuspension, savedHistory] = [this.#suspension, this.followed];
     this.#saving = saveSeen(dataDir, identity, this.#seen)
       .then(
         () => {
           // If either has changed during the write, the file is already outdated.
-          this.#isSuspensionSaved = suspension === this.#suspension && followed === this.followed;
+          this.#areSuspensionAndHistorySaved =
+            savedSuspension === this.#suspension && savedHistory === this.followed;
         },
         (error: unknown) => {
           const reason = QuorateError.from(error).message;

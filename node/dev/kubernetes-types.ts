@@ -4,7 +4,13 @@
  * generated.proto nor OpenAPI has both. Needs Go.
  *
  * The table has a row for each message, which lists its fields as `NUMBER NAME TYPE`. A `?` after NAME means that JSON omits a
- * zero value. `[]` before a type is a list, `{}` is a map, and a leading dot stands for the message's own API version.
+ * zero value. `[]` before a type is a list, `{}` is a map, and a leading dot stands for the message's own API version. For
+ * example, these two Go fields of `apps/v1.DeploymentStrategy` become `1 type? string,2 rollingUpdate .RollingUpdateDeployment`:
+ *
+ * ```
+ * Type          DeploymentStrategyType   `json:"type,omitempty" protobuf:"bytes,1,..."`
+ * RollingUpdate *RollingUpdateDeployment `json:"rollingUpdate,omitempty" protobuf:"bytes,2,..."`
+ * ```
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
@@ -44,11 +50,14 @@ export function moduleFolder(module: string): string {
   return (JSON.parse(answer) as { readonly Dir: string }).Dir;
 }
 
+/** Collects the rows of the table, and reads each Go package when a type from it is first needed. */
 class Table {
+  /** The rows by the ID of their message, such as `apps/v1.Deployment`. */
   readonly messages = new Map<string, string>();
   readonly #packages = new Map<string, ReadonlyMap<string, GoType>>();
   readonly #folders = new Map<string, string>();
 
+  /** Returns the folder with the sources of a module or package, such as `k8s.io/api/core/v1`. */
   folderOf(path: string): string {
     const module = path.split("/").slice(0, 2).join("/");
     const folder = this.#folders.get(module) ?? moduleFolder(module);
@@ -73,9 +82,14 @@ class Table {
     const [, wrapper, inner = ""] = WRAPPED_TYPE.exec(written) ?? [];
     if (wrapper === "*") return this.add(inner, scope);
     if (wrapper === "[]") return `[]${this.add(inner, scope)}`;
-    // Protobuf has no maps of lists, so Kubernetes wraps these in a message.
+    // Any other wrapper is a map. Protobuf has no maps of lists, so Kubernetes wraps a list of strings in a message, which the
+    // decoder knows as `Strings`.
     if (wrapper !== undefined) return `{}${this.add(inner, scope).replace("[]string", "Strings")}`;
-    // `written` is either `Name` or `alias.Name`.
+    return this.#addNamedType(written, scope);
+  }
+
+  /** Like `add`, for a type that is written as `Name` or `alias.Name`. */
+  #addNamedType(written: string, scope: Omit<GoType, "body">): string {
     const [name = "", alias] = written.split(".").toReversed();
     const packagePath =
       alias === undefined ? scope.packagePath : (scope.imports.get(alias) ?? alias);
@@ -84,6 +98,7 @@ class Table {
     const type = this.typesOf(packagePath).get(name);
     if (type === undefined)
       throw new Error(`${scope.packagePath} uses the unknown type ${written}`);
+    // A type such as `type Protocol string` is stored like its underlying type.
     if (!type.body.startsWith("struct")) return this.add(type.body, type);
     const id = `${groupVersionOf(this.folderOf(packagePath), packagePath)}.${name}`;
     if (!this.messages.has(id)) {
@@ -101,8 +116,9 @@ class Table {
     const fields = [...lines].map(([, written = "", tags = "", number]) => {
       const [name, ...options] = (/json:"(.*?)"/.exec(tags)?.[1] ?? "").split(",");
       const notation = this.add(written, type);
-      const isPlain = !written.startsWith("*") && [...SCALARS, "bytes"].includes(notation);
-      const omitsZero = isPlain && options.includes("omitempty");
+      // On a pointer, `omitempty` omits only nil, so a zero value that was set stays in the JSON.
+      const isScalarValue = !written.startsWith("*") && [...SCALARS, "bytes"].includes(notation);
+      const omitsZero = isScalarValue && options.includes("omitempty");
       return `${number} ${name}${omitsZero ? "?" : ""} ${notation}`;
     });
     return fields.join(",");
@@ -135,6 +151,7 @@ function groupVersionOf(folder: string, packagePath: string): string {
   return `${group === "" ? "core" : group}/${packagePath.split("/").at(-1)}`;
 }
 
+/** Returns the source of the table. It has every object type of k8s.io/api that has a protobuf form, and the types in those. */
 export function tableText(): string {
   const table = new Table();
   const root = table.folderOf("k8s.io/api");

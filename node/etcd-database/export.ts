@@ -1,9 +1,14 @@
 /**
- * Converts a snapshot of a member's store to the buckets of etcd's database, for the Snapshot RPC and for going back to etcd.
- * Checks each record, and the totals of each bucket.
+ * Converts a snapshot of a member's store (a `SealedView`) to the buckets of etcd's database, for the Snapshot RPC and for going
+ * back to etcd. database.ts first asks for the size of each bucket (`plan`), and then writes its rows to the file.
  *
- * The store has buckets too. The key of a record there begins with one byte that names its bucket, and the value ends with a CRC.
- * The store also keeps totals for each bucket, such as the number and size of its records, which reveal a missing record.
+ * The store has buckets too, and all of them share one LevelDB:
+ *
+ * - A record's key begins with one byte that names its bucket. Its value is a payload followed by a CRC.
+ * - A large record is in a value file. LevelDB then has only a summary of it, which includes the size of the payload.
+ * - The store keeps totals for each bucket, such as the number and size of its records.
+ *
+ * The export checks the CRCs to find a damaged record, and the totals to find a missing one.
  */
 import { decodeStoredMember, encodeStoredLease } from "../../src/api/gen/command.ts";
 import { decodeDowngradeInfo } from "../../src/api/gen/maintenance.ts";
@@ -35,10 +40,10 @@ import {
 const ROWS_MAX = 2_000;
 const BYTES_MAX = 128 * 1024;
 /**
- * The size of a revision's record in etcd's database, minus its size in the store. etcd's record has a separator (1 byte), but no
- * bucket prefix (1 byte) and no CRC (4 bytes).
+ * How the size of a revision's record changes when it is exported. It loses the bucket prefix (1 byte) and the CRC (4 bytes),
+ * and its key gains a separator (1 byte).
  */
-const REVISION_EXTRA_BYTES = -4;
+const REVISION_SIZE_CHANGE_BYTES = -4;
 const EMPTY_VALUE: Buffer = Buffer.alloc(0);
 
 /** A part of a bucket, in key order. */
@@ -77,7 +82,7 @@ export class EtcdExport {
   async plan(name: EtcdBucket): Promise<BucketPlan> {
     if (name === EtcdBucket.key) {
       const { count, bytes } = totalsOf(this.#sealed.totals, Bucket.keys);
-      const etcdBytes = bytes + count * REVISION_EXTRA_BYTES;
+      const etcdBytes = bytes + count * REVISION_SIZE_CHANGE_BYTES;
       return { name, count, bytes: etcdBytes, keyBytesMax: ETCD_REVISION_BYTES_MAX };
     }
     let [count, bytes, keyBytesMax] = [0, 0, 0];
@@ -120,26 +125,15 @@ export class EtcdExport {
   }
 
   /**
-   * Like `rows`, but does not read value files. For a record that is in one, it yields the revision and length in place of the
-   * value. The caller then passes those to `read`, with its own buffers.
+   * Like `rows`, but leaves the records in value files unread. For such a record, it yields the revision and length in place of
+   * the value. The caller leaves a gap of that length in its output, and has `read` fill it, which saves a copy.
    */
   async *unreadRows(
     name: EtcdBucket,
   ): AsyncGenerator<readonly (readonly [key: Buffer, value: Buffer | UnreadRecord])[]> {
     if (name !== EtcdBucket.key) return yield* this.rows(name);
     const summaries = true;
-    yield* checkedRows(this.#sealed, Bucket.keys, summaries, (recordKey, value, counted) => {
-      const key = recordKey.subarray(1);
-      // For a record in a value file, LevelDB has only a summary with its size. Null means that `value` is the record itself.
-      const summary = countRow(counted, recordKey, value);
-      if (summary === null)
-        return [
-          toEtcdRevision(key),
-          Buffer.from(value.buffer, value.byteOffset, value.length - CRC_BYTES),
-        ] as const;
-      const { main, sub } = readRevisionKey(key);
-      return [toEtcdRevision(key), { main, sub, length: summary.size }] as const;
-    });
+    yield* checkedRows(this.#sealed, Bucket.keys, summaries, checkAndConvertRevision);
   }
 
   /** Reads records from value files into the given buffers. Rejects with "corruption" if a record is damaged. */
@@ -213,12 +207,30 @@ export class EtcdExport {
   }
 }
 
+/** Checks a record or a summary from the bucket of keys, adds it to `counted`, and returns its row for `unreadRows`. */
+function checkAndConvertRevision(
+  recordKey: Uint8Array,
+  value: Uint8Array,
+  counted: BucketTotals,
+): readonly [key: Buffer, value: Buffer | UnreadRecord] {
+  const key = recordKey.subarray(1);
+  const summary = countRow(counted, recordKey, value);
+  // If `value` is not a summary, it is the whole record, and only its CRC has to be cut off.
+  if (summary === null)
+    return [
+      toEtcdRevision(key),
+      Buffer.from(value.buffer, value.byteOffset, value.length - CRC_BYTES),
+    ];
+  const { main, sub } = readRevisionKey(key);
+  return [toEtcdRevision(key), { main, sub, length: summary.size }];
+}
+
 function downgradeValue(payload: Uint8Array): Buffer {
   const { targetVersion, enabled } = decodeDowngradeInfo(payload);
   return Buffer.from(JSON.stringify({ "target-version": targetVersion, enabled }));
 }
 
-/** The records of a bucket without prefix and CRC. */
+/** Yields the records of a bucket without prefix and CRC. `addStored` checks and counts a record, and returns its payload. */
 function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly BackendRow[]> {
   const summaries = false;
   return checkedRows(sealed, bucket, summaries, (recordKey, value, counted) => [
@@ -228,9 +240,9 @@ function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly Ba
 }
 
 /**
- * Yields the rows of a bucket, each converted by `convert`, which must also check the row and add it to `counted`. With
- * `summaries`, records in value files are not read, and `convert` gets their summaries. Rejects with "corruption" if a row is
- * damaged, or at the end if the totals differ from those that the store has counted.
+ * Reads a bucket of the store in parts, and yields what `convert` makes of each record. `convert` must also check the record, and
+ * add it to `counted`. If `summaries` is true, value files are not read, and `convert` gets the summaries of their records.
+ * Rejects with "corruption" if a record is damaged, or at the end if `counted` differs from the store's totals.
  */
 async function* checkedRows<Row>(
   { view, totals }: SealedView,

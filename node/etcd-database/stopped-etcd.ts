@@ -1,4 +1,11 @@
-/** Reads the files of a stopped etcd without changing them, so that Quorate can adopt its data directory. */
+/**
+ * Reads the files of a stopped etcd without changing them, so that Quorate can adopt its data directory. etcd's state is in up to
+ * three places:
+ *
+ * - The database has the result of all entries up to its applied index.
+ * - The WAL has the entries, including those after that index.
+ * - Up to etcd 3.5, the last snapshot file has the v2 store. That is a tree with the members, and with the keys of the v2 API.
+ */
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
@@ -46,17 +53,12 @@ export async function openStoppedEtcd(
   paths: EtcdPaths,
   cleanup: AsyncDisposableStack,
 ): Promise<StoppedEtcd> {
-  const files = new Map<string, FileHandle>();
-  // The files stay open, because closing a file ends this process's lock on it.
-  for (const path of walFilesOf(paths.wal).map((name) => join(paths.wal, name)))
-    files.set(path, cleanup.use(await open(path)));
-  const lastWalFile = [...files.keys()].at(-1) ?? "";
-  await lockFile(lastWalFile, paths.lock, cleanup);
+  const walFiles = await openAndLockWal(paths, cleanup);
   const handle = cleanup.use(await open(paths.database));
   const database = await EtcdFile.open(sourceOf(handle, (await handle.stat()).size));
   const meta = await database.rows(EtcdBucket.meta);
   const appliedIndex = appliedIndexOf(meta);
-  const log = await EtcdLog.read(files, appliedIndex);
+  const log = await EtcdLog.read(walFiles, appliedIndex);
   const pending = pendingEntriesOf(log, appliedIndex);
   const lastIndex = appliedIndex + pending.length;
   const present = await database.rows(EtcdBucket.members);
@@ -69,21 +71,52 @@ export async function openStoppedEtcd(
   const isEtcd36OrLater = meta.some(([key]) => key.toString() === MetaKey.storageVersion);
   const v2 = isEtcd36OrLater ? null : v2StoreOf(dirname(paths.database), log);
   const members = membersAt(storedMembers, log, v2, lastIndex);
-  // This member is alone only if there was also no other voter at the commit index. An entry that removes another voter may not
-  // be committed, and that voter may then have entries that this member lacks.
-  const committedVoters = membersAt(storedMembers, log, v2, log.commit)
-    .list()
-    .filter(({ isLearner }) => !isLearner);
-  const isAlone = [...committedVoters, ...members.list()].every(({ id }) => id === log.memberId);
-  const isVoter = members.get(log.memberId)?.isLearner === false;
-  // After `etcdutl snapshot restore`, all members have the same entries until one of them writes a new one.
-  const isComplete = isVoter && (isAlone || isFreshlyRestored(log));
-  // The snapshot of the v2 store may be old, so the later requests in the WAL are searched for v2 keys too.
-  const requestsAfterV2Store = log.entries
+  const committedMembers = membersAt(storedMembers, log, v2, log.commit);
+  const isComplete = hasEveryEntry(log, members, committedMembers);
+  const v2Keys = isEtcd36OrLater ? [] : findV2Keys(v2, log);
+  return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
+}
+
+/**
+ * Opens the WAL's files, locks the last one, and returns them by path. They stay open until `cleanup` is disposed of, because a
+ * process loses its fcntl lock on a file as soon as it closes any descriptor of that file.
+ */
+async function openAndLockWal(
+  paths: EtcdPaths,
+  cleanup: AsyncDisposableStack,
+): Promise<Map<string, FileHandle>> {
+  const files = new Map<string, FileHandle>();
+  for (const path of walFilesOf(paths.wal).map((name) => join(paths.wal, name)))
+    files.set(path, cleanup.use(await open(path)));
+  const lastWalFile = [...files.keys()].at(-1) ?? "";
+  await lockFile(lastWalFile, paths.lock, cleanup);
+  return files;
+}
+
+/**
+ * Whether the owner of `log` is certain to have every entry that any other member has. It must be a voter, and one of these must
+ * hold:
+ *
+ * - It is the only member after the last entry, and there was no other voter at the commit index either. The second check is
+ *   needed because an entry that removes another voter may not be committed. That voter may then have entries that `log` lacks.
+ * - The log is as `etcdutl snapshot restore` wrote it. After a restore, all members have the same entries until one of them
+ *   writes a new one.
+ */
+function hasEveryEntry(log: EtcdLog, lastMembers: Members, committedMembers: Members): boolean {
+  const committedVoters = committedMembers.list().filter(({ isLearner }) => !isLearner);
+  const isAlone = [...committedVoters, ...lastMembers.list()].every(
+    ({ id }) => id === log.memberId,
+  );
+  const isVoter = lastMembers.get(log.memberId)?.isLearner === false;
+  return isVoter && (isAlone || isFreshlyRestored(log));
+}
+
+/** Returns the keys of the v2 API. The v2 store may be old, so the later requests in the WAL are searched too. */
+function findV2Keys(v2: V2Store | null, log: EtcdLog): readonly string[] {
+  const laterRequests = log.entries
     .filter((entry) => entry.type === EntryType.normal && entry.index > (v2?.index ?? 0))
     .map(({ data }) => data);
-  const v2Keys = isEtcd36OrLater ? [] : v2KeysOf(v2?.values.keys() ?? [], requestsAfterV2Store);
-  return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
+  return v2KeysOf(v2?.values.keys() ?? [], laterRequests);
 }
 
 /** Returns the entries after `appliedIndex`. Throws "corruption" if they have a gap, or end before the commit index. */
@@ -101,7 +134,7 @@ function pendingEntriesOf(log: EtcdLog, appliedIndex: number): readonly EtcdEntr
 }
 
 /**
- * Returns the v2 store, the tree of keys from which etcd up to 3.5 takes its members when it starts. The result is:
+ * Returns the v2 store with which etcd up to 3.5 would start. The result is:
  *
  * - the content of the snapshot file, if there is one;
  * - an empty store, if there is none but the WAL has all entries from the first one on;

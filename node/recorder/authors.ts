@@ -1,15 +1,15 @@
 /**
- * Records who made each version in the store, so that users can see who changed a key. The member notes the author when it
- * applies an entry, and saves the record to a file once a second in the background. The record is not replicated, so a member has
- * no authors for revisions that it got in a snapshot.
+ * Remembers who wrote each revision, so that users can see who changed a key. The member notes the author when it applies an
+ * entry, and saves the authors to a file once a second in the background. They are not replicated, so a member has no authors for
+ * revisions that it got in a snapshot.
  *
- * The record consists of runs and of a bounded list of the authors' names. In this file, a run is a range of revisions with the
- * same author, and not a start of the process. From time to time, the member drops the runs of which the store has no version
- * left, and the names that only those runs used.
+ * Authors are kept as runs, together with a bounded list of their names. In this file, a run is a range of revisions with the
+ * same author, and not a start of the process. From time to time, the member prunes the runs: it drops those of which the store
+ * has no version left, and the names that only those runs used.
  *
- * After a crash, replaying the log notes the missing authors again, except for revisions that the store had already made durable.
- * So the file is synced whenever the store is flushed. A crash may still lose the last authors, because nothing waits for that
- * sync, and because LevelDB also writes tables by itself under heavy load.
+ * After a crash, the member applies again the entries that its store had not made durable, and so notes their authors again. The
+ * authors of all earlier revisions can come only from the file, which is therefore synced whenever the store is flushed. A crash
+ * may still lose the last authors: nothing waits for that sync, and under heavy load LevelDB also writes tables by itself.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -23,14 +23,14 @@ import { AuthorRuns } from "./author-runs.ts";
 import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
 /**
- * How many runs a drop keeps. Recent runs are those since the last compaction, and old runs are earlier ones of which the store
- * still has a version. Together with `GROWTH_RUNS`, that makes at most 1,280 Ki runs. `AuthorRuns` holds 1,536 Ki (`RUNS_MAX`),
- * which leaves room for the writes that arrive during a drop.
+ * How many runs pruning keeps: at least the newest one, up to 512 Ki recent runs (since the last compaction), and up to 512 Ki
+ * old runs (earlier ones of which the store still has a version). With `GROWTH_RUNS` more, the next pruning begins at 1,280 Ki
+ * runs at most. `AuthorRuns` holds 1,536 Ki (`RUNS_MAX`), which leaves room for the writes that arrive while it is under way.
  */
 const KEPT_RUNS: KeptLimits = { recentMin: 1, recentMax: 512 * 1024, oldMax: 512 * 1024 };
-/** Runs are dropped only after this many new ones, because dropping them walks the whole key index. */
+/** Pruning is due after this many new runs. It is rare because it walks the whole key index. */
 const GROWTH_RUNS = 256 * 1024;
-/** The pause in seconds after a failed save, and between two drops whose purpose is to make room for names. */
+/** The pause in seconds before a failed save is retried, and before the runs are pruned again only to make room for names. */
 const RETRY_TICKS = 30;
 
 export interface AuthorsOptions extends AuthorFileOptions {
@@ -49,14 +49,15 @@ export class Authors {
   #syncedIndex = 0;
   #wantsSync = false;
   #saving: Promise<void> | null = null;
-  /** Null while saving works. */
+  /** When the last save failed, as a value of `#ticks`. Null while saving works. */
   #failedAtTick: number | null = null;
+  /** The calls of `tick` so far, which serve as a clock in seconds. */
   #ticks = 0;
-  #dropping: Promise<void> | null = null;
-  /** How many runs the last drop left, when it ended, and the store's compact revision when it began. */
-  #lastDrop = { runs: 0, tick: 0, compactRevision: 0 };
+  #pruning: Promise<void> | null = null;
+  /** How many runs the last pruning left, when it ended, and the store's compact revision when it began. */
+  #lastPruning = { runs: 0, tick: 0, compactRevision: 0 };
 
-  /** Loads the record. If the file is missing, damaged, or unreadable, the member only loses authors. */
+  /** Loads the file. If it is missing, damaged, or unreadable, the member only loses authors. */
   static async open(options: AuthorsOptions): Promise<Authors> {
     const { path, log, revision, logger } = options;
     const file = new AuthorFile(options);
@@ -83,7 +84,7 @@ export class Authors {
   /** Called for each revision that is applied. `author` is null if it is unknown. */
   note(revision: number, author: ChangeAuthor | null): void {
     if (revision <= this.#runs.end) {
-      // The record has this revision or a later one already. So it describes another history than the store's, and is discarded.
+      // The runs have this revision or a later one already. So they describe another history than the store's, and are discarded.
       this.#runs = new AuthorRuns();
       this.#file.invalidate();
     }
@@ -93,9 +94,9 @@ export class Authors {
   /** Called once a second. */
   tick(machine: Applied & { readonly store: VersionIndex }): void {
     this.#ticks++;
-    if (this.#dropping === null && this.#isDropDue(machine.store))
-      this.#dropping = this.#drop(machine.store).finally(() => {
-        this.#dropping = null;
+    if (this.#pruning === null && this.#isPruningDue(machine.store))
+      this.#pruning = this.#prune(machine.store).finally(() => {
+        this.#pruning = null;
       });
     this.#maybeSave(machine);
   }
@@ -108,7 +109,7 @@ export class Authors {
 
   /** Waits for the work in progress, and saves the rest. No more entries may be applied. */
   async close(applied: Applied): Promise<void> {
-    await this.#dropping;
+    await this.#pruning;
     await this.#saving;
     this.#wantsSync = true;
     if (this.#isSaveDue(applied)) await this.#save(applied);
@@ -149,25 +150,30 @@ export class Authors {
   }
 
   /** Whether there are many new runs, or the list of names is filling up and a compaction may have made some names unused. */
-  #isDropDue({ compactRevision }: VersionIndex): boolean {
-    const last = this.#lastDrop;
+  #isPruningDue({ compactRevision }: VersionIndex): boolean {
+    const last = this.#lastPruning;
     if (this.#runs.count >= last.runs + GROWTH_RUNS) return true;
     const mayFreeNames =
       compactRevision > last.compactRevision && this.#ticks >= last.tick + RETRY_TICKS;
     return this.#runs.isShortOfNames && mayFreeNames;
   }
 
-  /** Drops the runs that are no longer needed. `findKept` resolves to null if there is nothing to drop. */
-  async #drop(store: VersionIndex): Promise<void> {
+  /** Drops the runs that are no longer needed, and makes the next save rewrite the file. */
+  async #prune(store: VersionIndex): Promise<void> {
     const runs = this.#runs;
     const { compactRevision } = store;
     const { count } = runs;
+    // Null if no run is to be dropped. Otherwise, the runs at the positions `old` stay, and so do all from `recentFrom` on.
     const kept = await findKept(store, runs, KEPT_RUNS);
     const remainingRuns = kept === null ? count : kept.old.length + count - kept.recentFrom;
-    // The next drop is due once there are `#lastDrop.runs + GROWTH_RUNS` runs. The limit keeps that sum below `RUNS_MAX`, beyond
-    // which the number of runs never grows.
-    const limit = KEPT_RUNS.recentMax + KEPT_RUNS.oldMax;
-    this.#lastDrop = { runs: Math.min(remainingRuns, limit), tick: this.#ticks, compactRevision };
+    // The next pruning is due at `#lastPruning.runs + GROWTH_RUNS` runs. If that sum were above `RUNS_MAX`, it would never be
+    // reached, so the number is capped.
+    const keptRunsMax = KEPT_RUNS.recentMax + KEPT_RUNS.oldMax;
+    this.#lastPruning = {
+      runs: Math.min(remainingRuns, keptRunsMax),
+      tick: this.#ticks,
+      compactRevision,
+    };
     if (kept === null) return;
     runs.keep(kept);
     this.#file.invalidate();

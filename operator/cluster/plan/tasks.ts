@@ -1,9 +1,11 @@
 /**
  * Runs QuorateTasks one at a time, the oldest first. Most tasks begin an operation in the journal, and their status then reports
- * that operation.
+ * that operation. The exception is `moveVolumes`, which is not an operation itself, and is tracked in `journal.volumeMove`.
+ * Wherever the journal has a field `task`, it holds the UID of a QuorateTask.
  *
  * A GitOps tool or Velero may create a task again, with the same name and another UID. Such a replay must not run a destructive
- * action twice, so the journal keeps a record of these tasks (task-records.ts).
+ * action twice, so the journal keeps a record of each destructive task. Annotations on the volume claims and on the task, called
+ * traces, protect against a replay even if the journal is lost (task-records.ts).
  *
  * In this file, `view.memberList === null` stands for a cluster without a quorum, since the list cannot be read without one. A
  * slot's `boot` is the member's report about its disk, and is null if the member does not answer.
@@ -12,7 +14,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
 import { type Action, type TaskProgress, wait } from "../model/action.ts";
-import type { Operation } from "../model/journal.ts";
+import type { FinishedOperation, Operation } from "../model/journal.ts";
 import { begin, endTask, finish } from "../model/step.ts";
 import { isOver } from "../model/task-status.ts";
 import {
@@ -71,30 +73,26 @@ function planProgress(view: ClusterView): Action | null {
 }
 
 /**
- * Returns the status that the task should have. It comes from the task's finished or running operation, and is otherwise Pending,
- * or Failed for a replay that must not run.
+ * Returns the status that the task should have. The first of these cases that applies decides:
+ *
+ * 1. Its operation has finished: Complete or Failed.
+ * 2. Its operation or its move of volumes is under way: Running.
+ * 3. It is a move of volumes whose turn has come: Pending, with the details of the move.
+ * 4. It is a replay that must not run: Failed.
+ * 5. It waits for its turn: Pending.
  */
-function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
-  const { journal, observed } = view;
-  const taskUid = request.metadata.uid ?? "";
+function progressOf(view: ClusterView, task: QuorateTask): TaskProgress {
+  const { journal } = view;
+  const taskUid = task.metadata.uid ?? "";
   // If a tool deletes a task during its operation and creates it again, the operation still has the original UID. The new task
   // reports that operation while it runs. It reports the outcome only if its status already names the operation.
-  const originalUid = recordOf(view, request)?.uid ?? taskUid;
+  const originalUid = recordOf(view, task)?.uid ?? taskUid;
   const finished = journal.history.findLast(
-    ({ id, task }) =>
-      task === taskUid || (task === originalUid && id === request.status?.operationID),
+    (entry) =>
+      entry.task === taskUid ||
+      (entry.task === originalUid && entry.id === task.status?.operationID),
   );
-  if (finished !== undefined) {
-    const revisions = [...observed.members.values()].flatMap(({ state }) =>
-      state.known ? [state.value.revision] : [],
-    );
-    return {
-      phase: finished.outcome === "Done" ? "Complete" : "Failed",
-      message: finished.message,
-      operationID: finished.id,
-      ...(revisions.length === 0 ? {} : { revision: Math.max(...revisions) }),
-    };
-  }
+  if (finished !== undefined) return finalProgressOf(view, finished);
   const { operation } = journal;
   if (operation !== null && (operation.task === taskUid || operation.task === originalUid))
     return {
@@ -104,12 +102,23 @@ function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
     };
   if (journal.volumeMove?.task === taskUid)
     return { phase: "Running", message: describeVolumeMove(view) };
-  if (request.spec.moveVolumes !== undefined && operation === null && request === nextTask(view))
+  if (task.spec.moveVolumes !== undefined && operation === null && task === nextTask(view))
     return { phase: "Pending", message: describeVolumeMove(view) };
   const awaited = operation === null ? "the cluster" : `the operation ${operation.type}`;
-  return (
-    findReplayFailure(view, request) ?? { phase: "Pending", message: `waiting for ${awaited}` }
+  return findReplayFailure(view, task) ?? { phase: "Pending", message: `waiting for ${awaited}` };
+}
+
+/** Returns the status of a task whose operation has finished, with the highest revision that any member reports. */
+function finalProgressOf({ observed }: ClusterView, finished: FinishedOperation): TaskProgress {
+  const revisions = [...observed.members.values()].flatMap(({ state }) =>
+    state.known ? [state.value.revision] : [],
   );
+  return {
+    phase: finished.outcome === "Done" ? "Complete" : "Failed",
+    message: finished.message,
+    operationID: finished.id,
+    ...(revisions.length === 0 ? {} : { revision: Math.max(...revisions) }),
+  };
 }
 
 /** Details of a running operation that the administrator may need. */
@@ -164,9 +173,11 @@ export function planRecoveryTask(view: ClusterView): Action | null {
  */
 export function planUrgentReplacement(view: ClusterView): Action | null {
   for (const { spec, metadata } of openTasks(view)) {
+    // Tasks of other kinds name no member, and so find no slot.
     const slot = slotOf(view, spec.replaceMember?.member ?? "");
     if (slot === null || slot.member === null) continue;
-    if (slot.boot !== null && !slot.isImpaired) continue;
+    const isUrgent = slot.boot === null || slot.isImpaired;
+    if (!isUrgent) continue;
     if (canRemove(view, slot) && awaitReplacement(view, slot) === null)
       return beginReplacement(view, slot, "Asked", metadata.uid ?? "");
   }
@@ -205,8 +216,8 @@ export function planTask(view: ClusterView): Action | null {
   }
   if (downgrade !== undefined) {
     const { version } = downgrade;
-    const refusal = refuseDowngrade(view.journal.pinned.version, version);
-    if (refusal !== null) return refuse(view, task, refusal);
+    const problem = findDowngradeProblem(view.journal.pinned.version, version);
+    if (problem !== null) return refuse(view, task, problem);
     return begin(view, { type: "Downgrade", step: "Enable", version }, {}, taskUid);
   }
   return refuse(
@@ -290,7 +301,7 @@ export function planMoveLeaderStep(view: ClusterView, operation: Operation<"Move
  * Returns why a downgrade task is rejected, or null if `to` is in the minor version before `from`. A downgrade to another patch
  * version needs no task, and still older minor versions cannot read the data.
  */
-function refuseDowngrade(from: string, to: string): string | null {
+function findDowngradeProblem(from: string, to: string): string | null {
   const [oldMajor, oldMinor] = majorMinorOf(from);
   const [major, minor] = majorMinorOf(to);
   return major === oldMajor && minor === oldMinor - 1
@@ -300,7 +311,7 @@ function refuseDowngrade(from: string, to: string): string | null {
 
 /**
  * Records the permission for a downgrade. Nothing else is needed, because the previous minor version can still read the data.
- * etcd's own downgrade request would not help, because that request refers to the versions of etcd.
+ * The members get no Downgrade request of etcd's API, because the versions in that request are etcd's, not Quorate's.
  */
 export function planDowngradeStep(view: ClusterView, { version }: Operation<"Downgrade">): Action {
   const message = `a downgrade to ${version} is allowed: ${REMEDIES.setVersion()}`;

@@ -3,6 +3,9 @@
  * named after the kind of event that it reads. One event may cover an episode: repeated waits of one kind, with their count,
  * their total, and the longest (`worstMs`).
  *
+ * Events and faults both have a `cause`. An event's is a code, such as "wal" or "paused" (src/api/event-kinds.ts lists them). A
+ * fault's is the sentence that the user reads.
+ *
  * Three fields of a fault decide how it appears in the report:
  *
  * - `severity` is null for a minor fault, which is reported only if it explains something, such as an election.
@@ -41,7 +44,9 @@ const REPEATED_PAUSES = 3;
 const THROTTLED_PERCENT = 50;
 /** A client is a heavy caller from this share of a member's load on. */
 const HEAVY_PERCENT = 50;
+/** Smaller jumps of the wall clock are not reported. */
 const CLOCK_JUMP_MS = 5_000;
+/** The fewest failed TLS handshakes in an episode that are reported, unless a client is locked out. */
 const REJECTED_CONNECTIONS = 100;
 /**
  * A client counts as locked out after this many attempts within this time, so that one typo is no incident. The time is long
@@ -83,7 +88,7 @@ export function eventFaults(evidence: Evidence): Fault[] {
   });
 }
 
-/** The member's events of this kind during the period. */
+/** The member's events of this kind during the period, or at most `LONG_WAIT_MS` before or after it. */
 function eventsDuring(
   evidence: IndexedEvidence,
   member: string,
@@ -100,19 +105,15 @@ function eventsDuring(
     );
 }
 
-/** Returns a fault for the time in which the member was down before this start. `ending` says how its previous run ended. */
-function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
-  const { member, unixMs, lastSeenUnixMs, cause: ending } = event;
-  // Before its first start, the member was away all the time. `fromMs: 0` stands for that.
-  if (ending === "first")
-    return {
-      kind: "restarted",
-      severity: null,
-      fromMs: 0,
-      cause: `${member} had not started yet.`,
-    };
-  // The peers' events tell best when the member went down, since they notice it at once. The member itself only notes now and
-  // then that it is alive.
+/**
+ * Estimates when the member went down before the start that `event` records. The member itself only notes now and then that it is
+ * alive (`lastSeenUnixMs`), whereas its peers notice at once that it is gone. So unless a peer has recorded the outage
+ * (`isSeenByPeers`), the member may have gone down later than `fromMs`.
+ */
+function estimateDowntime(
+  { member, unixMs, lastSeenUnixMs }: ShownEvent,
+  evidence: IndexedEvidence,
+): { readonly fromMs: number; readonly isSeenByPeers: boolean } {
   const absences = evidence
     .near({ fromMs: lastSeenUnixMs, untilMs: unixMs, isOngoing: false })
     .filter((other) => other.kind === "peerUnreachable" && other.peer === member)
@@ -124,8 +125,22 @@ function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
   // The member went down at its last sign of life or when its peers lost it, whichever is later. If neither time is known (0),
   // the time of the start stands in.
   const wentDownMs = Math.max(outage?.fromMs ?? 0, lastSeenUnixMs) || unixMs;
-  const fromMs = Math.min(unixMs, wentDownMs);
-  const startedAgain = `and started again ${outage === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
+  return { fromMs: Math.min(unixMs, wentDownMs), isSeenByPeers: outage !== undefined };
+}
+
+/** Returns a fault for the time in which the member was down before this start. `ending` says how its previous run ended. */
+function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
+  const { member, unixMs, lastSeenUnixMs, cause: ending } = event;
+  // Before its first start, the member was away all the time. `fromMs: 0` stands for that.
+  if (ending === "first")
+    return {
+      kind: "restarted",
+      severity: null,
+      fromMs: 0,
+      cause: `${member} had not started yet.`,
+    };
+  const { fromMs, isSeenByPeers } = estimateDowntime(event, evidence);
+  const startedAgain = `and started again ${isSeenByPeers ? "" : "at most "}${span(unixMs - fromMs)} later`;
   const times = { fromMs, weight: unixMs - fromMs };
   if (ending === "clean")
     return {
@@ -134,6 +149,7 @@ function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
       severity: null,
       cause: `${member} was shut down, ${startedAgain}.`,
     };
+  // The run ended without a shutdown. If the member was near its memory limit at that time, that is the likely reason.
   const lastMoments = { fromMs: lastSeenUnixMs, untilMs: fromMs, isOngoing: false };
   const atMemoryLimit = eventsDuring(evidence, member, "memoryPressure", lastMoments).find(
     ({ cause }) => cause === "limit",
@@ -204,6 +220,7 @@ function stall(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
       const cause = `${member} was paused or blocked ${howLong(event)}.`;
       // The member has sent this event to the doctor, so it is not paused now. Only repeated pauses can be ongoing.
       const isOngoing = event.count >= REPEATED_PAUSES && periodOf(event, evidence).isOngoing;
+      // The member still votes between its pauses, so correlate.ts needs the time of the longest one to explain an election.
       const { totalMs, worstMs, worstUnixMs } = event;
       const longest = { fromMs: worstUnixMs - worstMs, untilMs: worstUnixMs, isOngoing: false };
       const pauses = { longest, othersMs: totalMs - worstMs };
@@ -224,12 +241,14 @@ function stall(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
 
 function cpuThrottled(event: ShownEvent, { members }: Evidence): RuleFault {
   const { member, percent, totalMs, durationMs } = event;
-  const millis = members.find(({ name }) => name === member)?.vitals?.process.cpuLimitMillis ?? 0;
-  const limit = event.isOngoing && millis > 0 ? ` of ${millis / 1000} CPUs` : "";
+  const milliCpus =
+    members.find(({ name }) => name === member)?.vitals?.process.cpuLimitMillis ?? 0;
+  // Only the member's present limit is known, and an episode that is over may have had another one.
+  const limitText = event.isOngoing && milliCpus > 0 ? ` of ${milliCpus / 1000} CPUs` : "";
   return {
     kind: "throttled",
     severity: percent >= THROTTLED_PERCENT && totalMs >= TOTAL_WAIT_MS_MIN ? "warning" : null,
-    cause: `${member} was throttled by its CPU limit${limit} for ${span(durationMs)}, in up to ${percent}% of the scheduler's periods.`,
+    cause: `${member} was throttled by its CPU limit${limitText} for ${span(durationMs)}, in up to ${percent}% of the scheduler's periods.`,
     weight: totalMs + durationMs,
     worstMs: NO_LONG_WAIT,
   };
@@ -291,6 +310,8 @@ function dataReplaced({ member, cause: why }: ShownEvent): RuleFault | null {
 /**
  * Reports an alarm that was disarmed. Each member records that, and judge.ts merges the repetitions. An alarm that is still
  * raised is found in the members' status instead.
+ *
+ * The event's `member` has only recorded the alarm. Its `peer` is the member that the alarm is about, and so has the fault.
  */
 function alarmCleared(event: ShownEvent, { events }: Evidence): RuleFault | null {
   const { member, peer, cause: type, unixMs } = event;
@@ -319,12 +340,12 @@ function lockedOut(event: ShownEvent, evidence: IndexedEvidence): RuleFault | nu
   const { member, address, reason, count, unixMs } = event;
   const { attempts, withinMs } = LOCKED_OUT;
   const around = { fromMs: unixMs - withinMs, untilMs: unixMs + withinMs, isOngoing: false };
-  const isAlike = (other: ShownEvent): boolean =>
+  const isSimilarAttempt = (other: ShownEvent): boolean =>
     other.address === address &&
     other.reason === reason &&
     overlaps(periodOf(other, evidence), around, 0);
   const attemptsAtAllMembers = (): number =>
-    sum(evidence.near(around).filter(isAlike), (one) => one.count);
+    sum(evidence.near(around).filter(isSimilarAttempt), (one) => one.count);
   if (count < attempts && attemptsAtAllMembers() < attempts) return null;
   const isOrWas = periodOf(event, evidence).isOngoing ? "is" : "was";
   return {
@@ -341,6 +362,7 @@ function lockedOut(event: ShownEvent, evidence: IndexedEvidence): RuleFault | nu
 
 function rejectedConnections(event: ShownEvent, evidence: IndexedEvidence): RuleFault | null {
   const { member, cause: why, count, durationMs } = event;
+  // An event has a `reason` only if a certificate was not accepted.
   if (why === "clientTls" && event.reason !== "") return lockedOut(event, evidence);
   // Port scanners and TCP health checks fail a few handshakes at every server. So failed handshakes count only if there are many,
   // and at least one a second.
