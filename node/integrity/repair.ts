@@ -1,6 +1,9 @@
 /**
  * Rebuilds a damaged member from its peers before it joins the cluster again. The member keeps its ID. The store is always
  * replaced, and the log only if it is damaged. `DESIGN.md` explains why this is safe.
+ *
+ * A member that finds damage saves a rebuild request in its data directory, and restarts. `open-member.ts` finds the request and
+ * calls `repair`. A damaged log counts as lost, and the request's flag `log` says whether the log is lost.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -43,15 +46,24 @@ const ROUND_PAUSE_MS = 500;
  */
 const ROUNDS_MS_MAX = 120_000;
 
+/** A peer that has answered, and what it says about itself. */
 interface Source {
   readonly url: string;
   readonly described: DescribeResponse;
 }
 
+interface LogCondition {
+  readonly isLogLost: boolean;
+  /** The log index that the snapshot must reach, so that an intact log continues it without a gap. */
+  readonly snapshotIndexMin: number;
+}
+
+const LOST_LOG: LogCondition = { isLogLost: true, snapshotIndexMin: 0 };
+
 /**
  * Fetches a new store from a peer, and makes it the one in use. The caller must then open the store, which checks it, and delete
  * the rebuild request. Resolves with the vote for the new log, or with null if the old log is intact. Rejects with "corruption"
- * if no peer can help.
+ * if no peer sends a snapshot in time, and with "configuration" if this member cannot be rebuilt at all.
  */
 export async function repair(
   parts: RepairParts,
@@ -59,34 +71,34 @@ export async function repair(
 ): Promise<SavedVote | null> {
   const { logger, dataDir } = parts;
   logger.warn({ reason: request.reason }, "rebuilding this member from its peers");
-  // In a request, `log` is true if the log is damaged as well as the store. This attempt may find that out only now.
+  const { isLogLost, snapshotIndexMin } = request.log ? LOST_LOG : await checkLog(parts);
   let updatedRequest = request;
-  // The log index that the snapshot must reach, so that the intact log continues it without a gap.
-  let snapshotIndexMin = 0;
-  if (!updatedRequest.log) {
-    try {
-      snapshotIndexMin = await parts.probeLog();
-    } catch (error) {
-      const known = QuorateError.from(error);
-      if (known.code !== "logCorruption") throw error;
-      logger.warn({ reason: known.message }, "the log is damaged, too");
-      updatedRequest = { ...updatedRequest, log: true };
-    }
-  }
-  if (updatedRequest.log) {
-    updatedRequest = {
-      ...updatedRequest,
-      savedVote: updatedRequest.savedVote ?? readLastVote(parts, updatedRequest),
-    };
+  if (isLogLost) {
+    // The fetch moves the log aside. Save its loss and the last vote first, so that a restart still knows both.
+    const savedVote = request.savedVote ?? readLastVote(parts, request);
+    updatedRequest = { ...request, log: true, savedVote };
     writeRebuildRequest(dataDir, updatedRequest);
   }
   // Without its log, the member needs a snapshot with every entry that it may have acknowledged. `fence` asks for that.
-  const options = { fence: updatedRequest.log, least: snapshotIndexMin };
+  const options = { fence: isLogLost, least: snapshotIndexMin };
   const { path, source } = await fetchFromAny(parts, updatedRequest, options);
   // Save which peer sent the snapshot. If the new store is damaged too, the next attempt avoids that peer.
   writeRebuildRequest(dataDir, { ...updatedRequest, source });
   dataDir.useStore(path);
   return updatedRequest.savedVote;
+}
+
+/** Opens the log to find out whether it is damaged too, although the request does not say so. */
+async function checkLog(parts: RepairParts): Promise<LogCondition> {
+  const { logger } = parts;
+  try {
+    return { isLogLost: false, snapshotIndexMin: await parts.probeLog() };
+  } catch (error) {
+    const known = QuorateError.from(error);
+    if (known.code !== "logCorruption") throw error;
+    logger.warn({ reason: known.message }, "the log is damaged, too");
+    return LOST_LOG;
+  }
 }
 
 /** Reads the last vote from its copy beside the damaged log. Without the vote, this member could vote twice in one term. */
@@ -110,7 +122,7 @@ async function fetchFromAny(
   const deadline = performance.now() + ROUNDS_MS_MAX;
   let reason = "no peer answers";
   while (performance.now() < deadline) {
-    for (const { url, described } of await findSources(parts, request, options.fence)) {
+    for (const { url, described } of await findSources(parts, request)) {
       // Move the damaged files aside only now that a peer has answered, because they may have been the only copy. They replace
       // any files that an earlier rebuild has set aside, which frees that space.
       if (request.log) dataDir.setLogAside();
@@ -140,13 +152,12 @@ function removedError(): QuorateError {
 }
 
 /**
- * Returns the peers to ask, in order. If the log is lost, only the leader can help. Otherwise the followers come first, to spare
- * the leader.
+ * Returns the peers to ask, in order. If the log is lost, that is only the leader, because only the leader is sure to have every
+ * entry that this member has helped to commit. Otherwise the followers come first, to spare the leader.
  */
 async function findSources(
   parts: RepairParts,
   request: RebuildRequest,
-  isLogLost: boolean,
 ): Promise<readonly Source[]> {
   const { config, identity, dataDir } = parts;
   const ownUrls = [...config.advertisePeerUrls, ...(config.initialCluster.get(config.name) ?? [])];
@@ -167,7 +178,7 @@ async function findSources(
   const found = answers
     .filter((answer): answer is Source => answer !== null)
     .filter((source) => isPeerOf(identity, source));
-  if (isLogLost) return found.filter(isLeader);
+  if (request.log) return found.filter(isLeader);
   // The request lists peers to avoid, whose data was divergent or damaged. If that leaves none, try them anyway: any of them may
   // have the right data.
   const preferred = found.filter(
@@ -179,7 +190,7 @@ async function findSources(
 
 /**
  * Whether the source is another member of this member's cluster. The `incarnation` of an identity distinguishes clusters that
- * were created with the same flags, for example by a restore.
+ * were created with the same flags, for example by a restore. It is not the operator's incarnation, which counts recoveries.
  */
 function isPeerOf(identity: Identity, { described }: Source): boolean {
   const { clusterId, incarnation, memberId } = described;

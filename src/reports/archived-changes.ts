@@ -63,8 +63,9 @@ export function isOfOtherCluster(
  * Merges the archive's changes into the stored ones. It goes through the stretches from the newest to the oldest, and reads only
  * those that may add something. `gaps` gets a sentence for each part of the history that could not be read.
  *
- * The caller needs the oldest of the `count` changes only to compute the diff of the next one. So no stretch is read just for the
- * time and author of that oldest change.
+ * `wantedRevision` is the newest revision about which the archive may still tell more. For example, it is 899 if the store is
+ * complete from revision 900 on, with all times and authors. Of stretches with snapshots at 1000, 800, and 500, the first is then
+ * skipped and the second is read. That lowers `wantedRevision` to 800 or less. The third is read only if more is still wanted.
  */
 export async function withArchived(
   stored: StoredChanges,
@@ -76,19 +77,21 @@ export async function withArchived(
   const fromStore = isOfOtherCluster(archive, stored) ? nothingKnown : stored;
   const gaps: string[] = [];
   let known: Changes = fromStore;
-  // The newest revision about which the archive may still tell more.
   let wantedRevision = newestWantedRevision(known, before - 1);
-  // The search ends when no revision is left, or when all `count` changes are known and lie at or after `wantedRevision`.
+  // The search is done when no revision is left, or when `count` changes are known and the oldest is at or after
+  // `wantedRevision`. That oldest change may lack its time and author: the caller does not list it, and only compares the next
+  // version with it.
   const isDone = (): boolean =>
     wantedRevision < FIRST_WRITE ||
     (known.changes[count - 1]?.kv.modRevision ?? 0) >= wantedRevision;
   for await (const stretch of archive.stretches(archive.clusterId ?? stored.clusterId)) {
-    const { snapshotRevision, lastRevision, endUnixMs, lacksPrecedingLog: isFirst } = stretch;
+    const { snapshotRevision, lastRevision, endUnixMs, lacksPrecedingLog } = stretch;
     if (isDone()) break;
-    // The stretch's log has only revisions after its snapshot. If no log leads up to the snapshot, the snapshot itself may have
-    // changes that are missing.
+    // The stretch's log has only revisions after its snapshot, so earlier ones are left to an older stretch. But if no log leads
+    // up to the snapshot, the snapshot may be their only source. It can supply missing changes, though no times or authors.
     const isLogTooNew = snapshotRevision >= wantedRevision;
-    const maySnapshotHelp = isFirst && wantedRevision < known.completeFrom;
+    const mayLackChanges = wantedRevision < known.completeFrom;
+    const maySnapshotHelp = lacksPrecedingLog && mayLackChanges;
     if (isLogTooNew && !maySnapshotHelp) continue;
     if (endUnixMs < archive.sinceUnixMs) {
       gaps.push(`The archive before ${timeText(endUnixMs)} was not read: see --since.`);
@@ -107,13 +110,14 @@ export async function withArchived(
         "The archive has other data at the same revisions than the store, so it is left out.";
       return { ...fromStore, gaps: [gap] };
     }
-    // Between the end of this stretch and the known changes, there may be revisions that neither source has.
-    const missingTo = Math.min(known.completeFrom, before) - 1;
-    if (known !== nothingKnown && lastRevision < missingTo)
+    // There is a hole if this stretch ends before the known changes begin. With another cluster's archive, no changes are known
+    // until a stretch was read.
+    const lastUnknownRevision = Math.min(known.completeFrom, before) - 1;
+    if (known !== nothingKnown && lastRevision < lastUnknownRevision)
       gaps.push(
-        `Changes from revision ${lastRevision + 1} to ${missingTo} were compacted, and the archive does not have them.`,
+        `Changes from revision ${lastRevision + 1} to ${lastUnknownRevision} were compacted, and the archive does not have them.`,
       );
-    known = merged(known, archived, count);
+    known = mergeHistories(known, archived, count);
     wantedRevision = newestWantedRevision(known, Math.min(wantedRevision, snapshotRevision));
   }
   return { ...known, gaps };
@@ -142,7 +146,8 @@ function contradicts(archived: Changes, { changes, completeFrom }: Changes): boo
   });
 }
 
-function merged(known: Changes, added: Changes, count: number): Changes {
+/** Returns the newest `count` changes of both. If both have a change, `added` only contributes to its time and author. */
+function mergeHistories(known: Changes, added: Changes, count: number): Changes {
   const byRevision = new Map(added.changes.map((change) => [change.kv.modRevision, change]));
   for (const change of known.changes) {
     const other = byRevision.get(change.kv.modRevision) ?? change;

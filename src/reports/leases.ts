@@ -27,6 +27,7 @@ import { type Answers, askEach, type Survey, surveyMembers } from "./members.ts"
 import { idText, printable, shownKey } from "./report.ts";
 
 export const LISTED_DEFAULT = 500;
+/** A member lists at most this many keys of a lease. The lease's `keyCount` counts all of them. */
 const KEYS_MAX = 16;
 const CALLS_AT_ONCE = 16;
 
@@ -77,15 +78,12 @@ export async function findLeases(
   );
   const leaderAnswer = answers.find(({ member }) => member.status.leader === member.id);
   const base = (leaderAnswer ?? answers[0])?.response;
-  if (base === undefined) return { ...(await findPlainLeases(client, survey, request)), gaps };
-  const newest = new Map<bigint, LeaseInfo>();
-  for (const lease of answers.flatMap(({ response }) => response.leases)) {
-    const known = newest.get(lease.id);
-    if (known === undefined || activeUnixMs(lease) > activeUnixMs(known))
-      newest.set(lease.id, lease);
-  }
+  if (base === undefined)
+    return { ...(await findLeasesWithEtcdCalls(client, survey, request)), gaps };
+  const newestById = newestInfoById(answers.flatMap(({ response }) => response.leases));
   const leases = base.leases.map((lease) => {
-    const { holder, grantedUnixMs, renewedUnixMs } = newest.get(lease.id) ?? lease;
+    // The member with the newest information may not know the time of the grant, which is then 0.
+    const { holder, grantedUnixMs, renewedUnixMs } = newestById.get(lease.id) ?? lease;
     return showLease(
       { ...lease, holder, renewedUnixMs, grantedUnixMs: grantedUnixMs || lease.grantedUnixMs },
       survey,
@@ -102,13 +100,24 @@ export async function findLeases(
   };
 }
 
+/** Several members may describe the same lease. Returns the description with the latest event for each lease. */
+function newestInfoById(leases: readonly LeaseInfo[]): Map<bigint, LeaseInfo> {
+  const newest = new Map<bigint, LeaseInfo>();
+  for (const lease of leases) {
+    const known = newest.get(lease.id);
+    if (known === undefined || lastEventUnixMs(lease) > lastEventUnixMs(known))
+      newest.set(lease.id, lease);
+  }
+  return newest;
+}
+
 /** Returns the time of the last known event of a lease: its grant, a renewal, or the closing of its holder's connection. */
-function activeUnixMs({ grantedUnixMs, renewedUnixMs, holder }: LeaseInfo): number {
+function lastEventUnixMs({ grantedUnixMs, renewedUnixMs, holder }: LeaseInfo): number {
   return Math.max(grantedUnixMs, renewedUnixMs, holder?.closedUnixMs ?? 0);
 }
 
 /** Reads leases with etcd's own calls, which report only times and keys. */
-async function findPlainLeases(
+async function findLeasesWithEtcdCalls(
   client: Client,
   survey: Survey,
   request: HeldLeasesRequest,
@@ -146,6 +155,14 @@ export async function gatherPermitted<Item, Result>(
   return results.filter((result) => result !== null);
 }
 
+/**
+ * Lists the leases that have ended, the newest first, and explains each end. The result's `more` says that a limit has left out
+ * older ones.
+ *
+ * A member searches only by a whole key or lock name. A search by prefix therefore takes two requests:
+ * - The usual one, with the prefix as the key. It also finds leases whose keys the member no longer lists.
+ * - One for the ended leases with any key. Their keys are compared with the prefix here.
+ */
 export async function readEndedLeases(
   client: Client,
   {
@@ -162,53 +179,53 @@ export async function readEndedLeases(
   const request = { sinceUnixMs, key, id, reasons, limit };
   const ask = (asked: EndedLeasesRequest): Promise<Answers<EndedLeasesResponse>> =>
     askEach(client, survey, Holders.listEndedLeases, asked, "ended leases");
-  // A member searches only by a whole key or lock name, not by a prefix. For a prefix, a second request therefore fetches all
-  // ended leases (a `limit` of 0 is the member's maximum), and their keys are compared here. The first request is still needed,
-  // because it also finds leases whose keys the member no longer lists.
+  // A `limit` of 0 asks for as many as a member sends.
   const [byKey, anyKey] = await Promise.all([
     ask(request),
     isPrefix ? ask({ ...request, key: EMPTY, limit: 0 }) : null,
   ]);
   const merged = mergeEnds(byKey);
-  const unsearched = anyKey === null ? 0 : addEndsWithPrefix(merged, mergeEnds(anyKey), key);
+  const uncertainCount = anyKey === null ? 0 : addEndsWithPrefix(merged, mergeEnds(anyKey), key);
   const ended = [...merged.values()].toSorted(
     (a, b) => b.unixMs - a.unixMs || b.revision - a.revision,
   );
   const responses = [...byKey.answers, ...(anyKey?.answers ?? [])].map(({ response }) => response);
-  const droppedUnixMs = Math.max(0, ...responses.map((response) => response.droppedUnixMs));
   const more = ended.length > limit || responses.some((response) => response.more);
-  const oldestListed = ended.at(Math.min(limit, ended.length) - 1);
+  const gaps = new Set([...byKey.gaps, ...(anyKey?.gaps ?? [])]);
   // Members have dropped records of leases that ended up to `droppedUnixMs`, which is worth a warning. But if the limit has cut
   // the list, it claims to be complete only from its oldest lease on, and earlier losses do not matter.
+  const droppedUnixMs = Math.max(0, ...responses.map((response) => response.droppedUnixMs));
+  const oldestListed = ended.at(Math.min(limit, ended.length) - 1);
   const listedFromUnixMs = more ? (oldestListed?.unixMs ?? 0) : 0;
-  const gaps = new Set([...byKey.gaps, ...(anyKey?.gaps ?? [])]);
-  if (droppedUnixMs > listedFromUnixMs)
-    gaps.add(
-      `Some leases that ended at or before ${timeText(droppedUnixMs)} may be missing, because members keep only the newest ones for each reason.`,
-    );
-  if (unsearched > 0)
-    gaps.add(
-      `Could not compare all keys of ${unsearched === 1 ? "one ended lease" : `${unsearched} ended leases`} with the prefix. Members keep only the first ${KEYS_MAX} keys of a lease, and after a restart they find it only by a whole key or lock name.`,
-    );
+  if (droppedUnixMs > listedFromUnixMs) gaps.add(droppedLeasesText(droppedUnixMs));
+  if (uncertainCount > 0) gaps.add(uncertainLeasesText(uncertainCount));
   return { ended: ended.slice(0, limit).map((end) => showEnd(end, survey)), more, gaps: [...gaps] };
 }
 
+function droppedLeasesText(droppedUnixMs: number): string {
+  return `Some leases that ended at or before ${timeText(droppedUnixMs)} may be missing, because members keep only the newest ones for each reason.`;
+}
+
+function uncertainLeasesText(count: number): string {
+  return `Could not compare all keys of ${count === 1 ? "one ended lease" : `${count} ended leases`} with the prefix. Members keep only the first ${KEYS_MAX} keys of a lease, and after a restart they find it only by a whole key or lock name.`;
+}
+
 /**
- * Adds the candidates that had a key with the prefix to `found`. Returns the number of leases that were left out although they
- * may have had such a key, because not all of their keys are known.
+ * Adds the candidates that had a key with the prefix to `found`. Returns the number of uncertain leases: those that were left
+ * out although they may have had such a key, because not all of their keys are known.
  */
 function addEndsWithPrefix(
   found: Map<string, LeaseEnd>,
   candidates: ReadonlyMap<string, LeaseEnd>,
   prefix: Uint8Array,
 ): number {
-  let unsearched = 0;
-  for (const [name, end] of candidates) {
+  let uncertainCount = 0;
+  for (const [endId, end] of candidates) {
     const { keys = [], keyCount = 0 } = end.lease ?? {};
-    if (keys.some((one) => toKey(one).startsWith(toKey(prefix)))) found.set(name, end);
-    else if (keys.length < keyCount && !found.has(name)) unsearched++;
+    if (keys.some((one) => toKey(one).startsWith(toKey(prefix)))) found.set(endId, end);
+    else if (keys.length < keyCount && !found.has(endId)) uncertainCount++;
   }
-  return unsearched;
+  return uncertainCount;
 }
 
 /**
@@ -218,10 +235,10 @@ function addEndsWithPrefix(
 function mergeEnds({ answers }: Answers<EndedLeasesResponse>): Map<string, LeaseEnd> {
   const merged = new Map<string, LeaseEnd>();
   for (const end of answers.flatMap(({ response }) => response.ends)) {
-    const name = `${end.lease?.id} ${end.unixMs} ${end.revision}`;
+    const endId = `${end.lease?.id} ${end.unixMs} ${end.revision}`;
     // The answer with the most keys wins, since a member that has restarted no longer knows the keys.
-    if ((end.lease?.keys.length ?? 0) >= (merged.get(name)?.lease?.keys.length ?? 0))
-      merged.set(name, end);
+    if ((end.lease?.keys.length ?? 0) >= (merged.get(endId)?.lease?.keys.length ?? 0))
+      merged.set(endId, end);
   }
   return merged;
 }

@@ -1,6 +1,7 @@
 /**
  * Adds up the sizes of keys by prefix, resource, or namespace, for the report of what fills a store. The keys come from a member,
- * a snapshot file, or a scan of etcd. Each group of keys is a row of the report.
+ * a snapshot file, or a scan of etcd. Keys that belong together form a group, and the largest groups become the rows of the
+ * report. Both have the type `UsageGroup`.
  *
  * Keys arrive in order, so the group of a prefix or a resource is complete when the next group begins. It is then kept only if it
  * is among the largest. So the reported rows are exact, and the other groups need no memory.
@@ -28,10 +29,13 @@ const NAME_BYTES_MAX = 256;
 const NAMESPACES_MAX = 16_384;
 const LARGEST_KEYS = 10;
 
-/** How keys are grouped into rows. `by` is a UsageGrouping. */
+/** How keys are grouped into rows. */
 export interface Grouping {
+  /** What all counted keys begin with. */
   readonly prefix: Key;
+  /** A `UsageGrouping`: by prefix, by Kubernetes resource, or by namespace. */
   readonly by: number;
+  /** In a grouping by prefix: how many segments after `prefix` name a group. A segment ends with a slash. */
   readonly depth: number;
 }
 
@@ -66,6 +70,7 @@ export function rowPrefix(grouping: Grouping, key: string): string | null {
 function groupPrefixLength({ prefix, by, depth }: Grouping, key: string): number {
   if (by === UsageGrouping.resource && key.startsWith(rootOf(prefix))) {
     const resource = parseResourceKey(key, rootOf(prefix));
+    // The grouping's prefix may be longer than the resource's, as `/registry/pods/default/` is. It then names the group.
     return resource === null ? 0 : Math.max(prefix.length, resource.prefix.length);
   }
   // In a grouping by resource, keys outside of kube-apiserver's root are grouped by their first segment.
@@ -80,22 +85,27 @@ function groupPrefixLength({ prefix, by, depth }: Grouping, key: string): number
   return end;
 }
 
-/** Whether the grouping can produce this row. A namespace's row fits only a grouping that covers all of /registry/. */
+/**
+ * Whether the grouping can produce this row. A `Tally` with several groupings lists all their rows together, and this picks out
+ * those of one grouping. A namespace's row fits only a grouping that covers all of /registry/.
+ */
 export function isRowOf(grouping: Grouping, { kind, name }: UsageGroup): boolean {
   const isNamespaceRow = kind === UsageKind.keysOfNamespace;
   if (grouping.by === UsageGrouping.namespace)
     return isNamespaceRow && REGISTRY.startsWith(grouping.prefix);
   if (isNamespaceRow) return false;
-  const key = toKey(name);
-  if (!key.startsWith(grouping.prefix)) return false;
-  const prefix = rowPrefix(grouping, key);
-  return kind === UsageKind.singleKey ? prefix === null : prefix === key;
+  // Group the row's name as if it were a key. A single key must stay a row of its own, and a prefix must result in itself.
+  const rowName = toKey(name);
+  if (!rowName.startsWith(grouping.prefix)) return false;
+  const prefix = rowPrefix(grouping, rowName);
+  return kind === UsageKind.singleKey ? prefix === null : prefix === rowName;
 }
 
 /** Counts keys in one or more groupings at once. */
 export class Tally {
   readonly #total = usageGroup();
   readonly #groupers: readonly (PrefixRows | NamespaceRows)[];
+  /** The keys with the largest current versions, which the report lists apart from the rows. Each is a group of one key. */
   readonly #largestKeys = new LargestGroups(LARGEST_KEYS);
 
   constructor(groupings: readonly (Grouping & { readonly limit: number })[]) {
@@ -156,6 +166,7 @@ class PrefixRows {
   readonly #largest: LargestGroups;
   /** The group that is being counted. It is reused, since there may be one for each key. */
   readonly #group = usageGroup();
+  /** The prefix or the single key that names `#group`; null before the first key. */
   #name: string | null = null;
 
   constructor(grouping: Grouping, largest: LargestGroups) {
@@ -163,13 +174,13 @@ class PrefixRows {
     this.#largest = largest;
   }
 
-  /** Returns the group in which to count `key`. If the key begins a new group, finishes the current one first. */
+  /** Returns the group in which to count `key`. If the key begins a new group, ends the current one first. */
   groupOf(key: Key): UsageGroup {
     const group = this.#group;
     // Only a prefix's group takes further keys. A single key's group does not, even if the next key begins with that key.
-    const isOpen = group.kind === UsageKind.keysWithPrefix;
-    if (isOpen && this.#name !== null && key.startsWith(this.#name)) return group;
-    this.finish();
+    const takesMoreKeys = group.kind === UsageKind.keysWithPrefix;
+    if (takesMoreKeys && this.#name !== null && key.startsWith(this.#name)) return group;
+    this.#endGroup();
     const prefix = rowPrefix(this.#grouping, key);
     this.#name = prefix ?? key;
     group.kind = prefix === null ? UsageKind.singleKey : UsageKind.keysWithPrefix;
@@ -178,9 +189,14 @@ class PrefixRows {
   }
 
   finish(): LargestGroups {
+    this.#endGroup();
+    return this.#largest;
+  }
+
+  /** Keeps a copy of the current group if it may be among the largest. */
+  #endGroup(): void {
     if (this.#name !== null && bytesOf(this.#group) > this.#largest.floorBytes)
       this.#largest.add({ ...this.#group, name: fromKey(this.#name as Key) });
-    return this.#largest;
   }
 }
 

@@ -1,6 +1,9 @@
 /**
- * Declares the actions of a reconcile. A reconcile carries out one action and ends, and the next reconcile reads everything
- * again.
+ * Declares the actions of a cluster's reconcile. The planners in ../plan choose one action, and ../act/act.ts carries it out. The
+ * reconcile then ends, and the next one reads everything again.
+ *
+ * A claim is a PersistentVolumeClaim. An action's `uid` is that of the object that the planner saw, so that the action cannot
+ * affect a newer object with the same name.
  */
 import type { RaisedAlarm } from "../../members/port.ts";
 import type { KubeObject, ObjectMeta, Resource } from "../../kube/api.ts";
@@ -32,9 +35,10 @@ export interface ObjectMetadata {
 }
 
 export type Action =
+  // The journal, and the objects that the cluster owns:
   /** Writes the journal, unless the stored journal has changed since it was read. */
   | { readonly kind: "journal"; readonly document: Journal }
-  /** Applies owned objects that differ from the desired ones. Objects of other owners are refused. */
+  /** Applies owned objects that differ from the desired ones. Fails at an object that belongs to another owner. */
   | { readonly kind: "apply"; readonly objects: readonly AppliedObject[] }
   /** Deletes an owned object that is not needed any more. */
   | {
@@ -43,10 +47,15 @@ export type Action =
       readonly name: string;
       readonly uid: string;
     }
+  // New claims:
   /** Creates the claim of an ordinal before its pod exists. `copy` is the VolumeSnapshot to copy, or null for an empty volume. */
   | { readonly kind: "createClaim"; readonly ordinal: number; readonly copy: VolumeCopy | null }
-  /** Creates the claim of an ordinal with the settings of the newest spec, which may not be accepted yet. */
+  /**
+   * Creates the claim of the surge member during a move to another kind of volume. The claim gets the storage settings of the
+   * newest spec, which may not be accepted yet.
+   */
   | { readonly kind: "createNewVolume"; readonly ordinal: number }
+  // The Jobs of a restore:
   /**
    * Creates the Job that verifies a snapshot while the members serve. `node` is the first member's node. It is set if the Job
    * must run where that member's volume can be mounted.
@@ -63,12 +72,14 @@ export type Action =
   | { readonly kind: "deleteRestoreJob" }
   /** Deletes the Job with this name, which is no longer needed. Its pod might otherwise keep running, or keep a claim in use. */
   | { readonly kind: "deleteHeldJob"; readonly job: string }
+  // Certificates:
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }
   /** Writes a certificate, its key, and its trust bundle into a Secret. */
   | { readonly kind: "issue"; readonly leaf: ManagedCertificate }
   /** Changes the CAs. "introduce" adds trust in a new CA, "promote" signs with the new CA, and "retire" drops the old CA. */
   | { readonly kind: "rotateCa"; readonly stage: "introduce" | "promote" | "retire" }
+  // Pods, their StatefulSet, and existing claims:
   /** Writes the ConfigMap with the members' boot tickets, if the journal is newer than that ConfigMap. */
   | { readonly kind: "bootFiles" }
   | {
@@ -121,7 +132,10 @@ export type Action =
       readonly uid: string;
       readonly vacated: string | null;
     }
+  /** Expands a claim, or changes its VolumeAttributesClass. */
   | ClaimChange
+  // Requests to the members:
+  /** Adds a learner. */
   | { readonly kind: "memberAdd"; readonly peerUrl: string }
   /** Replaces all peer URLs of the member by this one. */
   | { readonly kind: "memberMove"; readonly id: string; readonly peerUrl: string }
@@ -132,24 +146,29 @@ export type Action =
   /** Makes a frozen cluster follow the cluster that has taken over. */
   | { readonly kind: "beginFollowing" }
   /**
-   * The next reconcile cannot tell from the cluster whether one of the next three actions was done. So each action writes the
-   * journal `afterwards` once it has succeeded. If that write fails, the action is repeated, which does no harm.
+   * The next reconcile cannot tell from the cluster whether a compaction was done. So the action has a journal, `afterwards`,
+   * which it writes once it has succeeded. If that write fails, the action is repeated, which does no harm. The same applies to
+   * `defragment` and `enableAuth`.
    */
   | { readonly kind: "compact"; readonly revision: number; readonly afterwards: Journal }
   | { readonly kind: "defragment"; readonly member: string; readonly afterwards: Journal }
+  // Authentication:
   | { readonly kind: "enableAuth"; readonly afterwards: Journal }
   /**
-   * Decides which password the user's Secret for root means. Its bytes can be read in several ways, for example with and without
-   * a line ending. Of these candidates, only one stays saved: the one that root has, or else the most likely one.
+   * The user's Secret for root can mean several passwords, for example its text with and without a line ending, and
+   * `savePasswords` may have saved more than one of them. This keeps the one that root has, or else the most likely one.
    */
   | { readonly kind: "choosePassword" }
-  /** Saves the passwords that root may have, for later logins of the operator. */
+  /** Saves the passwords that root may have in the operator's own Secret, for later logins of the operator. */
   | { readonly kind: "savePasswords"; readonly passwords: readonly string[] }
   /** Removes users that the operator made, with their roles. */
   | { readonly kind: "removeUsers"; readonly names: readonly string[] }
+  // The custom resources:
   | { readonly kind: "taskStatus"; readonly task: string; readonly changes: TaskProgress }
   | { readonly kind: "deleteTask"; readonly task: string; readonly uid: string }
+  /** Adds or removes the operator's finalizer on the QuorateCluster. */
   | { readonly kind: "finalizer"; readonly present: boolean }
+  // Actions that change nothing:
   /** Nothing can be done now. `message` says what is missing and, if `stalled`, what the administrator can do. */
   | Wait
   /** The cluster matches its spec. */
@@ -167,7 +186,7 @@ export interface Wait {
   readonly stalled: boolean;
 }
 
-/** An action that the plan skips, with the reason. */
+/** An action that has not worked, so that the plan continues without it (see setbacks.ts). `wait` has the reason. */
 export interface Setback {
   readonly action: Action;
   readonly wait: Wait;

@@ -3,9 +3,14 @@
  * unhealthy and impaired members first, then followers, and the leader last. The next restart waits until the previous member was
  * seen healthy twice and is not impaired.
  *
- * In the operation, `current` is the pod that is being restarted, and `seenAt` is when its member was first seen healthy again. A
- * revision is the StatefulSet's name for a template. A slot is one ordinal of the StatefulSet, with its pod and its entry in the
- * member list (`member`). Either may be missing.
+ * `planRolloutStart` begins the operation "Roll", and `planRolloutStep` continues it in each reconcile. The steps of a restart:
+ * 1. ChoosePod picks the next pod, and records it in the operation as `current`.
+ * 2. DeletePod deletes it, and waits for a new pod with a healthy member. For the leader, this continues as MoveLeader.
+ * 3. SeeAgain waits a few seconds from `seenAt`, when the member was first seen healthy. If the member becomes unhealthy in that
+ *    time, the step AwaitParticipating waits for it again.
+ *
+ * A revision is the StatefulSet's name for a template. A slot is one ordinal of the StatefulSet, with its pod and its entry in
+ * the member list (`member`). Either may be missing.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -98,7 +103,8 @@ function isInUpdateWindow({ spec, observed }: ClusterView): boolean {
 
 /**
  * Rolls the template back if a pod has failed before the rollout reached it. A pod that is recreated for another reason also gets
- * the new template. If that pod cannot start, or its peers reject it, the rollout has failed.
+ * the new template. If that pod cannot start, or its peers reject it, the rollout has failed. There is no rollback if the member
+ * has to be replaced anyway, or if there is a newer spec, which may solve the problem.
  */
 export function planEarlyRolloutFailure(view: ClusterView): Action | null {
   const revision = updateRevision(view);
@@ -126,6 +132,7 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
   const broken = view.slots.find((slot) => needsReplacement(view, slot) !== null);
   if (broken !== undefined)
     return finish(view, "Abandoned", `${broken.name} has to be replaced first`);
+  // A restart that has begun is completed first, even if the template has changed again.
   if (operation.current !== null) return planCurrentPod(view, operation, operation.current);
   if (revision !== operation.revision)
     return finish(view, "Abandoned", "the template has changed again");
@@ -176,30 +183,46 @@ function planCurrentPod(
     if (isBeforeDeadline(view, operation)) return wait("AwaitPod", why);
     return planRolloutFailure(view, slot, why) ?? wait("AwaitPod", why);
   }
-  // The old pod still exists.
-  if (pod.metadata.uid === current.podUid) {
-    if (isTerminating(pod)) return wait("AwaitPodGone", `the old pod of ${slot.name} is stopping`);
-    if (!hasOutdatedPod(view, slot))
-      return proceed(view, operation, { step: "ChoosePod", current: null });
-    if (isDown(slot)) return deleteDownPod(pod);
-    return planWaitBeforeRestart(view, slot) ?? replacePod(view, operation, slot, current.podUid);
-  }
+  const isOldPod = pod.metadata.uid === current.podUid;
+  if (!isOldPod) return planNewPod(view, operation, slot);
+  if (isTerminating(pod)) return wait("AwaitPodGone", `the old pod of ${slot.name} is stopping`);
+  // The pod may no longer need a restart, for example because the template was changed back.
+  if (!hasOutdatedPod(view, slot))
+    return proceed(view, operation, { step: "ChoosePod", current: null });
+  if (isDown(slot)) return deleteDownPod(pod);
+  return planWaitBeforeRestart(view, slot) ?? replacePod(view, operation, slot, current.podUid);
+}
+
+/** Checks the pod that has replaced the deleted one, and then goes on to choose the next pod. */
+function planNewPod(view: ClusterView, operation: Operation<"Roll">, slot: MemberSlot): Action {
   // The new pod still has the old template, so it must be replaced again.
   if (hasOutdatedPod(view, slot))
     return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
   // Only a member has to become healthy. If the member list cannot be read, the pod is treated as a member.
   const isMember = view.memberList === null || slot.member !== null;
-  if (isMember && !slot.isHealthy) return planUnhealthyAfterRestart(view, operation, slot);
-  const now = new Date(view.observed.now).toISOString();
-  if (isMember && operation.seenAt === null)
-    return proceed(view, operation, { step: "SeeAgain", seenAt: now });
-  if (isMember && view.observed.now - Date.parse(operation.seenAt ?? now) < STAY_HEALTHY_MS)
+  const healthCheck = isMember ? planHealthCheck(view, operation, slot) : null;
+  return (
+    healthCheck ?? proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null })
+  );
+}
+
+/** Returns null once the restarted member was seen healthy twice, at least `STAY_HEALTHY_MS` apart. */
+function planHealthCheck(
+  view: ClusterView,
+  operation: Operation<"Roll">,
+  slot: MemberSlot,
+): Action | null {
+  if (!slot.isHealthy) return planUnhealthyAfterRestart(view, operation, slot);
+  const { now } = view.observed;
+  if (operation.seenAt === null)
+    return proceed(view, operation, { step: "SeeAgain", seenAt: new Date(now).toISOString() });
+  if (now - Date.parse(operation.seenAt) < STAY_HEALTHY_MS)
     return wait(
       "SeeAgain",
       `${slot.name} has restarted and is healthy: the rollout continues if it stays healthy for a few seconds`,
       STAY_HEALTHY_MS,
     );
-  return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
+  return null;
 }
 
 /** Waits for a restarted member that may still become healthy. Otherwise the rollout has failed. */
@@ -249,10 +272,12 @@ function replacePod(
 ): Action {
   const deletion: Action = { kind: "deletePod", name: slot.name, uid };
   if (view.leader?.name !== slot.name || view.voters.length < 2) return deletion;
+  // `plan.ts` raises `attempts` when the transfer does not work.
   if (operation.attempts >= TRANSFERS_MAX) return deletion;
   const target = leadershipCandidatesOf(view).find((other) => !hasOutdatedPod(view, other));
   const targetId = target?.member?.id;
   if (targetId === undefined) return deletion;
+  // One reconcile records the step in the journal, and the next one makes the transfer.
   return operation.step === "MoveLeader"
     ? { kind: "moveLeader", from: slot.name, targetId }
     : proceed(view, operation, { step: "MoveLeader" });

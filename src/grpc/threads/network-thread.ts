@@ -4,7 +4,13 @@
  * in shared memory, one for each direction.
  *
  * The records identify connections and listeners by number (see protocol.ts). `network-threads.ts` starts several such threads.
- * They listen on the same addresses, and the kernel distributes the connections among them.
+ * They listen on the same addresses, and the kernel distributes the connections among them. Orders, such as to listen on a port,
+ * are not records: they arrive by `postMessage`.
+ *
+ * The thread stops reading a socket for three reasons, and continues when none of them is left:
+ * - `isPausedByLoop`: the event loop has asked for it.
+ * - `isAheadOfLoop`: this client sends faster than the event loop reads the ring (`STEP_BYTES`).
+ * - `#isBackloggedToLoop`: the ring is full, and too much waits for room in it (`WAITING_BYTES_MAX`). This pauses all sockets.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
@@ -36,8 +42,8 @@ const TAKEN_REPORT_BYTES = 65_536;
 const WAITING_BYTES_MAX = 4_194_304;
 /**
  * Keeps one fast sender from filling the ring, where the data of all other connections would wait behind its own. The bytes read
- * from a connection are counted in steps of this size. If step 5 is complete before the event loop has received step 4, the
- * socket is paused until step 4 has arrived.
+ * from a connection are counted in steps of this size. For example, if the thread has read all of step 5 and the event loop has
+ * not yet received step 4, the socket is paused until it has.
  */
 const STEP_BYTES = 131_072;
 
@@ -110,21 +116,24 @@ class NetworkThread {
     if (order.kind === "listen") await this.#listen(order);
     else if (order.kind === "certificates") {
       for (const listener of this.#tlsListeners) setCertificates(listener, order.options);
-    } else for (const listener of this.#listeners) listener.close();
+    } else {
+      // The remaining kind is `close`, which leaves the connections open.
+      for (const listener of this.#listeners) listener.close();
+    }
   }
 
   async #listen({ listener, at, tls }: Order & { readonly kind: "listen" }): Promise<void> {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
       if (!this.#admit(socket)) return;
-      if (queue === null) this.#passPlainToLoop(socket, listener, null, 0);
-      else if (tls?.allowPlaintext === true) this.#detectTls(socket, listener, queue);
-      else queue.push(socket);
+      if (handshakeQueue === null) this.#passPlainToLoop(socket, listener, null, 0);
+      else if (tls?.allowPlaintext === true) this.#detectTls(socket, listener, handshakeQueue);
+      else handshakeQueue.push(socket);
     });
-    // The sockets that wait for a TLS handshake. The callback above uses `queue`, but runs only after `listenOn`.
-    const queue = tls === null ? null : this.#setUpTls(listener, tls.options);
+    // Null on a port without TLS. The callback above uses it, but runs only after `listenOn`.
+    const handshakeQueue = tls === null ? null : this.#setUpTls(listener, tls.options);
     const reusePort = true;
     await listenOn(server, at, reusePort);
-    // The process may have too many open files, for example. The next connection can succeed.
+    // A connection could not be accepted, for example because the process has too many open files. The next one can succeed.
     server.on("error", (error) => this.#send(Kind.failed, 0, Buffer.from(error.message)));
     this.#listeners.push(server);
   }
@@ -199,10 +208,16 @@ class NetworkThread {
   }
 
   /**
-   * Numbers the connection, announces it to the event loop, and forwards its bytes and events from now on. `waitedMs` is how long
-   * the thread has already waited for the client's first byte.
+   * Numbers the connection, announces it to the event loop, and forwards its bytes and events from now on. `tlsSocket` is the
+   * same object as `socket`, or null without TLS. `waitedMs` is how long the thread has already waited for the client's first
+   * byte.
    */
-  #passToLoop(socket: Socket, listener: number, tls: TLSSocket | null, waitedMs: number): void {
+  #passToLoop(
+    socket: Socket,
+    listener: number,
+    tlsSocket: TLSSocket | null,
+    waitedMs: number,
+  ): void {
     const connection = nextConnection(this.#lastConnection, this.#connections);
     this.#lastConnection = connection;
     const state: ThreadConnection = {
@@ -222,12 +237,12 @@ class NetworkThread {
       remotePort: socket.remotePort ?? 0,
       waitedMs,
       tls:
-        tls === null
+        tlsSocket === null
           ? null
           : {
-              authorized: tls.authorized,
-              alpnProtocol: tls.alpnProtocol,
-              certificate: tls.getPeerCertificate(true),
+              authorized: tlsSocket.authorized,
+              alpnProtocol: tlsSocket.alpnProtocol,
+              certificate: tlsSocket.getPeerCertificate(true),
             },
     };
     this.#send(Kind.open, connection, serialize(opening));
@@ -278,6 +293,7 @@ class NetworkThread {
     for (const state of this.#connections.values()) this.#maybeResume(state);
   }
 
+  /** Sends a record to the event loop. `connection` is 0 if the record is not about a numbered connection. */
   #send(kind: number, connection: number, payload?: Uint8Array): void {
     this.#toLoop.send(kind, connection, payload);
     this.#publishSoon();
