@@ -6,8 +6,8 @@
  * and one write to each client socket. A turn never waits: slow work schedules another turn when it is done. An entry that takes
  * long to apply is applied in parts, over several turns.
  *
- * Waiting for a batch only delays a lone proposal, which is one with no other proposals in flight. So the turns for a lone
- * proposal run at once, before the remaining sockets are read.
+ * A turn normally waits until all ready sockets are read, so that its batch is large. That wait only delays a lone proposal,
+ * which is one with no other proposals in flight. So the turns for a lone proposal run at once: see `#scheduleWrite`.
  */
 import { assert } from "../../src/base/assert.ts";
 import type { Message } from "../../src/raft/message.ts";
@@ -103,8 +103,8 @@ export class RaftLoop {
   /** The highest commit index on disk: a restarted member knows that the entries up to it are committed. */
   #durableCommit: Index;
   /**
-   * The term that a leadership transfer has begun. Once an entry of this term is applied, the proposals that the transfer has
-   * dropped are submitted again. Infinity if no transfer is pending.
+   * The new leader's term after a leadership transfer, until an entry of that term is applied; otherwise Infinity. Only that
+   * entry shows which proposals the transfer has dropped, and `#applyOne` then submits them again.
    */
   #resubmitTerm = Number.POSITIVE_INFINITY;
   /** Index of the last change of the members that was applied since the start. */
@@ -204,20 +204,19 @@ export class RaftLoop {
   /** Queues a command. If it is rejected, its `onFailure` is called before this returns. */
   propose(proposal: Proposal): void {
     if (!this.proposals.add(proposal, this.#options.clock.now())) return;
-    // True for one in `LONE_PROPOSALS_PER_WAIT` lone entries, and whenever the last entry was not alone (`#loneIndex` is 0).
+    // While entries are written one by one, `#loneIndex` counts up, so one in `LONE_PROPOSALS_PER_WAIT` proposals waits. After a
+    // batch it is 0, so the proposal waits, too.
     const waitsForSockets = this.#loneIndex % LONE_PROPOSALS_PER_WAIT === 0;
     if (waitsForSockets) this.schedule();
     else this.#scheduleWrite();
   }
 
-  /**
-   * Schedules the turn for the next step of a proposal. The turn normally waits until all sockets are read, so that proposals are
-   * batched. The turn runs at once if the last entry was appended alone, no entry before it waits to be applied, and this member
-   * has at most one proposal.
-   */
+  /** Schedules the turn for the next step of a proposal: at once if it seems lone, and otherwise after the sockets are read. */
   #scheduleWrite(): void {
-    const isLastEntryAlone = this.#loneIndex > 0 && this.#loneIndex - this.#applied <= 1;
-    this.schedule(isLastEntryAlone && this.proposals.count <= 1 && !this.#inTurn);
+    const wasLastEntryAlone = this.#loneIndex > 0;
+    const areEarlierEntriesApplied = this.#loneIndex - this.#applied <= 1;
+    const seemsLone = wasLastEntryAlone && areEarlierEntriesApplied && this.proposals.count <= 1;
+    this.schedule(seemsLone && !this.#inTurn);
   }
 
   /** Calls the waiter once everything that is committed now has been applied. */
@@ -314,9 +313,8 @@ export class RaftLoop {
       if (outcome !== "done") this.proposals.requeue(entries, outcome);
     }
     const request = this.reads.takeUnsent(now);
-    if (request !== null && this.#raft.step({ kind: "read", request }) !== "done") {
+    if (request !== null && this.#raft.step({ kind: "read", request }) !== "done")
       this.reads.hold(request);
-    }
   }
 
   /** Whether clients' proposals have to wait because applying or storing committed entries takes too long. */
@@ -326,19 +324,16 @@ export class RaftLoop {
 
   /** Handles Raft's output and applies committed entries, until nothing is left to do or this turn has applied enough. */
   #drive(now: number): void {
-    const until = now + TURN_APPLY_MS;
+    const deadlineMs = now + TURN_APPLY_MS;
     for (;;) {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const appliedBefore = this.#applied;
-      const hasMoreToApply = this.#applyUntil(until);
+      const hasMoreToApply = this.#applyUntil(deadlineMs);
       this.#maybeDropApplied();
       if (this.#applied > appliedBefore) this.#raft.step({ kind: "applied", index: this.#applied });
       this.reads.release(this.#applied, now);
-      if (hasMoreToApply) {
-        this.schedule();
-        return;
-      }
-      if (!this.#raft.hasReady()) return;
+      if (hasMoreToApply) this.schedule();
+      if (hasMoreToApply || !this.#raft.hasReady()) return;
     }
   }
 
@@ -371,7 +366,8 @@ export class RaftLoop {
   #persist(ready: Ready, now: number): void {
     const { append, sendAfterSync } = ready;
     const hardState = ready.hardState ?? this.#lazyHardState;
-    if (append.length === 0 && !ready.mustSync && !this.#mustSaveCommit(ready, hardState)) {
+    const mustWrite = append.length > 0 || ready.mustSync || this.#mustSaveCommit(ready, hardState);
+    if (!mustWrite) {
       if (hardState !== this.#lazyHardState) this.#lazySinceMs = now;
       this.#lazyHardState = hardState;
       if (sendAfterSync.length > 0) this.#sendAfterAppends(sendAfterSync);
@@ -432,7 +428,8 @@ export class RaftLoop {
 
   /** Runs the next turn before the sockets are read, so that entries that the disk write has committed get prompt replies. */
   #turnAfterDurable(): void {
-    if (this.#turnDue && !this.#inTurn) return; // The turn that is already scheduled does the work.
+    // Between turns, a scheduled turn does the work. A write that completes within a turn always gets a turn right after it.
+    if (this.#turnDue && !this.#inTurn) return;
     this.#turnDue = true;
     queueMicrotask(this.#turn);
   }
@@ -461,18 +458,18 @@ export class RaftLoop {
   }
 
   #onSoftState(next: SoftState): void {
-    const before = this.#softState;
+    const previous = this.#softState;
     this.#softState = next;
-    if (before.leader !== NO_MEMBER && next.leader !== before.leader) {
+    if (previous.leader !== NO_MEMBER && next.leader !== previous.leader) {
       // After a leadership transfer, the next leader is known at once. So clients' proposals wait for their outcome instead of
       // failing, which is quicker for the clients.
-      if (next.term > before.term && next.term === this.transferTerm) {
+      if (next.term > previous.term && next.term === this.transferTerm) {
         this.proposals.onTransfer();
         this.#resubmitTerm = next.term;
       } else this.proposals.failSent("leaderChanged");
       for (const watcher of this.leaderWatchers) watcher();
     }
-    this.#options.events.onSoftState(next, before);
+    this.#options.events.onSoftState(next, previous);
     if (next.leader !== NO_MEMBER) this.schedule(); // proposals and reads were held until now
   }
 
@@ -481,8 +478,11 @@ export class RaftLoop {
     if (waitedMs !== null) this.#options.stats.readIndexes.observe(waitedMs / 1000);
   }
 
-  /** Applies committed entries until the clock reaches `until`. Returns true if the next turn has more to apply. */
-  #applyUntil(until: number): boolean {
+  /**
+   * Applies committed entries, and returns true if the next turn has more to apply. It stops at an entry that is applied only in
+   * part, at `deadlineMs`, or after `TURN_APPLY_BYTES`. The last limit does not stop a member that lags, so that it catches up.
+   */
+  #applyUntil(deadlineMs: number): boolean {
     if (this.#nextToApply === this.#committed.length || this.#pendingLoad !== null) return false;
     const machine = this.#options.machine();
     let entriesSinceClock = 0;
@@ -505,10 +505,9 @@ export class RaftLoop {
         bytesSinceClock = 0;
         const now = this.#options.clock.now();
         this.#recordApplyTime(now);
-        if (now >= until) break;
-        if (turnBytes < TURN_APPLY_BYTES) continue;
-        if (!this.#isLagging(now)) break; // A member that lags goes on beyond the limit of bytes, to catch up.
-        turnBytes = 0;
+        const isAtByteLimit = turnBytes >= TURN_APPLY_BYTES;
+        if (now >= deadlineMs || (isAtByteLimit && !this.#isLagging(now))) break;
+        if (isAtByteLimit) turnBytes = 0;
       }
     }
     if (entriesSinceClock > 0) this.#recordApplyTime(this.#options.clock.now());

@@ -3,6 +3,9 @@
  * source, and it proposes the changes to this cluster's log. Every member applies them together with their position in the
  * source, so the next leader can continue from that position.
  *
+ * A reading lasts for as long as this member leads and the cluster follows. It opens one connection to the source at a time, and
+ * another one after each failure.
+ *
  * Following ends with a switch or a promotion. A switch first freezes the source, with an alarm that stops its writes, so that no
  * write is lost. A promotion does not need the source. A rival freeze is one that another cluster has set in order to take over
  * from the same source.
@@ -43,7 +46,7 @@ const STATUS_MS_MAX = 500;
 /** A longer lag is reported as "behind". The alert on quorate_follow_lag_seconds has the same threshold. */
 const BEHIND_MS = 60_000;
 
-/** Every member has a SourceReader, but only the leader's can answer requests. The caller adds the header to its responses. */
+/** Every member has one, but only the leader's can answer requests. The RPC handlers add the `header` field to its responses. */
 export class SourceReader {
   readonly #context: StandbyContext;
   /** Aborts the reading; null while this member does not read the source. */
@@ -51,6 +54,9 @@ export class SourceReader {
   /** Resolves once the most recently started reading has stopped. */
   #readingStopped: Promise<void> = Promise.resolve();
   #connection: Connection | null = null;
+  /** The source's revision, as the last closed connection knew it. */
+  #lastSourceRevision = 0;
+  /** Measures `lagMs`, from the positions that the source has reported during the current reading. */
   #staleness = new Staleness();
   /** Why the source cannot be read; null if it can. */
   #failure: Error | null = null;
@@ -65,8 +71,6 @@ export class SourceReader {
    * difference.
    */
   lastEqualComparison: { readonly revision: number; readonly unixMs: number } | null = null;
-  /** The source's revision, as the last closed connection knew it. */
-  #lastSourceRevision = 0;
   /** Counts how often reading the source has failed. */
   failureCount = 0;
 
@@ -86,8 +90,8 @@ export class SourceReader {
   }
 
   /**
-   * Starts or stops the reading, so that only the leader of a following cluster reads. Called when either of these may have
-   * changed.
+   * Starts or stops the reading, so that only the leader of a following cluster reads. Called when this member may have gained
+   * or lost leadership, and when the cluster's `FollowState` may have changed.
    */
   update(): void {
     const { state, freezeId } = this.#context.machine.following.record;
@@ -96,17 +100,20 @@ export class SourceReader {
     const mayHaveFrozen = state === FollowState.diverged && freezeId !== 0n;
     const isNeeded = this.#context.isLeader() && (state === FollowState.following || mayHaveFrozen);
     if (!isNeeded) this.stop();
-    else if (this.#readingController === null) {
-      this.#readingController = new AbortController();
-      this.#staleness = new Staleness();
-      this.#lastSourceRevision = 0;
-      this.#failure = null;
-      this.#reportedRivalFreeze = null;
-      this.#comparison = null;
-      this.lastEqualComparison = null;
-      const { signal } = this.#readingController;
-      this.#readingStopped = this.#readingStopped.then(() => this.#follow(signal));
-    }
+    else if (this.#readingController === null) this.#startReading();
+  }
+
+  /** Forgets what the previous reading has found out, and starts a new one as soon as the previous one has stopped. */
+  #startReading(): void {
+    this.#readingController = new AbortController();
+    this.#staleness = new Staleness();
+    this.#lastSourceRevision = 0;
+    this.#failure = null;
+    this.#reportedRivalFreeze = null;
+    this.#comparison = null;
+    this.lastEqualComparison = null;
+    const { signal } = this.#readingController;
+    this.#readingStopped = this.#readingStopped.then(() => this.#follow(signal));
   }
 
   stop(): void {
@@ -153,7 +160,8 @@ export class SourceReader {
   async status(): Promise<FollowStatusResponse> {
     const follow = this.#context.machine.following.record;
     if (follow.state === FollowState.off) return followStatusResponse({ follow, lagMs: -1 });
-    // Refresh the lag and the source's revision. An error can be ignored here, because `#failure` reports it.
+    // This call is made only because it asks the source for its position, which refreshes `lagMs` and `sourceRevision`. An error
+    // can be ignored here, because `#failure` reports it.
     await this.#connection?.isUpToDate(STATUS_MS_MAX).catch(() => false);
     return followStatusResponse({
       follow,
@@ -185,8 +193,8 @@ export class SourceReader {
   async promote(): Promise<FollowPromoteResponse> {
     this.#assertMayTakeOver();
     const { sourceRevision } = this;
-    // Both values are upper bounds on the age of the data, so the smaller one is used. `lagMs` covers only the time in which this
-    // member has led, while `freshness` also covers the source's answers to an earlier leader.
+    // The age of the data has two upper bounds, and the smaller one is used. `lagMs` covers only the time in which this member
+    // has led. Every member measures `freshness.ageMs` through its leader, so that also covers the time under an earlier leader.
     const ages = [this.lagMs, this.#context.freshness.ageMs].filter((ageMs) => ageMs !== null);
     const asOfUnixMs = ages.length === 0 ? 0 : Math.floor(Date.now() - Math.min(...ages));
     const { promote } = await import("./promote.ts");
@@ -200,7 +208,8 @@ export class SourceReader {
     if (!isActive) return;
     if (record.state === FollowState.diverged) throw toError(FOLLOW_ERRORS.diverged);
     const limit = AbortSignal.timeout(CATCH_UP_MS_MAX);
-    // The answer is null if there is no connection, or if the call has failed or timed out.
+    // The connection waits until this cluster has caught up, and then returns whether the source is free of rival freezes. The
+    // answer is null if there is no connection, or if the call has failed or timed out.
     const answer = (await this.#connection?.catchUp(limit).catch(() => null)) ?? null;
     const hasCaughtUp = answer === true;
     const isFrozenByRival = answer === false;

@@ -104,10 +104,11 @@ export class SuccessorWatch {
     // Imported here, because it loads the gRPC client, which other members do not need.
     const { askRole } = await import("./successor.ts");
     const other = await askRole(config.follow, signal);
-    // Catch up first: a new leader may not yet have applied the entry with which this cluster took over again.
+    // The roles may have changed twice: the other cluster took over, and then this one took over again. A new leader that has not
+    // applied the second takeover yet would mistake the other cluster for a successor, so it catches up first.
     await linearize(this.#context);
     const { alarms, following } = this.#context.machine;
-    // A takeover may have frozen this cluster meanwhile, and this cluster may already follow the other one.
+    // During the waits, a switch may have frozen this cluster. It may even follow the other one by now, which aborts the signal.
     if (signal.aborted || alarms.isFrozen) return null;
     if (isSuccessor(other, identity.clusterId, following.record)) return await this.#freeze(other);
     // A rival takes writes although this cluster has taken over from it, or although both took over from the same cluster.
@@ -116,13 +117,14 @@ export class SuccessorWatch {
     return { kind: "writes", text };
   }
 
+  /** Freezes this cluster and returns null. Returns a doubt instead if a member runs a release that does not know freezes. */
   async #freeze(successor: FollowRoleResponse): Promise<Doubt | null> {
-    const by = successor.clusterId.toString(16);
-    // Members of an older release do not know freezes. A member whose release is unknown does not prevent the freeze.
+    const successorId = successor.clusterId.toString(16);
+    // A member whose release is unknown does not prevent the freeze.
     const includesUnknown = false;
-    const lacking = membersWithout(this.#context, ENTRY_RULES.follow, includesUnknown);
-    if (lacking.length > 0) {
-      const text = `the cluster ${by} has taken over from this one, whose members ${lacking.join(", ")} cannot be frozen: stop this cluster`;
+    const olderMembers = membersWithout(this.#context, ENTRY_RULES.follow, includesUnknown);
+    if (olderMembers.length > 0) {
+      const text = `the cluster ${successorId} has taken over from this one, whose members ${olderMembers.join(", ")} cannot be frozen: stop this cluster`;
       return { kind: "writes", text };
     }
     // If the successor took over in a switch, reuse the ID of that switch's alarm. This cluster can then still follow the
@@ -131,7 +133,7 @@ export class SuccessorWatch {
     // A freeze is a CORRUPT alarm with the freeze's ID in place of a member's: see src/api/freeze-alarm.ts.
     await raiseAlarm(this.#context, AlarmType.corrupt, id);
     this.#context.logger.error(
-      { by },
+      { by: successorId },
       "another cluster has taken over from this one, which is frozen now",
     );
     return null;
@@ -143,7 +145,8 @@ export class SuccessorWatch {
     const text = `cannot tell whether the cluster at --follow-endpoints takes writes, too: ${message}`;
     const { source, freezeId: id } = this.#context.machine.following.record;
     const tookOverInSwitch = id !== 0n;
-    // After a switch from etcd, --follow-endpoints may still be set although etcd is gone. That is no reason for doubt.
+    // A switch, unlike a promotion, has frozen the other cluster. After a switch from etcd, it is no reason for doubt if etcd is
+    // gone while --follow-endpoints is still set.
     if (source === FollowSource.etcd && tookOverInSwitch) return null;
     return { kind: isStreamRetryable(code) ? "unreachable" : "refused", text };
   }

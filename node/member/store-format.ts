@@ -15,7 +15,7 @@ import { isDiskFull } from "../storage/disk-error.ts";
 /** The first version of the peer protocol whose members read format 2. */
 const FORMAT_2_PROTOCOL = 4;
 /**
- * How long the cluster must be stable before a member adopts format 2. This is well above the ten minutes after which every
+ * How long the cluster must be settled before a member adopts format 2. This is well above the ten minutes after which every
  * release of the operator gives up on a pod and rolls it back.
  */
 export const SETTLE_MS = 1_800_000;
@@ -28,7 +28,7 @@ export interface FormatFacts {
   readonly isDowngrading: boolean;
   /** A member runs a release that reads only format 1, or did when it was last connected. */
   readonly hasOlderMember: boolean;
-  /** For how long the cluster has been stable: it has a leader, and all its members are connected and able to read format 2. */
+  /** For how long the cluster has been settled: it has a leader, and all its members are connected and able to read format 2. */
   readonly settledMs: number;
   /** This member has no data yet, and gets its data from a leader that has chosen format 2 without the flag. */
   readonly joinsFormat2: boolean;
@@ -54,6 +54,13 @@ export interface FormatContext extends Pick<
   readonly links: Links;
 }
 
+/**
+ * Moves a member's store to the format that it should have. Each `tick` chooses the wanted format and tells the store, which
+ * converts its records in the background. FORMAT says 2 for as long as a value file may exist, so it changes at different times:
+ *
+ * - From 1 to 2: FORMAT changes first, and then the values move into value files.
+ * - From 2 to 1: the values move back first, and FORMAT changes when the last value file is gone.
+ */
 export class FormatKeeper {
   readonly #context: FormatContext;
   /** The format that was last read from FORMAT, or successfully written to it. */
@@ -62,8 +69,8 @@ export class FormatKeeper {
   #isFormatFileCurrent = true;
   /** The format to which records are being converted; null if there is nothing to do. */
   #conversionTarget: StoreFormat | null = null;
-  /** When the cluster became stable, as `FormatFacts.settledMs` defines it. Null while it is not stable. */
-  #stableSinceMs: number | null = null;
+  /** Since when the cluster has been settled, as `FormatFacts.settledMs` defines it. Null while it is not settled. */
+  #settledSinceMs: number | null = null;
   /** The last result of `#hasRoom`, so that it warns only once. */
   #hadRoom = true;
 
@@ -102,23 +109,20 @@ export class FormatKeeper {
   /** Chooses the format, and starts or ends a conversion. Called at the start, and then once a second. */
   tick(nowMs: number, joinsFormat2: boolean = false): void {
     const formatBefore = this.#format;
-    const wanted = this.#choose(nowMs, joinsFormat2);
+    const wanted = this.#chooseWanted(nowMs, joinsFormat2);
     this.#apply(wanted);
     this.#trackConversion(wanted, formatBefore);
   }
 
-  /** Returns the planned format, unless that is a step up to format 2 for which there is no room. */
-  #choose(nowMs: number, joinsFormat2: boolean): StoreFormat {
+  /** Returns the result of `planStoreFormat`, unless that is a step up to format 2 for which there is no room. */
+  #chooseWanted(nowMs: number, joinsFormat2: boolean): StoreFormat {
     const facts = { ...this.#observe(nowMs), joinsFormat2 };
     const planned = planStoreFormat(facts);
     const isStepUp = planned > facts.current;
     return isStepUp && !this.#hasRoom() ? facts.current : planned;
   }
 
-  /**
-   * Updates FORMAT and `values.usesValueFiles`, which sets the direction in which the store converts its records in the
-   * background. FORMAT says 2 before the first value file exists, and until the last one is gone.
-   */
+  /** Updates FORMAT and `values.usesValueFiles`, which sets the direction in which the store converts its records. */
   #apply(wanted: StoreFormat): void {
     const { dataDir, machine } = this.#context;
     const { values } = machine.backend;
@@ -137,16 +141,15 @@ export class FormatKeeper {
   }
 
   /**
-   * Notes and logs when a conversion begins and ends. A conversion that is done within this tick does both at once.
-   * `formatBefore` is what FORMAT said before this tick.
+   * Updates `#conversionTarget`, and logs when a conversion begins and ends. `formatBefore` is what FORMAT said before this tick.
+   * A conversion that needs only a change of FORMAT begins and ends in the same tick.
    */
   #trackConversion(wanted: StoreFormat, formatBefore: StoreFormat): void {
     const { values } = this.#context.machine.backend;
     const isDone = this.#format === wanted && values.isConverted;
-    const hadNothingToDo = isDone && formatBefore === wanted;
-    const hasBegun = this.#conversionTarget === wanted;
-    if (!hasBegun && !hadNothingToDo) this.#onBegin(wanted);
-    if (this.#conversionTarget !== null && isDone) this.#onEnd(wanted);
+    const needsConversion = !isDone || formatBefore !== wanted;
+    if (needsConversion && this.#conversionTarget !== wanted) this.#onConversionBegan(wanted);
+    if (isDone && this.isConverting) this.#onConversionEnded(wanted);
   }
 
   #observe(nowMs: number): Omit<FormatFacts, "joinsFormat2"> {
@@ -161,18 +164,18 @@ export class FormatKeeper {
     // A member that joins has no member list before its snapshot.
     const areAllConnected =
       members.length > 0 && peers.every((id) => links.activeSinceMs(id) !== null);
-    const isStable =
+    const isSettled =
       areAllConnected && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
-    this.#stableSinceMs = isStable ? (this.#stableSinceMs ?? nowMs) : null;
-    const settledMs = nowMs - (this.#stableSinceMs ?? nowMs);
+    this.#settledSinceMs = isSettled ? (this.#settledSinceMs ?? nowMs) : null;
+    const settledMs = nowMs - (this.#settledSinceMs ?? nowMs);
     // A conversion continues in its direction. For example, one to format 1 continues after the older member has left.
     const current = this.#conversionTarget ?? this.#format;
     return { flag: config.storeFormat, current, isDowngrading, hasOlderMember, settledMs };
   }
 
   /**
-   * Whether format 2, which is larger, fits into the quota and on the disk. Going back to format 1 frees space, and needs no
-   * check.
+   * Whether the store would fit into the quota and on the disk in format 2, which takes extra bytes for each large value. Going
+   * back to format 1 frees space, and needs no check.
    */
   #hasRoom(): boolean {
     const { config, dataDir, logger, machine } = this.#context;
@@ -207,12 +210,12 @@ export class FormatKeeper {
     return this.#isFormatFileCurrent;
   }
 
-  #onBegin(format: StoreFormat): void {
+  #onConversionBegan(format: StoreFormat): void {
     this.#conversionTarget = format;
     this.#context.logger.info({ format }, "converting the store to another format");
   }
 
-  #onEnd(format: StoreFormat): void {
+  #onConversionEnded(format: StoreFormat): void {
     this.#conversionTarget = null;
     this.#context.logger.info({ format }, "converted the store");
   }

@@ -2,8 +2,11 @@
  * Maintenance.Snapshot and Maintenance.Hash: the whole store as an etcd database file, and its checksum.
  *
  * A sealed view shows the store as of the end of one log entry. A snapshot is read from such a view while it is sent, so it needs
- * no disk space and little memory. Compaction goes on, but the records that it deletes stay on disk until the view is closed. So
- * a stalled call ends with an error: the client must receive at least half of `QUEUED_BYTES_MAX` within `STALL_MS`.
+ * no disk space and little memory.
+ *
+ * Compaction goes on meanwhile, but the records that it deletes stay on disk until the view is closed. A client that stops
+ * reading must therefore not keep its view. Sending pauses when more than `QUEUED_BYTES_MAX` is queued, and the call fails unless
+ * the queue shrinks to half of that limit within `STALL_MS`.
  */
 import {
   encodeHashResponse,
@@ -50,10 +53,10 @@ const UNHASHED: ReadonlySet<string> = new Set([
 
 export type SnapshotContext = Pick<Replica, "machine" | "logger" | "stats">;
 
-/** Counts the snapshots of one listener. */
+/** Serves Maintenance.Snapshot for one listener, and limits how many snapshots it sends at a time. */
 export class SnapshotStreams {
   readonly stallMs: number;
-  #open = 0;
+  #inProgressCount = 0;
 
   constructor(stallMs: number = STALL_MS) {
     this.stallMs = stallMs;
@@ -64,13 +67,13 @@ export class SnapshotStreams {
 
   /** Counts one more snapshot, or returns false if too many are in progress. */
   enter(): boolean {
-    if (this.#open >= STREAMS_MAX) return false;
-    this.#open++;
+    if (this.#inProgressCount >= STREAMS_MAX) return false;
+    this.#inProgressCount++;
     return true;
   }
 
   leave(): void {
-    this.#open--;
+    this.#inProgressCount--;
   }
 }
 
@@ -134,6 +137,7 @@ class SnapshotCall implements StreamReceiver {
     }
   }
 
+  /** Sends the database file piece by piece, and resolves with its size and its SHA-256. */
   async #send(sealed: SealedView): Promise<{ bytes: number; digest: Uint8Array }> {
     this.#storageVersion = await snapshotVersionOf(sealed.view);
     this.#index = sealed.appliedIndex;
@@ -142,23 +146,29 @@ class SnapshotCall implements StreamReceiver {
     this.#remainingBytes = database.fileBytes;
     using sha256 = openSha256(database.fileBytes);
     let activity = activityCounter(this.#context);
-    let began = performance.now();
+    let pieceBeganMs = performance.now();
     for await (const piece of database.pieces()) {
-      for (let at = 0; at < piece.length; at += BLOB_BYTES)
-        this.#sendBlob(piece.subarray(at, at + BLOB_BYTES));
+      this.#sendPiece(piece);
       const hashed = sha256.update(piece);
+      // If the member has served reads or writes since the last piece, sleep for as long as this piece took. That leaves other
+      // clients half of the event loop's time. An idle member only yields to the event loop.
       const activityBefore = activity;
       activity = activityCounter(this.#context);
       const hasOtherRequests = activity !== activityBefore;
-      // Sleeping for as long as this piece took leaves other clients half of the event loop's time.
       const pause = hasOtherRequests
-        ? systemScheduler.sleep(performance.now() - began)
+        ? systemScheduler.sleep(performance.now() - pieceBeganMs)
         : systemScheduler.turn();
       await Promise.all([hashed, pause]);
       await this.#waitForClient();
-      began = performance.now();
+      pieceBeganMs = performance.now();
     }
     return { bytes: database.fileBytes, digest: await sha256.digest() };
+  }
+
+  /** Sends a piece of the file as blobs. A blob is the data of one message. */
+  #sendPiece(piece: Uint8Array): void {
+    for (let at = 0; at < piece.length; at += BLOB_BYTES)
+      this.#sendBlob(piece.subarray(at, at + BLOB_BYTES));
   }
 
   #sendBlob(blob: Uint8Array): void {
@@ -195,6 +205,7 @@ class SnapshotCall implements StreamReceiver {
         clearTimeout(timer);
         resolve(true);
       };
+      // `onDrained` takes the limit of the queue, and calls back at half of it.
       this.#call.onDrained(QUEUED_BYTES_MAX, this.#endWait);
     });
   }

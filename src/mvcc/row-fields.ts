@@ -111,8 +111,11 @@ export class RowFields {
   }
 
   /**
-   * Fills rows with fields that the store has read, whose buffer becomes a block. `rows` has the row number of each key that the
-   * store was asked for. The fields belong to the keys from position `from` on, and `ends` has the offset at which each one ends.
+   * Fills rows with fields that the store has read. Their buffer, `bytes`, becomes a block.
+   *
+   * The store was asked for a list of keys, and `rows` has the row number of each of them. `bytes` has the fields of some
+   * consecutive keys of that list, beginning at the position `from`. For example, if `from` is 2 and `ends` is [40, 90], then
+   * bytes 0 to 39 are the field of the row `rows[2]`, and bytes 40 to 89 are that of `rows[3]`.
    */
   add(rows: ArrayLike<number>, { bytes, from, ends }: PackedFields): void {
     this.throwIfReleased();
@@ -133,17 +136,18 @@ export class RowFields {
   take(rowsMax: number = this.count): Buffer | Promise<Buffer> {
     this.throwIfReleased();
     const places = this.#places;
-    const endMax = Math.min(this.count, this.taken + rowsMax);
-    let end = this.taken + 1;
-    // Begin with the size of the first row, and add further rows as long as they fit into a part.
+    const endRowMax = Math.min(this.count, this.taken + rowsMax);
+    // The part gets the rows [taken, endRow): the first one, and further ones as long as they fit.
+    let endRow = this.taken + 1;
     let size = places[NUMBERS_PER_ROW * this.taken + SIZE] as number;
-    for (; end < endMax; end++) {
-      const more = places[NUMBERS_PER_ROW * end + SIZE] as number;
-      if (size + more > PART_BYTES) break;
-      size += more;
+    for (; endRow < endRowMax; endRow++) {
+      const fieldSize = places[NUMBERS_PER_ROW * endRow + SIZE] as number;
+      if (size + fieldSize > PART_BYTES) break;
+      size += fieldSize;
     }
     const buffer = takeBuffer(size);
-    for (let to = 0; this.taken < end;) to = this.#takeInto(buffer, to, end);
+    let partOffset = 0;
+    while (this.taken < endRow) partOffset = this.#takeInto(buffer, partOffset, endRow);
     this.takenBytes += size;
     const loading = this.filed?.finish() ?? null;
     if (this.areAllTaken) this.release();
@@ -152,7 +156,7 @@ export class RowFields {
   }
 
   /**
-   * Frees the memory, and the pin that keeps rows in value files readable. The caller must call this unless `take` has returned
+   * Frees the memory, and lets compactions remove the records of filed rows. The caller must call this unless `take` has returned
    * the last row.
    */
   release(): void {
@@ -168,45 +172,46 @@ export class RowFields {
   }
 
   /**
-   * Copies the next row to the offset `to`, together with the rows before `end` that directly follow it in its block. Returns the
-   * offset after the copied rows.
+   * Copies the field of the next row into `part` at `partOffset`, and advances `taken`. The same copy includes further rows, up
+   * to but not including `endRow`, as long as their fields directly follow in the block. Returns the offset after the copy.
    */
-  #takeInto(buffer: Buffer, to: number, end: number): number {
+  #takeInto(part: Buffer, partOffset: number, endRow: number): number {
     const places = this.#places;
-    const first = this.taken;
-    const blockNumber = places[NUMBERS_PER_ROW * first + BLOCK] as number;
-    const from = places[NUMBERS_PER_ROW * first + OFFSET] as number;
-    let size = places[NUMBERS_PER_ROW * first + SIZE] as number;
-    let row = first + 1;
+    const firstRow = this.taken;
+    const blockNumber = places[NUMBERS_PER_ROW * firstRow + BLOCK] as number;
+    let size = places[NUMBERS_PER_ROW * firstRow + SIZE] as number;
+    let row = firstRow + 1;
     if (blockNumber === FILED) {
-      // For such a row, `from` is the size of the record. This only queues the read, which `take` performs.
-      this.filed?.read(buffer, writeTagAndLength(buffer, to, from));
+      const recordSize = places[NUMBERS_PER_ROW * firstRow + OFFSET] as number;
+      // This only queues the read, which `take` performs.
+      this.filed?.read(part, writeTagAndLength(part, partOffset, recordSize));
       this.taken = row;
-      return to + size;
+      return partOffset + size;
     }
-    for (; row < end; row++) {
+    const blockOffset = places[NUMBERS_PER_ROW * firstRow + OFFSET] as number;
+    for (; row < endRow; row++) {
       const followsDirectly =
         places[NUMBERS_PER_ROW * row + BLOCK] === blockNumber &&
-        places[NUMBERS_PER_ROW * row + OFFSET] === from + size;
+        places[NUMBERS_PER_ROW * row + OFFSET] === blockOffset + size;
       if (!followsDirectly) break;
       size += places[NUMBERS_PER_ROW * row + SIZE] as number;
     }
     this.taken = row;
     const block = this.#blocks[blockNumber] as Block;
-    block.bytes.copy(buffer, to, from, from + size);
-    block.rowsLeft -= row - first;
+    block.bytes.copy(part, partOffset, blockOffset, blockOffset + size);
+    block.rowsLeft -= row - firstRow;
     if (block.rowsLeft === 0) {
       this.#blocks[blockNumber] = null;
       this.#addHeldBytes(-block.bytes.buffer.byteLength);
       giveBuffer(block.bytes);
     }
-    return to + size;
+    return partOffset + size;
   }
 
-  #setPlace(row: number, block: number, from: number, size: number): void {
+  #setPlace(row: number, block: number, offset: number, size: number): void {
     const places = this.#places;
     places[NUMBERS_PER_ROW * row + BLOCK] = block;
-    places[NUMBERS_PER_ROW * row + OFFSET] = from;
+    places[NUMBERS_PER_ROW * row + OFFSET] = offset;
     places[NUMBERS_PER_ROW * row + SIZE] = size;
     this.bytes += size;
   }
@@ -228,7 +233,8 @@ export class RowFields {
     this.#places.set(shorter);
     const added = this.#places.byteLength - shorter.byteLength;
     if (shorter !== NO_PLACES) giveBuffer(shorter);
-    // The memory of `filed` is estimated here instead of for each row. There is now room for about `count` more rows.
+    // The memory of `filed` is counted in advance instead of for each row. Doubling has made room for about `count` more rows,
+    // and the estimate assumes that all of them will be filed.
     const addedForFiled = this.filed === null ? 0 : this.count * FILED_ROW_BYTES;
     this.#addHeldBytes(added + addedForFiled);
   }

@@ -30,6 +30,7 @@ const NO_ENTRIES: readonly Entry[] = [];
 export class Log {
   readonly #storage: RaftStorage;
   readonly #cachedBytesMax: number;
+  /** The entries that are in memory, from the index `#tail.offset` to `last`. They include all that are not durable yet. */
   readonly #tail: LogTail;
   /** The sizes of the batches that are handed out and not yet applied. Only their bytes are limited, not their number. */
   readonly #applying: Inflights = new Inflights(Number.MAX_SAFE_INTEGER, APPLYING_BYTES_MAX);
@@ -56,8 +57,10 @@ export class Log {
    * With the barrier, B and C wait for A. Then only C is written.
    */
   #barrier: EntryId | null = null;
-  // An accepted snapshot replaces the log in three steps: it is handed out, the storage is reset to it, and it is applied. Each
-  // of the next three fields matters until one of these steps.
+  // An accepted snapshot replaces the log in three steps, and each of the next three fields tracks one of them:
+  // 1. `takeUnwritten` hands the snapshot out, and clears `#snapshotToHandOut`.
+  // 2. `persistedTo` learns that the storage was reset to the snapshot, and clears `#snapshotBase`.
+  // 3. `appliedTo` learns that the snapshot was applied, so that `#applied` reaches `#snapshotIndex`.
   /** The snapshot, until it is handed out to be installed. Invariant: `#snapshotBase` is then not null. */
   #snapshotToHandOut: SnapshotMark | null = null;
   /** The last entry of the snapshot, until the storage was reset to it. Meanwhile, the storage still has the old log. */
@@ -71,7 +74,7 @@ export class Log {
    * list them, and any of them may be a membership change.
    */
   readonly #lastAtStart: Index;
-  /** The committed entry that the storage is loading, if any. */
+  /** The next committed entry to hand out, while the storage loads it from the disk; otherwise NO_INDEX. */
   #loadingIndex: Index = NO_INDEX;
   /** Called when the storage has loaded entries that `entries` could not return. */
   onLoaded: (() => void) | null = null;
@@ -253,19 +256,11 @@ export class Log {
     this.#snapshotBase = { index: mark.index, term: mark.term };
   }
 
-  /**
-   * Advances `persisted`, because a batch that ends in (index, term) is durable. Ignores a report about entries that were
-   * replaced since, except that the report for which `#barrier` waits clears the barrier.
-   */
+  /** Advances `persisted`, because a batch that ends in (index, term) is durable. Entries that were replaced do not count. */
   persistedTo(index: Index, term: Term): void {
     const barrier = this.#barrier;
     if (barrier !== null && index === barrier.index && term === barrier.term) {
-      this.#barrier = null;
-      // A snapshot has replaced the whole batch.
-      if (this.#snapshotToHandOut !== null) return;
-      // The part of that batch that is still in the log is durable: `#written` was cut back to it.
-      this.#persisted = this.#written;
-      this.#maybeClearSnapshotBase(index);
+      this.#clearBarrier(index);
       return;
     }
     // The snapshot is not handed out yet, so the report is about the log before it.
@@ -275,6 +270,19 @@ export class Log {
     this.#maybeClearSnapshotBase(index);
     if (index > this.#persisted) this.#persisted = index;
     this.#tail.evict(this.#persisted, this.#cachedBytesMax);
+  }
+
+  /**
+   * Called when the batch for which `#barrier` waits is durable. Only the entries that are still in the log count. For example,
+   * if the batch had the entries 3 to 5, and a new leader has replaced those from 5 on, then `#truncate` has cut `#written` back
+   * to 4, and the log is now durable up to 4.
+   */
+  #clearBarrier(durableIndex: Index): void {
+    this.#barrier = null;
+    // A snapshot has replaced the whole batch.
+    if (this.#snapshotToHandOut !== null) return;
+    this.#persisted = this.#written;
+    this.#maybeClearSnapshotBase(durableIndex);
   }
 
   /** A durable write that ends at or after the snapshot's last entry shows that the storage was reset to the snapshot. */
@@ -332,8 +340,8 @@ export class Log {
   /** Whether `takeCommitted` has something to hand out. */
   hasCommitted(): boolean {
     if (this.#snapshotToHandOut !== null || this.#applying.full) return false;
-    // The storage is still loading the next entry.
-    if (this.#loadingIndex > this.#handedOut) return false;
+    const isLoadingNextEntry = this.#loadingIndex > this.#handedOut;
+    if (isLoadingNextEntry) return false;
     return this.#handedOut < this.#committed && this.#handedOut < this.#persisted;
   }
 

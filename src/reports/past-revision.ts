@@ -2,6 +2,9 @@
  * Finds the past revision to which `quorate ctl undo` takes a key or a prefix back, and checks that the store can still read it.
  * The user names that revision by its number, by a time, or as the one before a deletion. A row is a KeyValue: one version of a
  * key, or a deletion.
+ *
+ * A member knows the time of a change only as a range, from `earliestUnixMs` to `unixMs`. The range is a few seconds at most if
+ * the change `isTimed`. Times that disagree by more than `SKEW_MS_MAX` show that a clock was wrong.
  */
 import { History } from "../api/gen/methods.ts";
 import { type KeyValue, keyValue } from "../api/gen/mvcc.ts";
@@ -68,21 +71,26 @@ export async function readRevision(
   return (await client.kv.range(range, { countOnly: true, signal })).revision;
 }
 
-/** Finds the recent deletions in the range. Returns null if the store has none that can be undone. */
+/**
+ * Finds the recent deletions in the range. Returns null if the store has none that can be undone. Each search goes further back,
+ * until one finds a deletion or has begun at the oldest revision. Only the error of a search tells where the store was compacted.
+ */
 export async function findDeletions(scope: Scope): Promise<Deletions | null> {
   let revisionsBack = SEARCH_REVISIONS;
-  let oldest = 1;
+  let oldestSearchable = 1;
   for (;;) {
-    const from = Math.max(oldest, scope.revision - revisionsBack);
+    const from = Math.max(oldestSearchable, scope.revision - revisionsBack);
     try {
       const found = await deletionsFrom(scope, from);
-      if (from === oldest) return found;
+      const hasSearchedAll = from === oldestSearchable;
+      if (hasSearchedAll) return found;
       if (found !== null) return { ...found, searchedFrom: from };
       revisionsBack *= SEARCH_GROWTH;
     } catch (thrown) {
       if (!(thrown instanceof CompactedError) || thrown.compactRevision <= from) throw thrown;
-      // A deletion at the compaction's own revision cannot be undone, because its keys are gone.
-      oldest = thrown.compactRevision + 1;
+      // The search began before the compaction, so try again after it. A deletion at the compaction's own revision cannot be
+      // undone, because its keys are gone.
+      oldestSearchable = thrown.compactRevision + 1;
     }
   }
 }
@@ -143,32 +151,39 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
     throw notFound("the member does not record the times of changes. Use --revision");
   const oldest = await firstUncompactedRevision(scope, 1);
   const { lastBefore, firstAfter } = await findChangesAround(scope, oldest, unixMs);
-  // The result is the revision right before the first change that is not known to have been made by `unixMs`.
-  const revision = (firstAfter?.kv.modRevision ?? scope.revision + 1) - 1;
-  if (firstAfter !== null) {
-    const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
-    // A change without an exact time was made at some point from `earliestUnixMs` on, which may be before the requested time.
-    const mayBeEarlier = !isTimed(firstAfter) && firstAfter.earliestUnixMs <= unixMs;
-    if (mayBeEarlier)
-      throw notFound(
-        `the member does not know whether revision ${revision + 1} was written before ${timeText(unixMs)}. ${advice}`,
-      );
-    const isInFuture = firstAfter.unixMs > Date.now() + SKEW_MS_MAX;
-    if (isInFuture) throw notFound(wrongClockText(firstAfter));
-  }
-  const wasCompacted = oldest > 1;
-  if (lastBefore === null && wasCompacted && !(await isHistoryCompleteSince(scope, oldest, unixMs)))
+  if (firstAfter !== null) assertMadeAfter(firstAfter, unixMs);
+  // If the store has no change from before that time, a compaction may have removed changes from after it, too.
+  const mayLackChanges = lastBefore === null && oldest > 1;
+  if (mayLackChanges && !(await isHistoryCompleteSince(scope, oldest, unixMs)))
     throw notFound(
       `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
     );
-  if (firstAfter !== null) return revision;
-  // Nothing has changed since that time. An undo to the current revision would succeed but restore nothing, so this is an error.
+  // If nothing has changed since that time, an undo would succeed but restore nothing. So that is an error.
+  if (firstAfter === null) throw noChangeError(lastBefore, unixMs);
+  return firstAfter.kv.modRevision - 1;
+}
+
+/** Throws unless the recorded time of `change` can be trusted to show that it was made after `unixMs`. */
+function assertMadeAfter(change: Change, unixMs: number): void {
+  const revision = change.kv.modRevision - 1;
+  const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
+  const mayBeEarlier = !isTimed(change) && change.earliestUnixMs <= unixMs;
+  if (mayBeEarlier)
+    throw notFound(
+      `the member does not know whether revision ${revision + 1} was written before ${timeText(unixMs)}. ${advice}`,
+    );
+  const isInFuture = change.unixMs > Date.now() + SKEW_MS_MAX;
+  if (isInFuture) throw notFound(wrongClockText(change));
+}
+
+/** The error for a range that has not changed since `unixMs`. `lastBefore` is its latest change, if the store has one. */
+function noChangeError(lastBefore: Change | null, unixMs: number): QuorateError {
   // Adding 999 ms rounds the time in the message up to a whole second.
   const latest =
     lastBefore === null
       ? "Check the key, and whether it needs --prefix"
       : `The latest is revision ${lastBefore.kv.modRevision}, at ${timeText(lastBefore.unixMs + 999)} by the member's clock`;
-  throw notFound(`found no change after ${timeText(unixMs)}. ${latest}`);
+  return notFound(`found no change after ${timeText(unixMs)}. ${latest}`);
 }
 
 /**
@@ -184,6 +199,7 @@ async function findChangesAround(
   let firstAfter: Change | null = null;
   for (let [low, high] = [oldest, scope.revision]; low <= high;) {
     const middle = Math.floor((low + high) / 2);
+    // Most revisions change other keys, so take the range's first change from `middle` to `high`, if it has one there.
     const row = await firstRow({ ...scope, revision: high }, middle);
     const change = row === null ? null : await changeOf(scope, row);
     if (change === null || !wasMadeBy(change, unixMs)) {

@@ -57,7 +57,15 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
   return begin(view, initialRestore(view.observed, initialData, view.journal.size), { size: 0 });
 }
 
-/** Decides what to do about the prior claims. Returns null if all of them are empty and none is a copy. */
+/**
+ * Decides what to do about the prior claims. The first case that applies decides:
+ *
+ * 1. They have data, and their members have a quorum: see `planMembersWithQuorum`.
+ * 2. All are empty, and they are not copies: returns null, so that a new cluster is created.
+ * 3. A task asks for a recovery or a restore, or a copy can recover without a loss: begins that operation.
+ * 4. A member has not reported yet whether its disk has data: waits for that report, if it can still matter.
+ * 5. They are empty copies, or they have data but no quorum: stalls until the user decides.
+ */
 function planPriorClaims(
   view: ClusterView,
   operation: Operation<"Bootstrap">,
@@ -66,27 +74,24 @@ function planPriorClaims(
   const { copyOf } = operation;
   const slotsWithData = prior.filter(({ boot }) => boot !== null && boot.memberId !== null);
   const hasData = slotsWithData.length > 0;
-  const names = slotsWithData.map(({ name }) => name).join(", ");
+  const namesWithData = slotsWithData.map(({ name }) => name).join(", ");
   // The member list is read linearizably, so having it shows that the members have a quorum.
   const hasQuorum = view.memberList !== null && view.memberList.length > 0;
-  if (hasData && hasQuorum) {
-    // A listed member is unknown if its peer URL belongs to no pod here. If all are unknown, the disks are copies that still
-    // have the peer URLs of the original cluster.
-    const isAnyPodListed = view.unknownMembers.length < (view.memberList?.length ?? 0);
-    return isAnyPodListed && copyOf === undefined
-      ? planJournalRebuild(view, names)
-      : wait("AwaitPriorClaims", `the members ${names} are copies, and have not been fenced yet`);
-  }
-  // A member that has not reported yet whether its disk has data.
+  if (hasData && hasQuorum) return planMembersWithQuorum(view, operation, namesWithData);
+
+  // A member with an empty disk reports the phase AwaitingTicket, and one with data reports its `memberId`.
   const unreported = prior.find(
     ({ boot }) => boot === null || (boot.memberId === null && boot.phase !== "AwaitingTicket"),
   );
-  if (!hasData && unreported === undefined && copyOf === undefined) return null;
-  // Records the incarnation of the disks, because a restore, like a recovery, must begin a later one.
+  const areAllEmpty = !hasData && unreported === undefined;
+  if (areAllEmpty && copyOf === undefined) return null;
+
+  // A recovery or a restore must begin a later incarnation than the disks have, so the journal records theirs first.
   const incarnation = incarnationReached(view);
   if (incarnation > view.journal.incarnation) return write(view, { incarnation });
   const recovery = planRecoveryTask(view) ?? (copyOf === undefined ? null : planCopyRecovery(view));
   if (recovery !== null) return recovery;
+
   // As long as no data was found, wait for every member's report. A copy recovers on its own once all members have reported, so
   // it also waits after data was found, but only until the operation's deadline.
   const isCopyStarting = copyOf !== undefined && !isLate(view, operation);
@@ -97,13 +102,28 @@ function planPriorClaims(
       `the claim ${claim} is older than the cluster, and the operator does not know yet whether it contains data: ${describePod(view, unreported)}`,
     );
   }
+
   if (!hasData && copyOf !== undefined) return reportEmptyCopy(view, copyOf);
   const whose = copyOf === undefined ? "an earlier cluster" : `the cluster in namespace ${copyOf}`;
   return stalled(
     "AwaitQuorum",
-    `found data from ${whose} on ${names}, but its members have no quorum. Wait for the pods, or continue with the newest ` +
+    `found data from ${whose} on ${namesWithData}, but its members have no quorum. Wait for the pods, or continue with the newest ` +
       `disk and lose any writes that only the other disks have: ${recoveryCommand(view)}`,
   );
+}
+
+/** Rebuilds the journal from the members on the prior claims, unless they are copies. `names` lists them, for messages. */
+function planMembersWithQuorum(
+  view: ClusterView,
+  { copyOf }: Operation<"Bootstrap">,
+  names: string,
+): Action {
+  // A listed member is unknown if its peer URL belongs to no pod here. If all are unknown, the disks are copies that still have
+  // the peer URLs of the original cluster.
+  const isAnyPodListed = view.unknownMembers.length < (view.memberList?.length ?? 0);
+  return isAnyPodListed && copyOf === undefined
+    ? planJournalRebuild(view, names)
+    : wait("AwaitPriorClaims", `the members ${names} are copies, and have not been fenced yet`);
 }
 
 function issueFirstTicket(
@@ -132,6 +152,7 @@ function planFirstMember(
 ): Action {
   const { boot } = first;
   const { ticket } = bootFileOf(view, first.name);
+  // The ticket is revoked only after the member has started the cluster. If it needs one again, its disk has been emptied.
   if (boot?.phase === "AwaitingTicket" && ticket === null) {
     return stalled(
       "SeedLost",
