@@ -3,20 +3,24 @@
  * member does not count as impaired because of them. Sending the clients or the leadership elsewhere would not help, because the
  * load would move with them.
  *
- * There are two signs of such load: a link carries many bytes (`isBusy`), or the previous leader's links were slow too
- * (`isInherited`).
+ * There are two signs of such load:
+ *
+ * - A link carries many bytes (`isBusy`).
+ * - This member leads, and has inherited its slow links from the previous leader (`isInherited`). If all links are too thin for
+ *   the load, only the leader's links are slow, whichever member leads. A new leader that finds the same delay therefore keeps
+ *   leading, instead of passing leadership around.
+ *
+ * For example, the election timeout is 1 s, and the previous leader's links were last slow at 0 s. This member's slow links count
+ * as inherited if they turn slow before 5 s. That ends after a gap of 5 s in which they are fast, and at 60 s at the latest.
  */
 import type { MemberId } from "../../src/raft/types.ts";
 
 /** A link that carries more than this counts as busy, because its messages queue behind each other. */
 const BUSY_BYTES_PER_MS = 4_000;
-/**
- * If this member's links turn slow within this many election timeouts after the previous leader's links were slow, the same load
- * probably fills them. The slowness then counts as inherited.
- */
-const INHERITED_GAP_ELECTIONS_MAX = 5;
-/** That guess may be wrong, so it expires this many election timeouts after the previous leader's links were last slow. */
-const INHERITED_TOTAL_ELECTIONS_MAX = 60;
+/** Slowness no longer counts as inherited after a gap of this many election timeouts in which no leader's links were slow. */
+const GAP_ELECTION_TIMEOUTS_MAX = 5;
+/** Inheritance is only a guess, so it expires this many election timeouts after the previous leader's links were last slow. */
+const INHERITANCE_ELECTION_TIMEOUTS_MAX = 60;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 export class LinkLoad {
@@ -26,9 +30,9 @@ export class LinkLoad {
     atMs: NEVER,
   };
   #busyAtMs = NEVER;
-  /** When the links of another leader were last slow. */
+  /** When the links of another leader were last slow. The inheritance expires a fixed time after this. */
   #otherLeaderSlowAtMs = NEVER;
-  /** Like `#otherLeaderSlowAtMs`, but also advances while this member leads with slow links that count as inherited. */
+  /** When the current gap began: the last time that another leader had slow links, or this member had inherited ones. */
   #anyLeaderSlowAtMs = NEVER;
 
   constructor(electionMs: number) {
@@ -43,7 +47,7 @@ export class LinkLoad {
     this.#lastTraffic = { bytes, atMs: nowMs };
   }
 
-  /** Called while the links of the leader are slow. */
+  /** Called repeatedly while the links of the leader are slow. `isSelf` is true if this member is that leader. */
   onSlowLeader(isSelf: boolean, nowMs: number): void {
     if (!isSelf) this.#otherLeaderSlowAtMs = nowMs;
     if (!isSelf || this.isInherited(nowMs)) this.#anyLeaderSlowAtMs = nowMs;
@@ -57,18 +61,13 @@ export class LinkLoad {
     return nowMs - this.#busyAtMs < this.#electionMs;
   }
 
-  /**
-   * Returns whether this member has inherited its slow links from the previous leader. If all links are too thin for the load,
-   * only the leader's links are slow, whichever member leads. A new leader that finds the same delay therefore keeps leading,
-   * instead of passing leadership around.
-   *
-   * For example, the election timeout is 1 s, and the previous leader's links were last slow at 0 s. This member's slow links are
-   * inherited if they turn slow before 5 s. That ends when they have been fast for 5 s, and at 60 s at the latest.
-   */
+  /** Returns whether slow links of this member, as the leader, count as inherited from the previous leader. */
   isInherited(nowMs: number): boolean {
+    const gapMs = nowMs - this.#anyLeaderSlowAtMs;
+    const inheritanceMs = nowMs - this.#otherLeaderSlowAtMs;
     return (
-      nowMs - this.#anyLeaderSlowAtMs < INHERITED_GAP_ELECTIONS_MAX * this.#electionMs &&
-      nowMs - this.#otherLeaderSlowAtMs < INHERITED_TOTAL_ELECTIONS_MAX * this.#electionMs
+      gapMs < GAP_ELECTION_TIMEOUTS_MAX * this.#electionMs &&
+      inheritanceMs < INHERITANCE_ELECTION_TIMEOUTS_MAX * this.#electionMs
     );
   }
 }

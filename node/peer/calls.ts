@@ -1,4 +1,9 @@
-/** Unary calls to other members. There is one gRPC client for each peer, which the first call to that peer creates. */
+/**
+ * Unary calls to other members. There is one gRPC client for each peer, which the first call to that peer creates.
+ *
+ * Raft messages go over a separate stream to each peer, called the link (`link.ts`). The link tries the peer's URLs until one
+ * works, and its `Route` has that URL. Calls use the same URL, or the peer's first URL until the link has connected.
+ */
 import type { Client } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
@@ -86,7 +91,8 @@ export class PeerCalls {
     const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = turnEnded.then(() => {
       if (this.#renewals?.ids === ids) this.#renewals = null;
-      // `tellsHolders`: this member reports separately which clients hold these leases. Older releases do not.
+      // A holder is the client that renews a lease. `tellsHolders` promises that this member reports the holders separately
+      // (`lease-holders.ts`). Older releases leave it false, and the leader then records their renewals without a client.
       return this.ask(leader, Peer.leaseRenew, { ids, tellsHolders: true });
     });
     return { leader, ids, answer };
@@ -121,9 +127,8 @@ export class PeerCalls {
   }
 
   /**
-   * Returns the client for `peer`, for calls that have no method here. The link, which is the stream for Raft messages, knows the
-   * URL at which the peer answers. The client uses that URL, and is replaced when the link reconnects. Otherwise grpc-js would
-   * keep trying a dead address for two minutes, as long as the kernel does.
+   * Returns the client for `peer`, for calls that have no method here. The client is replaced whenever the link has reconnected.
+   * Otherwise grpc-js would keep trying a dead address for two minutes, as long as the kernel does.
    */
   clientOf(peer: MemberId): Client {
     const route = this.#routeTo(peer);
@@ -143,13 +148,17 @@ export class PeerCalls {
 
   #urlOf(peer: MemberId): string {
     const member = this.#memberOf(peer);
+    // The peer is usually the leader, which this member's list may lack. After `noLeader`, `runOnLeader` retries even a write.
     if (member === null) throw toError(API_ERRORS.noLeader);
     return this.#routeTo(peer)?.url ?? member.peerUrls[0] ?? "";
   }
 
   /**
-   * Closes each client whose URL is not the first peer URL of a current member. Otherwise a connection without TLS, for example,
-   * would stay open after its peer has moved to https. Calls in progress still complete.
+   * Called when the member list may have changed. Closes each client whose URL is not the first peer URL of a current member.
+   * Otherwise a connection without TLS, for example, would stay open after its peer has moved to https.
+   *
+   * This also closes a working client if the link uses another of the peer's URLs. That only costs a new connection: calls in
+   * progress still complete, and the next call creates a client again.
    */
   update(members: readonly Member[]): void {
     for (const [peer, { client, url }] of this.#clients) {

@@ -1,7 +1,10 @@
 /**
- * Reconciles one QuorateBackupSchedule: creates the backup that is due, deletes expired ones, and checks that the snapshots of
- * the others still exist. While the cluster hibernates (has zero replicas), no backup is created. A backup that was missed in
- * that time is created when the cluster wakes.
+ * Reconciles one QuorateBackupSchedule. A reconcile decides whether a backup is due, and reports that in the status and the
+ * metrics. It then creates the backup, deletes expired ones, and checks that the snapshots of the others still exist.
+ *
+ * While the cluster hibernates (has zero replicas), no backup is created. When it wakes, the schedule catches up: the last backup
+ * that it missed is created, even if its starting deadline has passed. Otherwise a cluster that hibernates every night would
+ * never get its nightly backup. The only sign that the cluster has just woken is that the stored status still says "Hibernating".
  */
 import { timeText } from "../../src/base/time-text.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
@@ -70,12 +73,18 @@ export async function reconcileSchedule(
     return NOTHING_MORE;
   }
   const pause = await pauseOf(kube, ref, spec);
-  const decision = decide(schedule, { ...spec, suspend: pause !== null }, cron, backups, now);
+  const decision = decideOnBackup(
+    schedule,
+    { ...spec, suspend: pause !== null },
+    cron,
+    backups,
+    now,
+  );
   const status = statusOf(schedule, pause, backups, decision, now);
   context.gauges.schedule(ref, gaugesOf(spec, cron, decision, status));
   const { action } = decision;
-  // After the cluster wakes, `decide` lifts the starting deadline for the missed backup, but only while the stored status says
-  // "Hibernating". So that status is not overwritten until the backup exists.
+  // The stored status must keep saying "Hibernating" until the missed backup exists. If the creation failed after the status was
+  // overwritten, the next reconcile would apply the starting deadline, and skip that backup.
   const isCatchingUp = action.kind === "create" && wasHibernating(schedule);
   if (!isCatchingUp) await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
   // With concurrencyPolicy Replace, each reconcile deletes one unfinished backup. The new backup is created when none is left.
@@ -84,6 +93,25 @@ export async function reconcileSchedule(
     await remove(context, schedule, backups, replaced, "Replaced");
     return { afterMs: 0 };
   }
+  const progress = await maintainBackups(context, schedule, spec, backups, action);
+  return { afterMs: requeueDelayMs(action, pause, progress, now) };
+}
+
+interface MaintenanceProgress {
+  readonly hasDeletedExpired: boolean;
+  /** Whether the check that the snapshots still exist has more steps. */
+  readonly isCheckInProgress: boolean;
+}
+
+/** Creates the backup if one is due, deletes the expired backups, and continues to check the snapshots of the others. */
+async function maintainBackups(
+  context: BackupContext,
+  schedule: QuorateBackupSchedule,
+  spec: DefaultedBackupScheduleSpec,
+  backups: readonly QuorateBackup[],
+  action: ScheduleDecision["action"],
+): Promise<MaintenanceProgress> {
+  const { kube } = context;
   let expired: readonly string[] = [];
   let isCheckInProgress = false;
   // `doAll` runs the steps in order, even if one fails. Expired backups must be deleted even if the creation fails, because a
@@ -96,16 +124,25 @@ export async function reconcileSchedule(
     },
     async () => {
       const kept = backups.filter(({ metadata }) => !expired.includes(metadata.name));
-      // Takes the next step of the periodic check that the snapshots of these backups still exist.
       isCheckInProgress = await checkKeptSnapshots(context, schedule, kept);
     },
   ]);
-  if (action.kind === "create" || expired.length > 0) return { afterMs: 0 };
-  if (pause?.reason === "Hibernating") return { afterMs: HIBERNATING_REQUEUE_MS };
+  return { hasDeletedExpired: expired.length > 0, isCheckInProgress };
+}
+
+/** Returns the time until the next reconcile. After a change of the backups it is 0, so that the status shows the change. */
+function requeueDelayMs(
+  action: ScheduleDecision["action"],
+  pause: Pause | null,
+  { hasDeletedExpired, isCheckInProgress }: MaintenanceProgress,
+  now: number,
+): number {
+  if (action.kind === "create" || hasDeletedExpired) return 0;
+  if (pause?.reason === "Hibernating") return HIBERNATING_REQUEUE_MS;
   // `until` is the next scheduled time, or the time at which a blocked backup is skipped.
   const until = action.until ?? Number.POSITIVE_INFINITY;
   const pollMs = isCheckInProgress ? RECHECK_INTERVAL_MS : REQUEUE_MS_MAX;
-  return { afterMs: Math.min(pollMs, Math.max(0, until - now)) };
+  return Math.min(pollMs, Math.max(0, until - now));
 }
 
 /** Why a schedule makes no backups for now. */
@@ -128,11 +165,12 @@ async function pauseOf(
   return { reason: "Hibernating", message };
 }
 
+/** Whether the cluster was hibernating when the schedule's status was last written. */
 function wasHibernating({ status }: QuorateBackupSchedule): boolean {
   return findCondition(status?.conditions, "Ready")?.reason === "Hibernating";
 }
 
-function decide(
+function decideOnBackup(
   schedule: QuorateBackupSchedule,
   spec: DefaultedBackupScheduleSpec,
   cron: Schedule,
@@ -146,8 +184,7 @@ function decide(
     suspend: spec.suspend,
     immediate: spec.immediate,
     concurrencyPolicy: spec.concurrencyPolicy,
-    // A backup that was missed during hibernation has no starting deadline. Otherwise a cluster that hibernates every night would
-    // never get its nightly backup.
+    // A backup that was missed during hibernation has no starting deadline.
     startingDeadlineMs: wasHibernating(schedule) ? Infinity : spec.startingDeadlineSeconds * 1000,
     lastAt: lastScheduledAt(schedule, backups, now),
     active: backups.filter(isActive).map(({ metadata }) => metadata.name),
@@ -172,12 +209,13 @@ function plausibleScheduledAt(backup: QuorateBackup): number {
 }
 
 /**
- * Returns the latest scheduled time that has had a backup, or null if there is none. It allows for a wrong clock in the operator:
+ * Returns the latest scheduled time that has had a backup, or null if there is none. No backup is due until after that time, so
+ * one time from a wrong clock, such as the year 2040, would stop all backups. A time therefore counts only if one of two clocks
+ * confirms it:
  *
- * - If the clock was ahead earlier, a recorded time may be far in the future. Such a time is ignored, because it would prevent
- *   all backups until it is reached.
- * - If the clock is behind now, correct times seem to be in the future, and are ignored too. So each backup also counts with
- *   `plausibleScheduledAt`, which relies on the API server's clock instead of `now`.
+ * - The operator's clock confirms a time in the status or on a backup unless that time is far ahead of `now`.
+ * - The API server's clock confirms a backup's time through its creation time (see `plausibleScheduledAt`). This matters if the
+ *   operator's clock is behind now, and so rejects correct times.
  */
 function lastScheduledAt(
   { status }: QuorateBackupSchedule,
@@ -185,8 +223,9 @@ function lastScheduledAt(
   now: number,
 ): number | null {
   const recorded = [Date.parse(status?.lastScheduleTime ?? ""), ...backups.map(scheduledAt)];
-  const notAhead = recorded.filter((at) => at <= now + SKEW_MS_MAX);
-  const times = [...notAhead, ...backups.map(plausibleScheduledAt)];
+  const confirmedByOperator = recorded.filter((at) => at <= now + SKEW_MS_MAX);
+  const confirmedByApiServer = backups.map(plausibleScheduledAt);
+  const times = [...confirmedByOperator, ...confirmedByApiServer];
   return times.length === 0 ? null : Math.max(...times);
 }
 

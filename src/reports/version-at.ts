@@ -83,40 +83,47 @@ export async function readVersion(
 function findByRevision(stored: StoredChanges, revision: number): Answer {
   if (revision > stored.revision)
     throw notFound(`revision ${revision} is in the future: the store is at ${stored.revision}`);
+  // A change that the store still has is the right one even if `revision` was compacted. A compaction removes a key's oldest
+  // changes, so no later change can be missing.
+  const [lastChange] = stored.changes;
+  if (lastChange !== undefined) return lastChange;
   const isCompacted = revision < stored.completeFrom;
-  return stored.changes[0] ?? (isCompacted ? `it was compacted. ${ARCHIVE_HINT}` : null);
+  return isCompacted ? `it was compacted. ${ARCHIVE_HINT}` : null;
 }
 
 /**
- * Finds the key's last change up to `unixMs`, by going through its changes from the newest to the oldest. Members record the time
- * of a write slightly late. The result is therefore never a later write, but may miss a write of the last second or two.
+ * Finds the key's last change up to the wanted time, by going through its changes from the newest to the oldest. Members record
+ * the time of a write slightly late. The result is therefore never a later write, but may miss a write of the last second or two.
  */
 async function findByTime(
   client: Client,
   query: ChangeQuery,
   firstPage: StoredChanges,
-  unixMs: number,
+  wantedUnixMs: number,
 ): Promise<Answer> {
-  // The oldest change so far that was made after `unixMs`.
+  // The oldest change so far that was made after the wanted time.
   let oldestLaterChange: Change | undefined;
   let page = firstPage;
   for (;;) {
     for (const [at, change] of page.changes.entries()) {
-      const wasMadeByThen = change.unixMs > 0 && change.unixMs <= unixMs;
+      const wasMadeByThen = change.unixMs > 0 && change.unixMs <= wantedUnixMs;
       if (wasMadeByThen) {
         // If an older change has a clearly later time, the clock was wrong for one of the two.
         const isMisdated = page.changes
           .slice(at)
           .some((older) => older.unixMs > change.unixMs + SKEW_MS_MAX);
-        return isMisdated ? wrongClockText(change) : (futureDateError(oldestLaterChange) ?? change);
+        if (isMisdated) return wrongClockText(change);
+        return unlessDatedInFuture(change, oldestLaterChange);
       }
-      // The time of this change is known only as a wide interval, and `unixMs` lies within it.
-      if (!isTimed(change) && change.earliestUnixMs <= unixMs)
+      // If the time of a change is known to within a few seconds, the change now counts as later. If the time is vaguer or
+      // unknown, the change counts as later only if even its earliest possible time is.
+      const isTimeVague = !isTimed(change);
+      if (isTimeVague && change.earliestUnixMs <= wantedUnixMs)
         return `the member does not know whether revision ${change.kv.modRevision} was written before that. Use --revision, or an archive`;
       oldestLaterChange = change;
     }
-    // The whole history was seen, and all changes are later. So the key did not exist (null), unless a clock was wrong.
-    if (page.completeFrom <= FIRST_WRITE) return futureDateError(oldestLaterChange);
+    // The whole history was seen, and all changes are later. So the key did not exist, which is the answer null.
+    if (page.completeFrom <= FIRST_WRITE) return unlessDatedInFuture(null, oldestLaterChange);
     // A page that is not full has the oldest changes that the store still has.
     if (page.changes.length < query.count)
       return `the key did not exist, or that version was compacted. ${ARCHIVE_HINT}`;
@@ -124,10 +131,14 @@ async function findByTime(
   }
 }
 
-/** Returns an explanation if the change is dated in the future, since it may then have been made at any time; otherwise null. */
-function futureDateError(change: Change | undefined): string | null {
-  const isAhead = change !== undefined && change.unixMs > Date.now() + SKEW_MS_MAX;
-  return isAhead ? wrongClockText(change) : null;
+/**
+ * Returns `answer`, which assumes that `laterChange` was made after the wanted time. If that change is dated in the future, a
+ * clock was wrong, and the change may have been made at any time. The result is then a text that says so.
+ */
+function unlessDatedInFuture(answer: Change | null, laterChange: Change | undefined): Answer {
+  if (laterChange === undefined) return answer;
+  const isInFuture = laterChange.unixMs > Date.now() + SKEW_MS_MAX;
+  return isInFuture ? wrongClockText(laterChange) : answer;
 }
 
 export function wrongClockText({ kv }: Change): string {

@@ -1,10 +1,13 @@
 /**
- * The replicated state machine applies log entries. The result depends only on the state and the entry, never on a clock or on
- * waiting clients, so that all members come to the same state. An error that only this member sees, such as one of its disk, ends
- * the process.
+ * The replicated state machine applies log entries. The replicated state depends only on the entries, so all members reach the
+ * same state. The clock only sets the deadlines of leases and tokens, which each member keeps for itself. Waiting clients only
+ * affect the replies. An error that only this member sees, such as one of its disk, ends the process.
+ *
+ * `store` has the keys and their history. Like the leases, users, and members, it writes to `buffer`. `buffer.seal` ends an
+ * entry, and only then may the entry's changes go on to `backend`, which keeps them on disk.
  *
  * A command returns its `Reply` at once, or `Work` if it may be large or need the disk. `Work` is a generator whose steps, called
- * slices, let the event loop run in between. `buffer.seal` ends an entry, and only then may its changes go to the store.
+ * slices, let the event loop run in between. An entry may ask for records from the disk only before its first change.
  *
  * This cluster may follow another one, called the source. The `followed…` commands in its log then wrap what the source has done.
  */
@@ -59,6 +62,7 @@ export class StateMachine {
   readonly versions: Versions;
   readonly auth: Auth;
   readonly authorizer: Authorizer;
+  /** How far this cluster has followed its source. Also the `Rules` for the source's entries, as `versions` is for all others. */
   readonly following: Following;
   readonly #options: StateMachineOptions;
   /** Checks the entries of the source by the rules of the source's cluster version, which may differ from this cluster's. */
@@ -71,10 +75,8 @@ export class StateMachine {
   #hasWaitingCall = false;
   /** Whether a waiting call will read the reply's rows: a range's keys, or previous values. False for an entry of the source. */
   #wantsRows = false;
-  /** The term of the current entry. */
-  #term = 0;
-  /** The kind of the current entry. */
-  #kind: CommandKind["kind"] = "put";
+  #entryTerm = 0;
+  #entryKind: CommandKind["kind"] = "put";
   /** The command that was started last. For an entry of the source, it is the wrapped command from the source's log. */
   #command: Command | null = null;
 
@@ -189,10 +191,9 @@ export class StateMachine {
       this.#requestId.prefix === this.#options.requestPrefix &&
       (this.#events?.isWaiting(this.#requestId.sequence) ?? false);
     this.#wantsRows = this.#hasWaitingCall;
-    this.#term = entry.term;
-    const outcome = this.#start(decodeCommand(entry.data));
+    this.#entryTerm = entry.term;
+    const outcome = this.#start(decodeCommand(entry.data)); // only `Work` has `next`
     if ("next" in outcome) {
-      // Only a generator has `next`, so the outcome is `Work`.
       this.#running = new RunningEntry(entry, outcome, this.store);
       return this.#step();
     }
@@ -225,13 +226,12 @@ export class StateMachine {
   }
 
   /**
-   * Writes everything that was applied to the store, and closes it. No more events are reported. An entry that has made only some
-   * of its changes is finished first, because the store takes only whole entries. One that has made none is dropped.
+   * Writes everything that was applied to the backend, and reports no more events. An entry that still waits for records has
+   * changed nothing, and is dropped. Any other running entry is finished first, because the backend takes only whole entries.
    */
   async close(): Promise<void> {
     this.#events = null;
-    const hasChangedNothing = this.#running?.needsRecords === true;
-    if (hasChangedNothing) this.#running = null;
+    if (this.#running?.needsRecords === true) this.#running = null;
     while (this.#running !== null && !this.resume()) await this.#options.scheduler.turn();
     await this.store.close();
     await this.buffer.close();
@@ -239,14 +239,14 @@ export class StateMachine {
 
   #finish(entry: LogEntry, reply: Reply): void {
     this.buffer.seal(entry.index, entry.term);
-    this.#events?.onApplied(this.#kind, reply.kind !== "error");
+    this.#events?.onApplied(this.#entryKind, reply.kind !== "error");
     if (this.#hasWaitingCall) this.#events?.onReply(this.#requestId.sequence, reply);
   }
 
   #start(command: Command): Reply | Work<Reply> {
     const { kind } = command;
     if (kind === null) throw unknownCommand();
-    this.#kind = kind.kind;
+    this.#entryKind = kind.kind;
     this.#command = command;
     const error = this.#reasonToReject(command, kind);
     return error === null ? this.#run(command, kind, this.versions) : this.#error(error);
@@ -280,7 +280,7 @@ export class StateMachine {
     return this.auth.enabled && !command.own ? authorizer.checkEntry(command, kind) : null;
   }
 
-  /** Applies commands that do not write keys directly. */
+  /** Applies every command that does not come from etcd's KV service. */
   #runOther(command: Command, kind: CommandKind): Reply | Work<Reply> {
     switch (kind.kind) {
       case "leaseGrant":
@@ -365,7 +365,7 @@ export class StateMachine {
   #changePoint(bump: number): ChangePoint {
     return {
       index: this.appliedIndex + 1,
-      term: this.#term,
+      term: this.#entryTerm,
       revision: this.store.revision + bump,
       clusterVersion: this.versions.cluster ?? "",
     };

@@ -59,7 +59,7 @@ export interface LastGoodTemplate extends TemplateSource {
   readonly revision: string;
   /**
    * The members that may have run a newer minor version since this template was in use. The version in this template may be
-   * unable to read their disks.
+   * unable to read their disks, so a rollback leaves their pods alone.
    */
   readonly upgradedDisks: readonly string[];
 }
@@ -94,7 +94,10 @@ interface OperationHead {
 export type MemberReplacement =
   /** The member is in the member list, and its disk is empty. */
   | "DiskEmpty"
-  /** The disk belongs to a member that was removed, or an abandoned restore may have changed the disk. */
+  /**
+   * The disk has the data of a member that was removed. Also used if a restore was abandoned while it exchanged the data on this
+   * disk, so that the disk may have the restored data instead of the member's own (see `isDiskInDoubt`).
+   */
   | "DiskOfAnother"
   /** The member's claim is being deleted. */
   | "ClaimDeleted"
@@ -251,7 +254,7 @@ interface OperationStates {
     readonly isFirstSpare?: boolean;
     /** Whether Jobs read the claim with the backups through a relay, which is a Job that serves the claim to other nodes. */
     readonly isRelayed?: boolean;
-    /** Whether a Job could not start with the operator's image. */
+    /** Whether a Job could not start with the operator's image. The restore's later Jobs then run the members' image. */
     readonly lacksOperatorImage?: boolean;
     /** Result of the Job; null before it has succeeded. */
     readonly restored: {
@@ -303,9 +306,12 @@ export interface Surge {
   /** Whether the surge member is due to leave, or has left. */
   readonly isOver: boolean;
   /**
-   * The ID of a member that must be replaced a second time, or null if there is none. For example, with three zones, the surge
-   * member may hold a zone while the new pod of a replaced member lands in the zone of another member. The second replacement
-   * moves that pod to the zone that the surge member frees. The same applies to nodes.
+   * The ID of a member that must be replaced a second time, because the surge member had taken its zone or node. Null if there is
+   * none. For example:
+   *
+   * 1. The members 0, 1, and 2 are in the zones A, B, and C. The surge member joins in A.
+   * 2. Member 0 is replaced. Since A is taken, its new pod and volume land in B.
+   * 3. The surge member leaves. B now has two members and A has none, so member 0 is replaced again to move it to A.
    */
   readonly displaced: string | null;
   /** Set if the member has joined for a move to other volumes: the StorageClass that the members are leaving. */
@@ -365,9 +371,11 @@ export interface Journal {
    */
   readonly upgradedFrom?: { readonly image: string; readonly commit: string };
   /**
-   * For each member, the versions that the template has left behind, but that may still be the last to have written the member's
-   * disk. After an upgrade from 0.2.0 to 0.3.0, for example, each member has 0.2.0 here until it runs 0.3. The pinned minor
-   * version is not listed. Absent if there are no such versions.
+   * For each member, the former versions of the template that may still be the last to have written the member's disk. "Left"
+   * means left behind, so the pinned minor version is not listed. Absent if there are no such versions.
+   *
+   * This keeps a new spec from skipping a minor version. After an upgrade from 0.2.0 to 0.3.0, for example, each member has 0.2.0
+   * here until it runs 0.3, and 0.4.0 is not accepted until then. Rollbacks rely on `lastGood.upgradedDisks` instead.
    */
   readonly versionsLeft?: Readonly<Record<string, readonly string[]>>;
   /** The last handled value of the annotation `quorate.io/rotate-authority`; null if there was none. */
@@ -450,7 +458,10 @@ export function withBootFile(
   return Object.fromEntries(file === null ? others : [...others, [member, file]]);
 }
 
-/** Whether a restore in place has not stopped the members yet. The snapshot must be verified before they stop. */
+/**
+ * Whether a restore in place has not stopped the members yet. The snapshot must be verified before they stop. The restore stops
+ * them by setting the journal's `size` to 0. When it raises `size` again to start them, `restored` is already set.
+ */
 export function isBeforeStop(
   { size }: Pick<Journal, "size">,
   { inPlace, restored }: Operation<"Restore">,

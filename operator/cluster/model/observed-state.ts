@@ -1,7 +1,13 @@
 /**
  * Declares everything that one reconcile of a QuorateCluster has read from Kubernetes and from the members. `observe/observe.ts`
- * builds this state, and the operator plans its next action from it. A value that could not be read is kept distinct from an
- * empty one.
+ * builds this state, and the operator plans its next action from it.
+ *
+ * A value can be missing in these ways:
+ *
+ * - A `Read` is unknown if the value could not be found out, usually because members did not answer.
+ * - A field is null or absent if the thing does not exist or does not apply now, unless its comment says otherwise.
+ * - A collection is empty if it has no items. A failed read from Kubernetes normally fails the whole reconcile, but a few
+ *   optional reads, such as that of nodes, leave their collections empty instead.
  */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { durationMs } from "../../../src/process/duration.ts";
@@ -57,7 +63,9 @@ export interface UnusableJournal {
   readonly resourceVersion: string;
 }
 
+/** The boot ConfigMap. It has one boot file for each member, which says whether and with which data that member may start. */
 export interface StoredBootFiles {
+  /** By pod name. */
   readonly files: Readonly<Record<string, BootFile>>;
   /** The revision of the journal from which the files were rendered. */
   readonly journalRevision: number;
@@ -78,62 +86,73 @@ export interface ObservedState {
   /** A new random text, for nonces. */
   readonly entropy: string;
   readonly cluster: QuorateCluster;
+  /** The operator's current defaults. A new cluster copies them into its journal, so that later changes do not affect it. */
+  readonly defaults: OperatorDefaults;
+
+  // What the operator has stored.
+
   readonly journal: StoredJournal | null;
   /** Why `journal` is null although its ConfigMap exists. */
   readonly unusableJournal?: UnusableJournal;
   readonly bootFiles: StoredBootFiles | null;
   /** The ConfigMaps of the journal and of the boot files, if they exist. */
   readonly configMaps: readonly KubeObject[];
+
+  // The cluster's objects in Kubernetes.
+
   readonly statefulSet: StatefulSet | null;
   /** The pods by name. Includes only pods that are named like the members of this cluster. */
   readonly pods: ReadonlyMap<string, Pod>;
   /** The members' PersistentVolumeClaims, by name. */
   readonly claims: ReadonlyMap<string, Claim>;
+  /** By name: Secrets of the cluster, and those that its spec refers to. */
+  readonly secrets: ReadonlyMap<string, Secret>;
+  /** The StatefulSet, and the Services, policies, and similar objects that have the cluster's label, by `kind/name`. */
+  readonly owned: ReadonlyMap<string, KubeObject>;
+  /** The optional kinds of resources that are installed in this Kubernetes cluster, such as `PodMonitor`. */
+  readonly served: ReadonlySet<string>;
+  /** The access mode of the volumes with which the cluster is to be created. Absent once the cluster has a journal. */
+  readonly accessMode?: DefaultedClusterSpec["storage"]["accessMode"] | undefined;
+
+  // What Kubernetes cannot or will not do.
+
+  /** Why Kubernetes does not create a pod, by pod name. */
+  readonly rejectedPods: ReadonlyMap<string, string>;
+  /** Pods whose CPU and memory Kubernetes refuses to change. */
+  readonly refusedResizes: ReadonlySet<string>;
+  /** The error message for each change of a claim that Kubernetes rejects. `changeKey` in `volumes.ts` builds the map's keys. */
+  readonly refusedClaimChanges: ReadonlyMap<string, string>;
+  /** Claims with a volume on a node that does not exist any more. */
+  readonly strandedClaims: ReadonlySet<string>;
+  /** Why cert-manager has not issued a Certificate yet, by the Certificate's name. */
+  readonly issuance: ReadonlyMap<string, string>;
+
+  // The nodes of the members' pods. All three collections are empty if the operator may not read nodes.
+
+  /** The zone of each node, by node name. */
+  readonly zones: ReadonlyMap<string, string>;
+  /** The nodes that report to Kubernetes. */
+  readonly readyNodes: ReadonlySet<string>;
+  /** The nodes that accept no new pods. */
+  readonly cordonedNodes: ReadonlySet<string>;
+
+  // What the members report.
+
   /** By pod name. */
   readonly members: ReadonlyMap<string, ObservedMember>;
   /** How long each unhealthy voter has been unhealthy, by member ID. A voter has no entry if it was not seen unhealthy before. */
   readonly unhealthyMs?: ReadonlyMap<string, number>;
   readonly memberList: Read<readonly MemberEntry[]>;
   readonly alarms: Read<readonly RaisedAlarm[]>;
-  /** The access mode of the volumes with which the cluster is to be created. Absent once the cluster has a journal. */
-  readonly accessMode?: DefaultedClusterSpec["storage"]["accessMode"] | undefined;
-  /** Claims with a volume on a node that does not exist any more. */
-  readonly strandedClaims: ReadonlySet<string>;
-  /** The error message for each change of a claim that Kubernetes rejects. `changeKey` in `volumes.ts` builds the map's keys. */
-  readonly refusedClaimChanges: ReadonlyMap<string, string>;
-  /** Pods whose CPU and memory Kubernetes refuses to change. */
-  readonly refusedResizes: ReadonlySet<string>;
   /** Hashes of the members' histories, by pod name. Empty unless a repair of corruption is comparing them. */
   readonly hashes: ReadonlyMap<string, Read<HistoryHash>>;
-  /** Progress of a restore; null if there is none, or while its snapshot is being checked. */
-  readonly restore: RestoreProgress | null;
-  /**
-   * Names of the Jobs that have finished transferring a snapshot, but keep a volume until the operator deletes them. Either
-   * another container keeps the Job's pod running, or the stopped pod blocks the deletion of a claim.
-   */
-  readonly heldJobs: readonly string[];
-  /** Why Kubernetes does not create a pod, by pod name. */
-  readonly rejectedPods: ReadonlyMap<string, string>;
-  /** The progress of the check of a restore's snapshot. Null if there is no check. */
-  readonly check: CheckProgress | null;
-  /** The progress of the Job that serves a claim with backups to other nodes. Absent unless a restore reads through that Job. */
-  readonly relay?: RelayProgress;
-  /** Names of the cluster's Jobs, without those that are being deleted. */
-  readonly jobs: readonly string[];
-  /** The members' nodes that accept no new pods. Empty if nodes cannot be read. */
-  readonly cordonedNodes: ReadonlySet<string>;
-  /** The zone of each node, by node name. Empty if nodes cannot be read. */
-  readonly zones: ReadonlyMap<string, string>;
-  /** Names of the nodes that report to Kubernetes. Empty if nodes cannot be read. */
-  readonly readyNodes: ReadonlySet<string>;
-  /** By name: Secrets of the cluster, and those that its spec refers to. */
-  readonly secrets: ReadonlyMap<string, Secret>;
-  /** The StatefulSet, and the Services, policies, and similar objects that have the cluster's label, by `kind/name`. */
-  readonly owned: ReadonlyMap<string, KubeObject>;
-  /** What cert-manager says about each Certificate that is not issued, by name. */
-  readonly issuance: ReadonlyMap<string, string>;
-  /** The optional kinds of resources that the API server serves, such as `PodMonitor`. */
-  readonly served: ReadonlySet<string>;
+  /** Null unless space is low and a member has reported its largest prefix. */
+  readonly largestPrefix: LargestPrefix | null;
+  /** The users that the operator made, and that have no QuorateUser. Null or absent if the members' users could not be read. */
+  readonly orphanedUsers?: OrphanedUsers | null;
+
+  // Tasks and backups.
+
   /** Tasks of this cluster, oldest first. */
   readonly tasks: readonly QuorateTask[];
   readonly backups: readonly QuorateBackup[];
@@ -142,16 +161,29 @@ export interface ObservedState {
   readonly backupHealth: ClusterCondition<"BackupHealthy">;
   /** Null if the spec asks for no archive. */
   readonly archive: ArchiveState | null;
-  /** The cluster that the spec asks to follow; null if none. */
+
+  // The Jobs of a restore.
+
+  /** Names of the cluster's Jobs, without those that are being deleted. */
+  readonly jobs: readonly string[];
+  /**
+   * Names of the Jobs that have finished transferring a snapshot, but keep a volume until the operator deletes them. Either
+   * another container keeps the Job's pod running, or the stopped pod blocks the deletion of a claim.
+   */
+  readonly heldJobs: readonly string[];
+  /** The progress of the Job that verifies a restore's snapshot before the members stop. Null at any other time. */
+  readonly check: CheckProgress | null;
+  /** The progress of the Job that restores the snapshot. Null if there is no restore, or while `check` applies. */
+  readonly restore: RestoreProgress | null;
+  /** The progress of the relay Job, through which Jobs on other nodes read a claim with backups. Absent if none is used. */
+  readonly relay?: RelayProgress;
+
+  // Following another cluster, as a standby or a read replica does.
+
+  /** How to reach the cluster that `spec.follow` names. Null if the spec names none. */
   readonly followed: Read<FollowedCluster> | null;
-  /** What the members report about following another cluster. Null if there is no cluster to follow. */
+  /** How this cluster's members say that following goes. Null if neither the spec nor the journal names a cluster to follow. */
   readonly following: Read<FollowReport> | null;
-  /** The users that the operator made, and that have no QuorateUser. Null or absent if the members' users could not be read. */
-  readonly orphanedUsers?: OrphanedUsers | null;
-  /** Null unless space is low and a member has reported its largest prefix. */
-  readonly largestPrefix: LargestPrefix | null;
-  /** The operator's current defaults. A new cluster copies them into its journal, so that later changes do not affect it. */
-  readonly defaults: OperatorDefaults;
 }
 
 export interface OperatorDefaults {
@@ -160,8 +192,12 @@ export interface OperatorDefaults {
   readonly repository: string;
   /** The operator's own image, with its tag. */
   readonly image: string;
-  /** Whether pods may pull images from the default repository. If absent, they may not, because the project does not own it. */
+  /**
+   * Whether pods without a pull policy may pull from the built-in `DEFAULT_REPOSITORY`. Absent means false, because the project
+   * does not own that name, and anyone could publish an image under it. Other repositories are not affected.
+   */
   readonly pullsDefaultImage?: boolean;
+  /** The newest version of the pod's layout, such as its paths and scheduling rules (`objects/layout.ts`). */
   readonly layoutRevision: string;
   readonly clusterDomain: string;
   /** The namespace in which the operator runs. */

@@ -63,15 +63,19 @@ export function planReplacementStart(view: ClusterView): Action | null {
   const unhealthyFirst = view.slots.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
   for (const slot of unhealthyFirst) {
     const reason = needsReplacement(view, slot);
-    // `awaitReplacement` returns a wait if the member may not be removed yet.
-    if (reason === null || awaitReplacement(view, slot) !== null) continue;
+    if (reason === null) continue;
+    // A member that may still serve has a copy of the data, and stays until enough other members have joined.
+    const isCopyNeeded = awaitReplacement(view, slot) !== null;
+    if (isCopyNeeded) continue;
     if (view.spec.repair.onDataLoss === "Manual")
       return stalled(
         "DataLost",
         `${slot.name} must be replaced (${reason}), and spec.repair.onDataLoss is Manual: ${REMEDIES.createReplaceTask()}`,
       );
-    if (slot.member?.isLearner !== true && !canRemove(view, slot)) {
-      // The quorum needs this member now, but another member may be replaceable.
+    // Whether or not a voter has data, the healthy voters that remain without it must be a quorum.
+    const wouldLoseQuorum = slot.member?.isLearner !== true && !canRemove(view, slot);
+    if (wouldLoseQuorum) {
+      // Another member may be replaceable.
       if (view.voters.length > 1) continue;
       return stalled(
         "DataLost",
@@ -113,8 +117,8 @@ export function beginReplacement(
 }
 
 /**
- * Returns the first member that has lost its data. An operation that waits for that member to become healthy must end, since only
- * a replacement helps.
+ * Returns the first member that must be replaced, for any reason of `needsReplacement`. That includes a member that still runs,
+ * but whose claim is being deleted. An operation that waits for healthy members must then end, so that the replacement can begin.
  */
 export function lostMember(view: ClusterView): MemberSlot | null {
   return view.slots.find((slot) => needsReplacement(view, slot) !== null) ?? null;
@@ -140,8 +144,11 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   // The pod is pending, and the node of its local volume no longer exists.
   if (isStranded(view, slot)) return "NodeGone";
   // The remaining reasons apply to a member that does not answer because its container has exited.
-  if (pod === null || boot !== null || hasOtherHistory(slot)) return null;
+  if (pod === null || boot !== null) return null;
+  // Earlier releases also exit if they have writes that the other members lack. A replacement would delete those writes.
+  if (hasOtherHistory(slot)) return null;
   const lastExit = lastContainerEndOf(pod);
+  // Neither a lack of memory nor a clean exit points to the disk.
   if (lastExit === null || isOomKilled(pod) || lastExit.exitCode === 0) return null;
   if (indicatesDamagedData(lastExit)) return "DiskCorrupt";
   const recreates = view.journal.recreates[slot.name]?.count ?? 0;
@@ -158,15 +165,8 @@ function planPodRecreationStart(view: ClusterView): Action | null {
   if (isStaleReplica(observed, journal.pinned.follow)) return null;
   const afterMs = durationMs(spec.repair.notReadyAfter);
   for (const slot of view.slots) {
-    const { pod, member } = slot;
-    if (pod === null || member === null || isTerminating(pod) || pod.spec?.nodeName === undefined)
-      continue;
-    const unreadySinceMs = isBeingRestored(pod) ? null : unreadySince(pod);
-    if (unreadySinceMs === null || isOomKilled(pod)) continue;
-    if (observed.now - unreadySinceMs < afterMs + catchUpMs(view, slot)) continue;
-    // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
-    if (keepsFailedTemplate(view, slot) || isFencedByUser(journal, slot.name)) continue;
-    if (isOnDeletedClaim(view, slot) || hasOtherHistory(slot)) continue;
+    const { pod } = slot;
+    if (pod === null || !needsNewPod(view, slot, afterMs) || mustKeepPod(view, slot)) continue;
     const recreateCount = journal.recreates[slot.name]?.count ?? 0;
     if (recreateCount >= spec.repair.maxRecreates) continue;
     // A member that still answers restarts only if the quorum can do without it.
@@ -183,6 +183,38 @@ function planPodRecreationStart(view: ClusterView): Action | null {
     );
   }
   return null;
+}
+
+/** Whether the member's pod has been unready for `afterMs`, and a new pod might help. */
+function needsNewPod(view: ClusterView, slot: MemberSlot, afterMs: number): boolean {
+  const { pod, member } = slot;
+  // A pod without a member has nothing to repair, and a terminating pod is about to be recreated anyway.
+  if (pod === null || member === null || isTerminating(pod)) return false;
+  // A new pod would wait for a node too.
+  if (pod.spec?.nodeName === undefined) return false;
+  // The pod is unready because Velero is still copying files into its volume.
+  if (isBeingRestored(pod)) return false;
+  const unreadySinceMs = unreadySince(pod);
+  if (unreadySinceMs === null) return false;
+  // A new pod would run out of memory too.
+  if (isOomKilled(pod)) return false;
+  // A member that is opening its data, or receiving it from the leader, gets extra time.
+  const isWithinGrace = view.observed.now - unreadySinceMs < afterMs + catchUpMs(view, slot);
+  return !isWithinGrace;
+}
+
+/** Whether the operator must leave the pod alone, however long it has been unready. */
+function mustKeepPod(view: ClusterView, slot: MemberSlot): boolean {
+  return (
+    // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
+    keepsFailedTemplate(view, slot) ||
+    // A user has stopped the member for inspection.
+    isFencedByUser(view.journal, slot.name) ||
+    // Kubernetes deletes the claim, and with it the data, as soon as the pod stops.
+    isOnDeletedClaim(view, slot) ||
+    // The member has writes that the others lack, and the administrator must decide about them (see `planOtherHistory`).
+    hasOtherHistory(slot)
+  );
 }
 
 /** Resets the count of recreated pods for a member that is healthy, once `repair.notReadyAfter` has passed since the last one. */

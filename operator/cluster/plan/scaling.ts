@@ -2,8 +2,15 @@
  * Plans the steps that bring a cluster to `spec.replicas` members, one member at a time. Each planner returns the operator's next
  * action, or null if it has none. A slot is one ordinal of the StatefulSet, with its pod, volume claim, and member.
  *
- * `journal.size` is the number of pods. To scale out, the operator raises that number by one, and the new pod then joins in the
- * operation `AddMember`. To scale in, it begins the operation `RemoveMember` for the highest ordinal.
+ * Four counts matter, which are equal in a cluster at rest:
+ *
+ * - `spec.replicas` is the number of members that the user asks for.
+ * - `neededMembers` is the number that the cluster needs for now, which may be higher while members are being replaced.
+ * - `journal.size` is the number of pods.
+ * - `voters.length` is the number of members that have joined and vote.
+ *
+ * To scale out, the operator raises `journal.size` by one, and the new pod then joins in the operation `AddMember`. To scale in,
+ * it begins the operation `RemoveMember` for the highest ordinal.
  */
 import { type Action, stalled, awaitMemberList } from "../model/action.ts";
 import { durationMs } from "../../../src/process/duration.ts";
@@ -38,11 +45,12 @@ export function planJoinStart(view: ClusterView): Action | null {
   }
   const learner = view.slots.find(({ member }) => member?.isLearner === true);
   if (learner !== undefined) return beginJoin(view, learner);
-  const size = Math.min(view.journal.size, neededMembers(view));
-  // The pods that should have a member and have none. An abandoned replacement may have removed a member and left its claim. That
-  // pod cannot join until the old claim is gone.
+  // A slot should have a member if the StatefulSet includes it, and a scale-in is not about to remove it.
+  const wantedSlotCount = Math.min(view.journal.size, neededMembers(view));
+  // An abandoned replacement may have removed a member and left its claim. That pod cannot join until the old claim is gone.
   const withoutMember = view.slots.filter(
-    (slot) => slot.member === null && slot.ordinal < size && !isPartlyReplaced(view, slot),
+    (slot) =>
+      slot.member === null && slot.ordinal < wantedSlotCount && !isPartlyReplaced(view, slot),
   );
   // Begin the first join that is possible now. If all have to wait, report the wait of the first.
   let firstWait: Action | null = null;
@@ -120,17 +128,31 @@ export function planScaling(view: ClusterView): Action | null {
   // Zero replicas mean hibernation, which `hibernation.ts` plans.
   if (spec.replicas === 0 || spec.replicas === journal.size) return null;
   if (spec.replicas > journal.size) return write(view, { size: journal.size + 1 });
-  const slot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
-  // A voter with a safe copy of the data stays while another voter has none.
-  if (slot === undefined || whyRemovalIsUnsafe(view, slot) !== null) return null;
-  // The cluster may need more members than the spec asks for, while members are being replaced.
-  if (neededMembers(view) >= journal.size) return null;
-  // Suppose that the spec asks for three members, and the voters are 0, 2, and 3, because pod 1 cannot join yet. Member 3 then
-  // stands in for it, and stays. The exception is a surge member whose pod may have taken the only node on which pod 1 fits.
-  const isStandIn = slot.member !== null && view.voters.length <= spec.replicas;
-  if (isStandIn && !mayBlockReplacementPod(view, slot)) return null;
-  // During an alarm, the removal would be abandoned and restarted forever. That would block the rollout that ends the alarm.
-  if (slot.member !== null && alarmAgainstRemoval(view) !== null) return null;
+  const highestSlot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
+  if (highestSlot === undefined || mustStay(view, highestSlot)) return null;
+  return beginRemoval(view, highestSlot);
+}
+
+/** Whether the slot with the highest ordinal must stay for now, although there are more pods than the spec asks for. */
+function mustStay(view: ClusterView, slot: MemberSlot): boolean {
+  // A voter whose data is safe stays while another voter has an empty disk, or a claim that is being deleted.
+  if (whyRemovalIsUnsafe(view, slot) !== null) return true;
+  // Every pod is still needed, for example because this one is the surge member: an extra member during replacements.
+  if (neededMembers(view) >= view.journal.size) return true;
+  // The remaining reasons protect a member, and this pod has not joined.
+  if (slot.member === null) return false;
+  // A pod too many does not mean a voter too many. Suppose that the spec asks for three members, and the voters are 0, 2, and 3,
+  // because pod 1 cannot join yet. Member 3 then stands in for it, and stays. The exception is a surge member whose pod may have
+  // taken the only node on which pod 1 fits.
+  const isStandIn = view.voters.length <= view.spec.replicas;
+  if (isStandIn && !mayBlockReplacementPod(view, slot)) return true;
+  // An alarm makes `RemoveMember` give up, so the operation would begin and be abandoned forever. That would block other
+  // operations, such as a rollout that ends the alarm NOSPACE by raising the quota.
+  return alarmAgainstRemoval(view) !== null;
+}
+
+function beginRemoval(view: ClusterView, slot: MemberSlot): Action {
+  const { spec } = view;
   const deletesClaim = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
   return begin(view, {
     type: "RemoveMember",

@@ -1,13 +1,14 @@
 /**
- * Serves the reads of a view after its LevelDB snapshot was released. Writes force that release (`write-gate.ts`), but iterators
- * that were opened just before it still see the snapshot's data.
+ * Serves the reads of a view (`view.ts`), which shows the store as it was at one moment. A view first reads from a LevelDB
+ * snapshot, but writes soon force it to release that snapshot (`write-gate.ts`). Iterators that were opened just before the
+ * release still see the snapshot's data. They are called cursors, and serve all later reads by seeking to the wanted keys.
  *
- * Each bucket (a range of keys with the same first byte) has its own iterator, called a cursor. Only an iterator's first seek
- * runs in the thread pool, and the seek to the start of a bucket may have to skip millions of deleted records. If the buckets
- * shared one iterator, that seek could block the event loop.
+ * An iterator finds the start of its range in the thread pool, but every later seek is synchronous and blocks the event loop. The
+ * seek to the start of a bucket (a range of keys with the same first byte) may have to skip millions of deleted records. Each
+ * bucket therefore has its own cursor, whose range starts there.
  *
- * LevelDB skips a block that it cannot read, and classic-level reports that only when a read leaves the iterator's range. A read
- * that ends inside a cursor's range must therefore ask for the error, with `throwIfBlockSkipped`.
+ * LevelDB silently skips a block that it cannot read. classic-level reports the error only when a read goes past the end of the
+ * iterator's range. A read that stops earlier may lack rows without any error, so it must end with `throwIfBlockSkipped`.
  */
 import { assert, assertDefined } from "../../base/assert.ts";
 import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";
@@ -32,6 +33,7 @@ export class Cursors {
   }
 
   iterator(from: Uint8Array, end: Uint8Array | null, options: IterateOptions): RowSource {
+    // Cursors read only forward. A caller may iterate in reverse only right after it takes a view, while the snapshot is open.
     assert(options.reverse !== true, "a reverse iterator is opened as soon as its view is taken");
     // The key at which the next read begins; null after the last cursor, or after `close`.
     let nextKey: Uint8Array | null = from;
@@ -120,11 +122,15 @@ class Cursor {
     return rows.slice(at, at + size);
   }
 
-  /** Throws if LevelDB has skipped a block that it could not read. Seeks outside the range to make classic-level report that. */
+  /**
+   * Throws if LevelDB has skipped an unreadable block in an earlier read of this cursor. To make classic-level report that, this
+   * reads from a key outside the cursor's range, and discards the result.
+   */
   async throwIfBlockSkipped(): Promise<void> {
-    // If the range is empty, the first read has already left it, and would have thrown. The seek is also unsafe then: in an
-    // empty store, it fails an assertion of LevelDB.
-    if (this.#firstPage?.rows.length === 0) return;
+    // If the range has no rows, the first read has already gone past its end, and would have thrown. A seek is also unsafe then:
+    // in an empty store, it fails an assertion in LevelDB.
+    const isRangeEmpty = this.#firstPage?.rows.length === 0;
+    if (isRangeEmpty) return;
     // The last cursor has no end, so it seeks below its range.
     const keyOutside = this.end ?? EMPTY;
     await this.#load(keyOutside, 1);

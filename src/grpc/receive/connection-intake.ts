@@ -7,6 +7,9 @@
  * message waits for its turn (`intake.ts`), and is then "admitted": it gets enough window for all of its bytes. So the client
  * waits instead of getting an error.
  *
+ * Despite its name, `stream.receivedBytes` is a balance: the bytes received, minus those granted with WINDOW_UPDATE. It becomes
+ * negative when an admission grants bytes in advance.
+ *
  * `heldBytes` is the memory that the connection's unfinished messages and headers use. `missingBytes` is the part of a stream's
  * current message that the client has yet to send. `engine.intake` is the server's one `Intake`, which lets the connections take
  * turns. Frames are written to `writer.output`, and `writer.scheduleFlush` schedules the flush that sends them.
@@ -60,7 +63,7 @@ export class ConnectionIntake {
   #usedConnectionWindowBytes = 0;
   /** Received since the last check of the memory in use. */
   #uncheckedBytes = 0;
-  /** The server's SETTINGS_INITIAL_WINDOW_SIZE. A stream's window is this minus its `receivedBytes`. */
+  /** The server's SETTINGS_INITIAL_WINDOW_SIZE, which is the window with which each stream begins. */
   #initialWindowBytes: number = STREAM_WINDOW_BYTES;
   /**
    * The number of SETTINGS frames that the client has not acknowledged, starting with the one that opens the connection. Until it
@@ -131,30 +134,42 @@ export class ConnectionIntake {
   }
 
   /**
-   * Called after the stream's call has handled a DATA frame that was not the last. Returns window to the stream, or makes the
-   * stream wait for admission if windows are small and the rest of its message does not fit.
+   * Called after the stream's call has handled a DATA frame that was not the last. Decides whether the client may continue on
+   * this stream, or must wait for admission because windows are small and the rest of its message does not fit.
    */
   onDataHandled(stream: Stream): void {
     const missingBytes = stream.consumer?.missingBytes ?? 0;
-    const windowBytes = this.#initialWindowBytes - stream.receivedBytes;
+    const fitsWindow = missingBytes <= this.#windowBytesOf(stream);
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) {
-      // The admitted message is still arriving, and already has all the window that it needs.
-      if (missingBytes > 0 && missingBytes <= windowBytes) return;
+      // An admitted message already has all the window that it needs, so there is nothing to decide until it has arrived.
+      const isStillArriving = missingBytes > 0 && fitsWindow;
+      if (isStillArriving) return;
       this.#endAdmission(stream, admitted);
     }
-    const mayContinue = this.#hasFullWindows() || missingBytes <= windowBytes;
-    if (mayContinue) {
-      const isHalfUsed = stream.receivedBytes >= this.#initialWindowBytes / 2;
-      if (isHalfUsed) this.#widenStream(stream, stream.receivedBytes);
-    } else if (!this.#waiting.has(stream)) {
-      this.#waiting.set(stream, this.#engine.clock.now());
-      this.#engine.intake.addWaiting(this);
-    }
+    if (this.#hasFullWindows() || fitsWindow) this.#maybeReturnStreamWindow(stream);
+    else this.#queueForAdmission(stream);
+  }
+
+  /** Returns how many more bytes the client may send on this stream. */
+  #windowBytesOf(stream: Stream): number {
+    return this.#initialWindowBytes - stream.receivedBytes;
+  }
+
+  #maybeReturnStreamWindow(stream: Stream): void {
+    const isHalfUsed = stream.receivedBytes >= this.#initialWindowBytes / 2;
+    if (isHalfUsed) this.#widenStream(stream, stream.receivedBytes);
+  }
+
+  #queueForAdmission(stream: Stream): void {
+    if (this.#waiting.has(stream)) return;
+    this.#waiting.set(stream, this.#engine.clock.now());
+    this.#engine.intake.addWaiting(this);
   }
 
   /** Called when the client sends no more on this stream. */
   onEnded(stream: Stream): void {
+    // A shortcut for the usual case. Streams wait only while windows are small, so this one neither waits nor is admitted.
     if (this.#hasFullWindows() && this.#admitted.size === 0) return;
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) this.#endAdmission(stream, admitted);
@@ -176,7 +191,7 @@ export class ConnectionIntake {
     if (!this.#mayAdmit(missingBytes, roomBytes, hasWaitedLong)) return false;
     this.#waiting.delete(stream);
     this.#lastAdmissionMs = nowMs;
-    const windowBytes = this.#initialWindowBytes - stream.receivedBytes;
+    const windowBytes = this.#windowBytesOf(stream);
     if (missingBytes > windowBytes) this.#widenStream(stream, missingBytes - windowBytes);
     const { bodyBytes } = stream;
     const admitted = {
@@ -192,8 +207,8 @@ export class ConnectionIntake {
   }
 
   #mayAdmit(missingBytes: number, roomBytes: number, hasWaitedLong: boolean): boolean {
-    // A connection without an admitted message may send one of any size if there is any room, and after a long wait even if there
-    // is none. So clients that never finish their messages cannot block the others.
+    // This connection has no admitted messages, or only stalled ones. It may then send a message of any size if there is any
+    // room, and after a long wait even if there is none. So clients that never finish their messages cannot block the others.
     if (this.#admittedBytes === 0) return roomBytes > 0 || hasWaitedLong;
     const connectionBytesMax = LARGE_MESSAGES_BYTES / 2;
     return missingBytes <= roomBytes && this.#admittedBytes + missingBytes <= connectionBytesMax;
