@@ -1,4 +1,12 @@
-/** The protocol definitions as protobuf descriptors, one file for each package: server reflection sends them to clients. */
+/**
+ * Builds the protobuf descriptors that gRPC server reflection sends to clients, one file for each package. The `collect`
+ * functions find all messages and enums that the methods use, and sort them into packages. The `describe` functions then convert
+ * them.
+ *
+ * The definitions come from the generated registry, in which a type has a short key, such as `PermissionType` for the full name
+ * `authpb.Permission.Type`. By that key, `MESSAGES` has the messages, `ENUMS` the values of enums, and `ENUM_NAMES` their full
+ * names. Methods and fields refer to types by key, and descriptors by full name.
+ */
 import { assertDefined } from "../../src/base/assert.ts";
 import {
   descriptorProto,
@@ -34,10 +42,13 @@ const LABEL_REPEATED = 3;
 
 interface Package {
   readonly name: string;
+  /** By full name. */
   readonly messages: Map<string, AnyMessage>;
   /** The keys of enums in `ENUMS`, by the full name of the message or package that contains them. */
   readonly enums: Map<string, Set<string>>;
+  /** The methods of each service, by its full name. */
   readonly services: Map<string, AnyMethod[]>;
+  /** The names of the other packages whose types this one uses. */
   readonly dependencies: Set<string>;
 }
 
@@ -98,8 +109,8 @@ export class Descriptors {
       this.#messages.add(fullName);
       this.#symbols.set(fullName, file);
     }
-    for (const names of protoPackage.enums.values()) {
-      for (const name of names) this.#symbols.set(ENUM_NAMES[name] ?? "", file);
+    for (const enumKeys of protoPackage.enums.values()) {
+      for (const enumKey of enumKeys) this.#symbols.set(ENUM_NAMES[enumKey] ?? "", file);
     }
     for (const [name, methods] of protoPackage.services) {
       this.#symbols.set(name, file);
@@ -108,8 +119,8 @@ export class Descriptors {
   }
 }
 
-function fileName(name: string): string {
-  return `${name}.proto`;
+function fileName(packageName: string): string {
+  return `${packageName}.proto`;
 }
 
 /** `a.b.C` -> `a.b`. */
@@ -135,66 +146,72 @@ function getOrAddPackage(packages: Map<string, Package>, name: string): Package 
 }
 
 function collectMethod(packages: Map<string, Package>, method: AnyMethod): void {
-  const { services, dependencies, name } = getOrAddPackage(packages, parentName(method.service));
+  const packageName = parentName(method.service);
+  const { services, dependencies } = getOrAddPackage(packages, packageName);
   services.set(method.service, [...(services.get(method.service) ?? []), method]);
-  for (const type of [method.requestType, method.responseType]) {
-    const message = assertDefined(MESSAGES[type], "a message");
-    if (parentName(message.fullName) !== name) dependencies.add(parentName(message.fullName));
+  for (const typeKey of [method.requestType, method.responseType]) {
+    const message = assertDefined(MESSAGES[typeKey], "a message");
+    const messagePackage = parentName(message.fullName);
+    if (messagePackage !== packageName) dependencies.add(messagePackage);
     collectMessage(packages, message);
   }
 }
 
+/** Adds the message to its package, and the types of its fields to theirs. */
 function collectMessage(packages: Map<string, Package>, message: AnyMessage): void {
-  const { name, messages, dependencies } = getOrAddPackage(packages, parentName(message.fullName));
+  const packageName = parentName(message.fullName);
+  const { messages, dependencies } = getOrAddPackage(packages, packageName);
   if (messages.has(message.fullName)) return;
   messages.set(message.fullName, message);
   for (const field of message.fields) {
-    const type = field.typeName ?? "";
+    const typeKey = field.typeName ?? "";
     if (field.type === "message") {
-      const inner = assertDefined(MESSAGES[type], "a message");
-      if (parentName(inner.fullName) !== name) dependencies.add(parentName(inner.fullName));
-      collectMessage(packages, inner);
+      const fieldMessage = assertDefined(MESSAGES[typeKey], "a message");
+      const messagePackage = parentName(fieldMessage.fullName);
+      if (messagePackage !== packageName) dependencies.add(messagePackage);
+      collectMessage(packages, fieldMessage);
     } else if (field.type === "enum") {
-      const parent = parentName(assertDefined(ENUM_NAMES[type], "an enum"));
-      // An enum is declared either in a message or directly in a package. `home` is its package in both cases.
+      const parent = parentName(assertDefined(ENUM_NAMES[typeKey], "an enum"));
+      // The parent of an enum is either a message, such as `authpb.Permission`, or a package.
       const isInMessage = MESSAGES[simpleName(parent)]?.fullName === parent;
-      const home = isInMessage ? parentName(parent) : parent;
-      if (home !== name) dependencies.add(home);
-      const { enums } = getOrAddPackage(packages, home);
-      enums.set(parent, (enums.get(parent) ?? new Set()).add(type));
+      const enumPackage = isInMessage ? parentName(parent) : parent;
+      if (enumPackage !== packageName) dependencies.add(enumPackage);
+      const { enums } = getOrAddPackage(packages, enumPackage);
+      enums.set(parent, (enums.get(parent) ?? new Set()).add(typeKey));
     }
   }
 }
 
-function describeMessage(home: Package, message: AnyMessage): DescriptorProto {
+function describeMessage(protoPackage: Package, message: AnyMessage): DescriptorProto {
   const oneofs = [
     ...new Set(message.fields.flatMap(({ oneof }) => (oneof === null ? [] : [oneof]))),
   ];
   return descriptorProto({
     name: simpleName(message.fullName),
     field: message.fields.map((field) => describeField(field, oneofs)),
-    enumType: [...(home.enums.get(message.fullName) ?? [])].map(describeEnum),
+    enumType: [...(protoPackage.enums.get(message.fullName) ?? [])].map(describeEnum),
     oneofDecl: oneofs.map((name) => ({ name })),
   });
 }
 
 function describeField(field: FieldSpec, oneofs: readonly string[]): FieldDescriptorProto {
-  const type = field.typeName ?? "";
-  const target = field.type === "message" ? MESSAGES[type]?.fullName : ENUM_NAMES[type];
+  const typeKey = field.typeName ?? "";
+  // Undefined for a scalar field.
+  const fullTypeName = field.type === "message" ? MESSAGES[typeKey]?.fullName : ENUM_NAMES[typeKey];
   return fieldDescriptorProto({
     name: field.name,
     number: field.number,
     label: field.repeated ? LABEL_REPEATED : LABEL_OPTIONAL,
     type: TYPES[field.type],
-    typeName: target === undefined ? "" : `.${target}`,
+    typeName: fullTypeName === undefined ? "" : `.${fullTypeName}`,
     oneof: field.oneof === null ? null : { kind: "oneofIndex", value: oneofs.indexOf(field.oneof) },
   });
 }
 
-function describeEnum(type: string): EnumDescriptorProto {
+function describeEnum(enumKey: string): EnumDescriptorProto {
   return {
-    name: simpleName(assertDefined(ENUM_NAMES[type], "an enum")),
-    value: Object.entries(assertDefined(ENUMS[type], "an enum")).map(([name, number]) => ({
+    name: simpleName(assertDefined(ENUM_NAMES[enumKey], "an enum")),
+    value: Object.entries(assertDefined(ENUMS[enumKey], "an enum")).map(([name, number]) => ({
       name,
       value: { kind: "number" as const, value: number },
     })),

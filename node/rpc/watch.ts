@@ -96,6 +96,10 @@ export function clientOfWatcher({ stream: { sink } }: Watcher): WatchClient {
   return sink instanceof WatchCall ? sink.client : { address: "", user: "" };
 }
 
+/**
+ * One Watch stream. It connects the gRPC call (`#call`) with the stream's watchers in the store (`#stream`). Requests arrive in
+ * `onMessage`, and are passed to `context.watch`, which calls `deliver` with what the client must be sent.
+ */
 class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   readonly #context: WatchContext;
   readonly #call: StreamCall;
@@ -104,7 +108,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   #principal: Principal | null = null;
   /** A denied create request that waits for `#retryAfterCatchUp`, and the requests that came after it; null if none waits. */
   #waiting: { readonly denied: Uint8Array; readonly later: WaitingMessages } | null = null;
-  /** Sent with the next `canceled` response. */
+  /**
+   * The reason in a `canceled` response. `watch.cancel` takes no reason, but calls `deliver` before it returns, so `recheck` sets
+   * this field around that call. It is empty when the client has canceled the watcher.
+   */
   #cancelReason = "";
 
   constructor(context: WatchContext, call: StreamCall) {
@@ -218,9 +225,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * Called before this member ends the stream so that its client tries another member. Sends the progress notifications that the
    * client needs to resume its watchers, and returns whether the client can safely open the stream again.
    *
-   * A stream can outlive its token. Its client then needs a password to open another one, and this member cannot tell whether
-   * it has one, so the result is false. The exception is a client that consents to a redirect in a header. Only Quorate's client
-   * library sends that header, and only if it has a password or needs no token.
+   * With authentication, the new stream needs a valid token, but the token of this stream may have expired since it was opened:
+   * - Quorate's client library says in a header that it accepts a redirect. It does so only if it can log in again or needs no
+   *   token, so its token is not checked.
+   * - Any other client may have no password with which to log in again. If its token is no longer valid, the result is false.
    */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
@@ -233,8 +241,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   /**
-   * Cancels the watchers of keys that the user may no longer read. Ends the stream if no more changes will arrive, for example
-   * because another cluster has taken over.
+   * Checks whether the stream may go on. `openStreams` calls this after users or roles have changed, after the store was
+   * replaced, and when no more changes will arrive, for example because another cluster has taken over. In the last case, the
+   * stream ends. Otherwise the watchers of keys that the user may no longer read are canceled.
    */
   recheck(): void {
     const { freshness, machine, watch } = this.#context;
@@ -324,25 +333,26 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     }
   }
 
+  /** Answers a create request. A denial is final only after this member has caught up, so `message` may be handled again. */
   #onCreate(request: WatchCreateRequest, message: Uint8Array, hasCaughtUp: boolean): void {
-    const error = this.#authorizeCreate(request);
-    if (error === null || hasCaughtUp) this.#create(request, error);
+    const authError = this.#authorizeCreate(request);
+    if (authError === null || hasCaughtUp) this.#createOrReject(request, authError);
     else this.#retryAfterCatchUp(message);
   }
 
   /**
-   * Creates the watcher, or rejects the request if its permission check returned `error`. Ends the whole stream instead if this
-   * member cannot serve watches.
+   * Creates the watcher, or rejects the request if there is an `authError`. Ends the whole stream instead if this member cannot
+   * serve watches.
    */
-  #create(request: WatchCreateRequest, error: ApiError | null): void {
+  #createOrReject(request: WatchCreateRequest, authError: ApiError | null): void {
     const streamError = corruptError(this.#context) ?? this.#context.freshness.watchError;
     if (streamError !== null) {
       fail(this.#call, streamError);
       return;
     }
-    if (error !== null) {
-      this.#context.recorder.onStreamRequestFailed(this.#call, error.text);
-      this.#rejectCreate(statusText(error));
+    if (authError !== null) {
+      this.#context.recorder.onStreamRequestFailed(this.#call, authError.text);
+      this.#rejectCreate(statusText(authError));
       return;
     }
     const outcome = this.#context.watch.create(this.#stream, toWatchRequest(request));

@@ -1,6 +1,9 @@
 /**
  * Creates, writes, and reads the files of the write-ahead log. Writes run on a separate thread. The exception is a member without
  * peers, which makes small writes on the event loop if its disk is fast.
+ *
+ * Each file gets its full size when it is created, and the log then overwrites it, one batch of entries at a time. There are
+ * three ways to read: `read` blocks, `readNow` returns null instead of waiting for the disk, and `load` is asynchronous.
  */
 import * as fs from "node:fs";
 import { type FileHandle, open, rename, rm, unlink } from "node:fs/promises";
@@ -29,11 +32,14 @@ export interface LogDeviceOptions {
   readonly directory: string;
   /** False if a power cut may lose writes (`--unsafe-no-fsync`). */
   readonly sync: boolean;
-  /** How often the thread polls for the next request before it sleeps. Default 0. */
+  /** How many times the thread polls for the next request before it sleeps. Default 0. */
   readonly spins?: number;
   /** Decides which thread writes while there are no peers. By default the event loop makes small writes to a fast disk. */
   readonly threadChoice?: WriteThreadChoice;
-  /** Receives the duration of each write. The writing thread measures it, so waits for the event loop are not included. */
+  /**
+   * Receives the duration of each write, to detect slow writes. `times.usual` receives it too, for the median of small writes.
+   * The thread that writes measures the duration, so waits for the event loop are not included.
+   */
   readonly times?: SlowWrites;
 }
 
@@ -172,17 +178,16 @@ export class FileLogDevice implements LogDevice {
     }
   }
 
-  async create(
-    name: string,
-    size: number,
-    recycled: string | null,
-    needed: FillPace,
-  ): Promise<void> {
+  /**
+   * Creates a file of zeros, at the speed that `pace` sets. If `recycled` names an old log file, renames that file instead, which
+   * saves writing the zeros.
+   */
+  async create(name: string, size: number, recycled: string | null, pace: FillPace): Promise<void> {
     assert(!this.#files.has(name), "a log file is created once");
     const path = join(this.#directory, name);
     try {
       if (recycled === null) {
-        await this.#fill(path + TEMPORARY_SUFFIX, size, needed);
+        await this.#fill(path + TEMPORARY_SUFFIX, size, pace);
         await rename(path + TEMPORARY_SUFFIX, path);
         await this.#syncDirectory();
         const handle = await open(path, this.#openFlags);
@@ -190,11 +195,10 @@ export class FileLogDevice implements LogDevice {
         this.#files.set(name, { fd: handle.fd, size, handle });
         return;
       }
-      // An old log file is reused under the new name, which saves writing the zeros.
       const file = this.#file(recycled);
       assert(file.size === size, "a recycled file keeps its size");
-      // Linux caches the file in folios (groups of pages) whose bounds are those of the old batches. Unless they are dropped,
-      // each new batch would share a folio with the next batch, which is slow: see `#fill`.
+      // Linux caches the old file in folios (groups of pages) that begin and end where the old batches did. The new batches have
+      // other bounds, so each would share a folio with the next batch, which is slow: see `#fill`.
       await dropFromCache(file.fd, size);
       await rename(join(this.#directory, recycled), path);
       this.#files.delete(recycled);
@@ -218,25 +222,27 @@ export class FileLogDevice implements LogDevice {
    * The zeros bypass the page cache where the file system allows it. Otherwise Linux would cache each step as one large folio (a
    * group of pages). Every later write to a part of that folio would have to walk all of it, and be charged for all of it.
    */
-  async #fill(path: string, size: number, needed: FillPace): Promise<void> {
+  async #fill(path: string, size: number, pace: FillPace): Promise<void> {
     const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
     const flags = O_WRONLY | O_CREAT | O_EXCL;
     try {
-      await this.#fillWith(flags | O_DIRECT, path, size, needed);
+      await this.#fillWith(flags | O_DIRECT, path, size, pace);
     } catch (error) {
+      // EINVAL means that the file system does not allow these direct writes.
       if (codeOf(error) !== "EINVAL") throw error;
       await rm(path, { force: true });
-      await this.#fillWith(flags, path, size, needed);
+      await this.#fillWith(flags, path, size, pace);
     }
   }
 
-  async #fillWith(flags: number, path: string, size: number, needed: FillPace): Promise<void> {
+  async #fillWith(flags: number, path: string, size: number, pace: FillPace): Promise<void> {
     const isCached = (flags & fs.constants.O_DIRECT) === 0;
     const file = await open(path, flags, 0o600);
     try {
       for (let done = 0; done < size;) {
-        // `needed` returns the share of the file that is needed by now, from 0 to 1. Ahead of that share, the work goes slowly.
-        const isEarly = done >= (await needed()) * size;
+        // While `pace` returns 0.25, for example, the first quarter of the file is filled at full speed, and the rest slowly.
+        const bytesDue = (await pace()) * size;
+        const isEarly = done >= bytesDue;
         const length = Math.min(isEarly ? BACKGROUND_STEP_SIZE : ZEROS_SIZE, size - done);
         const { bytesWritten } = await file.write(ZEROS, 0, length, done);
         done += bytesWritten;

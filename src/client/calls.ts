@@ -3,6 +3,9 @@
  * decides whether a failed attempt is repeated. If the client has a password, it logs in to get a token, and logs in again when a
  * member rejects the token. The empty string stands for no token.
  *
+ * The kind of a call is "write", "read", or "local", which is a read that a member answers without the leader. An `Endpoint` is
+ * the client's connection to one member, while the option `endpoint` is the address with which a caller names a member.
+ *
  * An impaired member can redirect a client: it rejects a call without executing it, or ends a stream, so that the client tries
  * another member. The client consents to that in a request header.
  */
@@ -97,8 +100,9 @@ export interface OpenStream<Request> {
 interface Attempt {
   readonly endpoint: Endpoint;
   readonly kind: CallKind;
-  readonly timeoutMs: number;
+  readonly attemptTimeoutMs: number;
   readonly metadata: Metadata;
+  /** The deadline of the whole call. */
   readonly deadline: Deadline;
 }
 
@@ -140,7 +144,10 @@ export class Calls {
     return new Deadline(timeoutMs, [options.signal, this.closed]);
   }
 
-  /** Makes a unary call, and repeats it as long as that is safe. Rejects with a ClientError. */
+  /**
+   * Makes a unary call, and repeats it as long as that is safe. Rejects with a ClientError. Each round of the loop chooses a
+   * member and makes one attempt. After a failure, the call either fails, prefers another member, or logs in again.
+   */
   async unary<Request, Response>(
     method: MethodSpec<Request, Response>,
     request: Request,
@@ -148,8 +155,9 @@ export class Calls {
     options: MemberCallOptions = {},
   ): Promise<Response> {
     const deadline = this.deadline(options);
-    const timeoutMs = options.attemptTimeoutMs ?? this.#defaults.attemptTimeoutMs;
+    const attemptTimeoutMs = options.attemptTimeoutMs ?? this.#defaults.attemptTimeoutMs;
     const bytes = Buffer.from(method.encodeRequest(request));
+    // The members at which an attempt has failed. The next attempt prefers any other.
     const tried = new Set<Endpoint>();
     let lastError: ClientError | null = null;
     let tokenRejections = 0;
@@ -161,10 +169,10 @@ export class Calls {
         deadline,
         lastError,
       );
-      // Does not repeat a write shortly before the deadline: it would probably end with an unknown outcome.
+      // Throws if the deadline is too close to repeat a write, because the attempt would probably end with an unknown outcome.
       if (kind === "write" && lastError !== null) deadline.check(lastError, REPEAT_MIN_MS);
       try {
-        if (kind === "write") await assertAlive(endpoint, timeoutMs);
+        if (kind === "write") await assertAlive(endpoint, attemptTimeoutMs);
         // The endpoint may have been closed while this call waited, for example by `setEndpoints`. Choose again.
         if (endpoint.isClosed) continue;
         const metadata = metadataOf(
@@ -172,7 +180,7 @@ export class Calls {
           kind,
           this.#redirectConsent(endpoint, options, deadline),
         );
-        const attempt = { endpoint, kind, timeoutMs, metadata, deadline };
+        const attempt = { endpoint, kind, attemptTimeoutMs, metadata, deadline };
         const response = await callOnce(method, bytes, attempt);
         endpoint.succeeded();
         return response;
@@ -182,7 +190,7 @@ export class Calls {
         const decision = this.#decideRetry(kind, thrown.failure, options, token);
         if (decision === "fail" || tokenRejections > REJECTIONS_MAX) throw lastError;
         if (decision === "elsewhere") {
-          // Both make the client prefer other members for a while. `avoid` does so for longer.
+          // Later calls prefer other members too, until a backoff ends. A member that redirects gets the longest one at once.
           if (lastError.message === REDIRECTED) endpoint.avoid();
           else endpoint.failed();
           tried.add(endpoint);
@@ -299,6 +307,7 @@ export class Calls {
   ): RetryDecision {
     const { hasCredentials } = this;
     const hasOthers = endpoint === undefined && this.endpoints.count > 1;
+    // A client with a password has no token if authentication was disabled at its last login. It may have been enabled since.
     const lacksToken = hasCredentials && token === "";
     return decideRetry(kind, failure, { hasCredentials, hasOthers, lacksToken });
   }
@@ -325,8 +334,8 @@ const REJECTION_PAUSE_MS = 20;
  * Checks before a write that the member is alive, and throws if it is not. A write to a dead member would have an unknown
  * outcome. A health check (`probe`) is sent only if nothing was received from the member within an attempt's timeout.
  */
-async function assertAlive(endpoint: Endpoint, timeoutMs: number): Promise<void> {
-  if (endpoint.silentMs <= timeoutMs || (await endpoint.probe())) return;
+async function assertAlive(endpoint: Endpoint, attemptTimeoutMs: number): Promise<void> {
+  if (endpoint.silentMs <= attemptTimeoutMs || (await endpoint.probe())) return;
   throw new AttemptError(
     { code: "unavailable", text: "the member does not answer", sent: false },
     null,
@@ -342,11 +351,12 @@ const GRPC_TIMEOUT_MS_MAX = 99_999_999 * 3_600_000;
 async function callOnce<Request, Response>(
   method: MethodSpec<Request, Response>,
   bytes: Buffer,
-  { endpoint, kind, timeoutMs, metadata, deadline }: Attempt,
+  { endpoint, kind, attemptTimeoutMs, metadata, deadline }: Attempt,
 ): Promise<Response> {
-  const allowedMs = Math.min(timeoutMs, deadline.leftMs);
+  const allowedMs = Math.min(attemptTimeoutMs, deadline.leftMs);
   let removeAbortListener = (): void => {};
   let healthCheck: Timer | undefined;
+  // Set when the caller aborts or the client is closed. It replaces the error with which grpc-js reports the canceled call.
   let aborted: ClientError | null = null;
   try {
     return await new Promise<Response>((resolve, reject) => {
@@ -368,7 +378,7 @@ async function callOnce<Request, Response>(
         aborted = abortedError(signal, { outcomeUnknown, endpoint: endpoint.name });
         call.cancel();
       });
-      if (Number.isFinite(timeoutMs)) {
+      if (Number.isFinite(attemptTimeoutMs)) {
         healthCheck = new Timer(allowedMs * HEALTH_CHECK_AT, () => {
           void endpoint.probe().then((isAlive) => {
             // A write continues to wait, because a later reply would still tell its outcome.
@@ -481,6 +491,7 @@ function openStream<Request, Response>(
       const isLearner = error.details === API_ERRORS.notSupportedForLearner.text;
       if (isLearner || error.code === status.UNAVAILABLE) endpoint.avoid();
     }
+    // With the kind "read", the error does not say that the outcome is unknown.
     end(errorOf("read", new AttemptError(failureOf(error), error), endpoint));
   });
   stream.on("end", () => end(null));

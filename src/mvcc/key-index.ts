@@ -4,7 +4,8 @@
  * index already describes that put.
  *
  * As in etcd, a change has a main and a sub revision. `main` is the revision that clients see, and `sub` orders the changes
- * within one transaction. A revision is "retained" until a compaction removes it.
+ * within one transaction. A revision is "retained" until a compaction removes it. The number `version` is etcd's: 1 for the put
+ * that creates the key, 2 for the next put, and so on. A `Version` object describes one put, including that number.
  *
  * ```
  * put 2, put 3, delete 5, put 8      Generation{create 8, [8]} -> older Generation{create 2, [2, 3, 5], ended}
@@ -33,7 +34,7 @@ const STEPWISE_LENGTH_MAX = 64;
 export class Generation {
   /** Main revision of the put that created the key; 0 if only the tombstone is left. */
   readonly create: number;
-  /** Version of the newest put in `mains`. */
+  /** The version number of the newest put in `mains`. */
   version: number;
   /** Retained revisions, ascending. Invariant: never empty, except while it is compacted. */
   mains: number[];
@@ -43,9 +44,13 @@ export class Generation {
   ended: boolean;
   /** The previous generation, which has ended. */
   older: Generation | null;
-  /** The total size of the records whose size is known. These are the newest `sized` revisions. */
+  /**
+   * The total size of the records of the newest `sized` revisions, for usage reports and the size limits of prefixes. With
+   * `mains` [2, 3, 5] and `sized` 2, it covers 3 and 5. `key-sizes.ts` reads the sizes of the older records from disk when
+   * needed.
+   */
   bytes = 0;
-  /** The number of revisions that `bytes` includes. `key-sizes.ts` reads the sizes of the older ones from disk when needed. */
+  /** The number of revisions that `bytes` covers. */
   sized = 0;
 
   constructor(create: number, version: number, older: Generation | null) {
@@ -121,7 +126,7 @@ export function hasOnlyPut({ mains, ended, older }: Generation): boolean {
   return mains.length === 1 && !ended && older === null;
 }
 
-/** The version of `key` at (main, sub); null if it was absent or deleted. */
+/** The put that was current for `key` at (main, sub); null if the key was absent or deleted. */
 export function versionAt(key: Key, newest: Generation, main: number, sub: number): Version | null {
   for (
     let generation: Generation | null = newest;
@@ -180,14 +185,17 @@ export function retainedAt(
 
 /**
  * Drops the revisions that a compaction at `main` removes. Returns the newest generation, or null if nothing of the key is left.
+ *
+ * Walks from the newest generation to the first one that has a revision at or below `main`. All older generations are
+ * dropped. That one is dropped too if its tombstone is below `main`, and otherwise keeps the revisions from `retainedAt` on.
  */
 export function compactGenerations(newest: Generation, main: number): Generation | null {
   let generation: Generation = newest;
   for (;;) {
     const at = generation.search(main, SUB_MAX);
     if (at < 0) {
-      // The whole generation is above `main`, so it stays. If the next older one is removed entirely, it is unlinked here, while
-      // its successor is at hand.
+      // The whole generation is above `main`, so it stays. If the next older one must be dropped, that has to happen now, because
+      // generations have no link to the newer one.
       if (generation.older === null) return newest;
       const { older } = generation;
       if (isDeletedBefore(older, main)) {

@@ -1,7 +1,8 @@
 /**
  * Finds the files that a restore needs in an archive, and copies them to a folder for `quorate snapshot restore`. Those are a
  * snapshot (the base), and the log after it up to the target, which is the time or revision to restore. The log is stored in
- * files called segments. A last file without entries, the tail, records how long the cluster stayed idle after them.
+ * files called segments. Entries have no timestamps, so a segment also has marks, which say by which time an entry was committed.
+ * A last file without entries, the tail, records how long the cluster stayed idle after the last segment.
  */
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -107,6 +108,10 @@ interface LogFile {
 /**
  * Yields the log after the snapshot, in order, as far as the target needs it. Rejects with "NotFound" if the log does not reach
  * the target.
+ *
+ * Two kinds of segments have no entry that the restore applies. They are read only for their marks, so they may be damaged:
+ * - A segment whose last entry is also the snapshot's last entry. If it is damaged, it is skipped.
+ * - A segment after the target. If it is damaged, the reading ends there.
  */
 async function* logAfter(
   found: Found,
@@ -130,17 +135,15 @@ async function* logAfter(
     });
     for (const { range, key, reading } of downloads) {
       if (point.hasReadEnough) break;
-      // A segment that ends with the snapshot, or follows the target, has no entry that the restore applies. Such a segment only
-      // supplies times, so the restore can do without it if it is damaged.
-      const isNeeded = range.last > base.index && !point.hasPassedTarget;
-      const file = await (isNeeded ? reading : reading.catch(nullIfDamaged));
-      // Such a damaged segment is null. After the target, it ends the reading. Before the target, it is skipped.
+      const isOnlyForMarks = range.last <= base.index || point.hasPassedTarget;
+      const file = await (isOnlyForMarks ? reading.catch(nullIfDamaged) : reading);
       if (file === null && point.hasPassedTarget) return checkReached(point, options);
       if (file === null) continue;
       point.add(addToChain(chain, file, archive.objects.uri(key)));
       yield { name: segmentName(range), bytes: file.bytes };
     }
   }
+  // If no segment has passed the target, it may lie in the idle time that the tail records.
   const tail = point.hasPassedTarget
     ? null
     : await archive.tail(span.history, span.run.last, signal);

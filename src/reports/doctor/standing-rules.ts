@@ -1,6 +1,8 @@
 /**
  * The doctor's rules for the lasting ("standing") states that a member records as events: trouble with following another cluster,
- * backlogs (work that piles up), stuck clients, invalid TLS files, and damage.
+ * backlogs (work that piles up), stuck clients, invalid TLS files, and damage. `quorate ctl doctor` gets one fault, which is a
+ * possible cause of trouble, for each such event. A short state is only a minor fault: the report shows it only if it explains
+ * something else, such as failed calls.
  */
 import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
 import { isOfCluster, lastingStateText } from "../event-text.ts";
@@ -9,13 +11,14 @@ import type { Evidence } from "./evidence.ts";
 import { type Fault, periodOf } from "./fault.ts";
 
 /**
- * An ongoing state is reported once it has lasted this long. Shorter backlogs are normal in a busy cluster, and a standby
+ * An ongoing state is a minor fault until it has lasted this long. Shorter backlogs are normal in a busy cluster, and a standby
  * reconnects within this time.
  */
 const ONGOING_MS_MIN = 8_000;
-/** A state that has ended by itself or was repaired is reported only if it lasted this long. */
+/** A state that has ended by itself or was repaired is a minor fault unless it lasted this long. */
 const ENDED_MS_MIN = 60_000;
 
+/** The fields of a fault that the table `VERDICTS` supplies. Without `effect` or `remedy`, the default text of `kind` applies. */
 type Verdict = Pick<Fault, "kind" | "severity" | "effect" | "remedy">;
 
 const RECREATE = "recreate this cluster from a new snapshot of it (docs/standby.md)";
@@ -43,7 +46,9 @@ const INVALID_FILES: Verdict = {
   remedy: "Correct the file that its log names. The member loads it without a restart.",
 };
 
-/** The fault for each kind of event, by the cause of the event. The kind `damageFound` has only the empty cause. */
+/**
+ * The verdicts by an event's `kind`, and then by its `cause`, which is a code. The kind `damageFound` has only the empty code.
+ */
 const VERDICTS: { readonly [Kind in EventKind]?: Readonly<Record<EventCauses[Kind], Verdict>> } = {
   following: {
     unreadable: { kind: "following", severity: "problem" },
@@ -107,12 +112,12 @@ const VERDICTS: { readonly [Kind in EventKind]?: Readonly<Record<EventCauses[Kin
 export function standingFaults(evidence: Evidence): Fault[] {
   return evidence.events.flatMap((event): Fault[] => {
     const verdict = verdictOf(event);
-    // A summary has only the count of events that came too fast to keep.
+    // When events come too fast to keep, a summary stands in for them. It has only their count.
     if (verdict === undefined || event.isSummary) return [];
     const period = periodOf(event, evidence);
-    const isReported = event.durationMs >= (period.isOngoing ? ONGOING_MS_MIN : ENDED_MS_MIN);
-    // A fault without a severity is shown only if it explains an effect, such as failed calls.
-    const severity = isReported ? verdict.severity : null;
+    const hasLastedLong = event.durationMs >= (period.isOngoing ? ONGOING_MS_MIN : ENDED_MS_MIN);
+    // The severity null marks a minor fault.
+    const severity = hasLastedLong ? verdict.severity : null;
     // Faults with different subjects are not merged, so each cause of a stuck client gets its own finding.
     const ownSubject = verdict === STUCK ? { subject: `${event.member} ${event.cause}` } : {};
     return [
@@ -134,6 +139,9 @@ function verdictOf(event: ShownEvent): Verdict | undefined {
   return Object.hasOwn(causes ?? {}, event.cause) ? causes?.[event.cause] : undefined;
 }
 
+/**
+ * Returns the member, or null for a state of the whole cluster. A fault's `cause`, unlike an event's, is a sentence for the user.
+ */
 function memberAndCauseOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {
   const member = isOfCluster(event) ? null : event.member;
   return { member, cause: `${lastingStateText(member ?? "This cluster", event, isOngoing)}.` };
