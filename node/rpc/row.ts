@@ -1,6 +1,13 @@
 /**
  * Declares the fields of a row in `rpcs.ts`. A row describes one RPC: who may call it, in which states of the member, and what
- * handles it. The types of the fields follow from the RPC's protobuf schema.
+ * handles it. The types of the fields follow from the RPC's protobuf schema. For example, this row says that Put proposes
+ * the command `put`, after `checkPut` has accepted the request:
+ *
+ * ```
+ * put: { proposes: "put", validate: checkPut, handle: kv.put },
+ * ```
+ *
+ * `UnaryRow` and `StreamRow` list the forms that a row can have, and `router.ts` serves each form.
  */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { StreamPosition } from "../../src/api/gen/peer.ts";
@@ -64,11 +71,13 @@ export interface ListenerParts {
 }
 
 /**
- * A permission that the router does not check. `needs` is its text in the reference of permissions. With `check: "token"`, any
- * token that is sent must be valid. With `check: "none"`, the token is ignored.
+ * The access to an RPC for which the router requires no user and no permission. Either the RPC is public, or its handler checks
+ * the permissions.
  */
 export interface Unchecked {
+  /** What the caller needs, as a text for the reference of permissions. */
   readonly needs: string;
+  /** With "none", the router ignores the call's token. With "token", the call may have no token, but not an invalid one. */
   readonly check: "none" | "token";
 }
 
@@ -117,17 +126,19 @@ interface Proposing<Request> extends Admission<Request> {
 }
 
 /**
- * An RPC that proposes an entry, but has its own `access`, which needs fewer permissions than the entry does. For example, a
- * lease grant needs no permission, but an entry is rejected if it names a certificate that is not a user. For such a caller, the
- * handler proposes the entry as the member's own (`originForAnyCaller`).
+ * An RPC that proposes an entry, but admits more callers than the entry's command does, and so states its own `access`.
+ *
+ * An entry names its caller, and is rejected when it is applied if that name is not a user. But a lease grant is open to any
+ * client certificate, even one whose name is not a user. For such a caller, the handler proposes the entry as the member's own
+ * (`originForAnyCaller`).
  */
-type Vouching<Request> = Proposing<Request> & Guarded<Request>;
+type ProposingWithOwnAccess<Request> = Proposing<Request> & Guarded<Request>;
 
 /** The forms that the row of a unary RPC can have. The first three have a handler, and differ in what decides the permission. */
 type UnaryRow<Request, Response> =
   | (Guarded<Request> & Handler)
   | (Proposing<Request> & Handler)
-  | (Vouching<Request> & Handler)
+  | (ProposingWithOwnAccess<Request> & Handler)
   // Without a handler, the request is proposed unchanged. That is possible only if the response has nothing but a header.
   | (keyof Response extends "header" ? Proposing<Request> : never)
   // Any member takes the call, and the leader answers it.
@@ -150,8 +161,8 @@ type StreamRow<Request> =
         parts: ListenerParts,
       ) => StreamReceiver;
     })
-  // The handler checks each message itself. The stream moves to a peer while this member cannot serve it. `position` tells where
-  // to continue a stream that has moved.
+  // A watch or a stream of lease renewals, whose handler checks each message itself. While this member cannot serve the stream, a
+  // peer does (`moving-stream.ts`). `position` tells where to continue after such a move, and is null for a new stream.
   | {
       readonly withoutQuorum?: true;
       readonly access: Unchecked;

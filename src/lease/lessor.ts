@@ -5,7 +5,12 @@
  * the leader's lessor, and has nothing to do with standby clusters.
  *
  * A lease never expires early: not after a change of leader (the new one starts with the TTL left at the last checkpoint, or the
- * full TTL), not after a pause, and not because of a checkpoint from before a renewal.
+ * full TTL), not after a pause, and not because of a checkpoint from before a renewal. For example, with a TTL of 3600 s:
+ *
+ * 1. After five minutes, `dueCheckpoints` returns a checkpoint of 3300 s, and the leader proposes it.
+ * 2. Each member applies it with `checkpoint`. A new leader would now give the lease 3300 s (`promote`).
+ * 3. The client renews the lease, and must be able to count on 3600 s. So `renew` first asks for a checkpoint of 0, which stands
+ *    for the full TTL. It renews the lease only when it is called again after that checkpoint was applied.
  */
 import { ascendingOrder } from "../base/ascending-order.ts";
 import { assert, assertDefined } from "../base/assert.ts";
@@ -98,7 +103,7 @@ class Lease implements LeaseRecord, LeaseView {
   readonly ttl: number;
   /** The seconds left at the last checkpoint that was applied; 0 for the full TTL. */
   remainingTtl: number;
-  /** The `remainingTtl` of the last checkpoint that this member has proposed; null once that is applied. */
+  /** The `remainingTtl` of the last checkpoint that this member has proposed; null if there is none, or once it is applied. */
   proposedTtl: number | null = null;
   /** A single key is stored without a set. Most leases have one key, and a set would take more memory than the whole lease. */
   #keys: Key | Set<Key> | null = null;
@@ -151,7 +156,7 @@ export function grantedTtl(requested: number, electionTimeoutMs: number): number
   return Math.max(requested, Math.ceil((1.5 * electionTimeoutMs) / 1000));
 }
 
-/** `grantedTtls` has a bucket for each power of two up to 2^23 seconds (97 days), and one more for longer TTLs. */
+/** The histogram `grantedTtls` has a bucket for each power of two up to 2^23 seconds (97 days), and one for longer TTLs. */
 const TTL_POWERS = 24;
 
 export class Lessor {
@@ -161,6 +166,7 @@ export class Lessor {
   #primary = false;
   /** Deadlines of leases whose revoke is not proposed yet; empty unless this member leads. */
   readonly #expiries = new ExpiryHeap<Lease>();
+  /** The times at which the leases' next checkpoints are due; also empty unless this member leads. */
   readonly #checkpoints = new ExpiryHeap<Lease>();
   /** Leases whose revoke is proposed, at most `REVOKES_IN_FLIGHT`. */
   readonly #revoking = new Map<bigint, PendingRevoke>();
@@ -168,10 +174,13 @@ export class Lessor {
   #scanStartMs = Number.NEGATIVE_INFINITY;
   /** Number of leases that have expired in the current scan. */
   #expiredInScan = 0;
-  /** Number of leases granted since the start. */
+
+  // Statistics for the metrics, since this lessor was created.
+
   grantedCount = 0;
   /** Granted leases by TTL: element i counts those above 2^(i - 1) and up to 2^i seconds, the last element all longer ones. */
   readonly grantedTtls: number[] = Array.from({ length: TTL_POWERS + 1 }, () => 0);
+  /** The sum of the granted TTLs. */
   grantedSeconds = 0;
   revokedCount = 0;
 
@@ -309,7 +318,7 @@ export class Lessor {
     return true;
   }
 
-  // Only on the leader.
+  // Deadlines, which only the leader has. Other members may call these methods too, but expire and renew nothing.
 
   /**
    * Called when this member begins to lead. Each lease gets the time left at its last checkpoint, or its full TTL, plus
@@ -438,8 +447,9 @@ export class Lessor {
 
   /** The lease's deadline, even if its revoke is already proposed. Infinity on a member that does not lead. */
   #deadlineOf(lease: Lease): number {
-    const at = this.#expiries.timeOf(lease.expiry);
-    return at < Infinity ? at : (this.#revoking.get(lease.id)?.deadlineMs ?? Infinity);
+    const heapDeadlineMs = this.#expiries.timeOf(lease.expiry);
+    if (heapDeadlineMs < Infinity) return heapDeadlineMs;
+    return this.#revoking.get(lease.id)?.deadlineMs ?? Infinity;
   }
 
   #store(lease: Lease): void {
@@ -453,15 +463,18 @@ export class Lessor {
 
   /** Schedules the lease's next checkpoint, or cancels it if the lease expires before then. */
   #scheduleCheckpoint(lease: Lease, nowMs: number, afterMs: number = CHECKPOINT_INTERVAL_MS): void {
-    const at = nowMs + afterMs;
-    if (this.#deadlineOf(lease) > at) {
+    const dueMs = nowMs + afterMs;
+    if (this.#deadlineOf(lease) > dueMs) {
       lease.nextCheckpoint ??= heapEntry(lease);
-      this.#checkpoints.set(lease.nextCheckpoint, at);
+      this.#checkpoints.set(lease.nextCheckpoint, dueMs);
     } else if (lease.nextCheckpoint !== null) this.#checkpoints.remove(lease.nextCheckpoint);
   }
 }
 
-/** Returns the seconds that the lease had left at its last checkpoint, or its full TTL if it has none. */
+/**
+ * Returns the seconds that the lease had left at its last checkpoint, or its full TTL if it has none. Deadlines are computed from
+ * this. In contrast, the method `Lessor.secondsLeft` counts down to the deadline.
+ */
 function secondsLeft({ remainingTtl, ttl }: LeaseRecord): number {
   return remainingTtl > 0 ? remainingTtl : ttl;
 }

@@ -4,6 +4,14 @@
  * between two turns of the event loop.
  *
  * A compaction also computes the hash that HashKV returns at its revision, because the records for that hash are gone afterward.
+ * To avoid reading all records for it, a compaction remembers those that it keeps in runs: groups of neighboring records, each
+ * with its hash (`kept-runs.ts`). The next compaction reads only the runs that lose a record, and the records written since.
+ *
+ * Each compaction is a job, and jobs are done one at a time (`#doJob`):
+ *
+ * 1. Walk the index, to find the records that stay and the runs that lose a record.
+ * 2. Go through the records in the order of revisions, hash them, and delete those that do not stay.
+ * 3. Store that the compaction has finished, and drop the removed revisions from the index.
  *
  * As in etcd, a record has a `main` revision, that of its write, and a `sub` revision. A compaction is at a main revision. The
  * backend's bucket `meta` has the progress:
@@ -35,16 +43,13 @@ const FINISHED: Uint8Array = Buffer.from("finishedCompactRev", "latin1");
  * the event loop, and waits for a slice in each.
  */
 const INDEX_SLOTS = 512;
-/** Records in one slice, also about a millisecond. Each slice is followed by its share of the configured pause. */
+/** Records in one slice, also about a millisecond of work. */
 const SLICE_ROWS = 125;
-/**
- * A run is a group of neighboring records that the previous compaction kept, with their hash (`kept-runs.ts`). A run that loses
- * no record need not be read. One slice takes over this many such runs.
- */
+/** Runs whose known hash is reused in one slice, without reading their records. */
 const SLICE_RUNS = 4_096;
-/** Bytes of records in one slice. With fewer, one turn of writes could add more than a slice removes. */
+/** The most bytes of records in one slice. With a lower limit, clients could write more in one turn than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
-/** Records are read straight from LevelDB's table files, but for fewer revisions than this it is not worth opening them. */
+/** From this many revisions on, a range is read straight from LevelDB's table files. Opening them has a fixed cost. */
 const TABLE_REVISIONS_MIN = 4_096;
 
 export type CompactOutcome =
@@ -59,8 +64,12 @@ export interface CompactionProgress {
   readonly finished: number;
 }
 
+/**
+ * The pace of a compaction: it pauses for `pauseMs` in total for every `rowsMax` records. The pause is spread over the slices.
+ * With 10 ms for 1000 records, a slice of 125 records is followed by 1.25 ms.
+ */
 export interface CompactionSlices {
-  /** Number of records read between two pauses. */
+  /** Also the most records in one slice. */
   readonly rowsMax: number;
   readonly pauseMs: number;
 }
@@ -121,7 +130,8 @@ export class Compactor {
   readonly #observer: CompactionObserver | null;
   readonly #onFatal: (error: unknown) => void;
   readonly #jobs: Job[] = [];
-  #running: Promise<void> = Promise.resolve();
+  /** Resolves when `#workThroughJobs` has returned. */
+  #working: Promise<void> = Promise.resolve();
   /** The runs that the last compaction has kept. Empty after a start, so the first compaction reads all records. */
   #previousRuns = new KeptRuns(0);
   /** See `CompactionProgress`. */
@@ -175,7 +185,7 @@ export class Compactor {
   /** Resolves when the current slice has ended. `core.closed` must be set before. */
   async stop(): Promise<void> {
     this.#core.pins.releaseWaiters();
-    await this.#running;
+    await this.#working;
   }
 
   #enqueue(main: number, previousMain: number, hasValidHash: boolean): Promise<void> {
@@ -190,18 +200,18 @@ export class Compactor {
     const done = deferred<void>();
     done.promise.catch(() => {});
     this.#jobs.push({ main, previousMain, hasValidHash, done });
-    if (this.#jobs.length === 1) this.#running = this.#run();
+    if (this.#jobs.length === 1) this.#working = this.#workThroughJobs();
     return done.promise;
   }
 
-  async #run(): Promise<void> {
+  async #workThroughJobs(): Promise<void> {
     await this.#core.scheduler.turn(); // The entry that scheduled the compaction must end first.
     for (;;) {
       const job = this.#jobs[0];
       if (job === undefined) return;
       const began = this.#core.scheduler.now();
       try {
-        const isFinished = await this.#remove(job);
+        const isFinished = await this.#doJob(job);
         if (!isFinished) return;
         this.#observer?.onEnd(this.#core.scheduler.now() - began);
         this.#jobs.shift();
@@ -215,7 +225,7 @@ export class Compactor {
   }
 
   /** Removes the job's records, and then compacts the index. Returns false if the store was closed before the end. */
-  async #remove(job: Job): Promise<boolean> {
+  async #doJob(job: Job): Promise<boolean> {
     const core = this.#core;
     const { main } = job;
     // Wait for the readers that still need older revisions, and then until all buffered writes are in the backend.
@@ -233,7 +243,7 @@ export class Compactor {
     if (core.closed) return false;
     const hasher = new HistoryHasher(job.previousMain, main, null);
     const removal: Removal = { retained, hasher, keptRuns: new KeptRuns(main), owedMs: 0 };
-    const isFinished = await this.#removeAll(removal, previousRuns.steps(main));
+    const isFinished = await this.#removeRecords(removal, previousRuns.steps(main));
     if (!isFinished) return false;
     this.#previousRuns = removal.keptRuns;
     await this.#waitForWrite();
@@ -250,11 +260,11 @@ export class Compactor {
    * Works through the steps in order. A step with an `end` is a range of revisions to read. Any other step is a run that loses no
    * record, so its known hash is used instead. Returns false if the store was closed.
    */
-  async #removeAll(removal: Removal, steps: Iterable<Step>): Promise<boolean> {
+  async #removeRecords(removal: Removal, steps: Iterable<Step>): Promise<boolean> {
     const core = this.#core;
     const view = core.backend.view();
     try {
-      let runs = 0;
+      let reusedRuns = 0;
       for (const step of steps) {
         if ("end" in step) {
           const isShort = step.end - step.from < TABLE_REVISIONS_MIN;
@@ -267,7 +277,7 @@ export class Compactor {
         } else {
           removal.hasher.addPart(step);
           removal.keptRuns.add(step);
-          if (++runs % SLICE_RUNS === 0) await core.scheduler.turn();
+          if (++reusedRuns % SLICE_RUNS === 0) await core.scheduler.turn();
         }
         if (core.closed) return false;
       }
@@ -315,8 +325,8 @@ export class Compactor {
     const revision = readRevisionKey(revisionKey);
     const isRetained = retained.has(revision, head);
     const hashPart = hashPartOf(revisionKey, summary ?? head);
-    // The hash must equal etcd's. Of the records up to the previous compaction, etcd hashes only those that this one keeps, but
-    // if this one keeps nothing at all, etcd skips that filter.
+    // The hash must equal etcd's. A record after the previous compact revision is always hashed. For an older one, the callback
+    // decides: etcd hashes it if this compaction keeps it, or if this compaction keeps no record at all.
     if (hasher.includes(revision, () => isRetained || retained.isEmpty)) hasher.addPart(hashPart);
     if (isRetained) {
       keptRuns.add({ from: revision.main, records: 1, crc: hashPart.crc, bytes: hashPart.bytes });
@@ -340,8 +350,8 @@ export class Compactor {
   }
 
   /**
-   * Waits for the end of a write that takes several turns. `#allowCommit` during it would let only part of its entry be
-   * committed.
+   * Waits until no log entry is writing to the store. A large write takes several turns, so a slice could otherwise run in the
+   * middle of it, and `#allowCommit` would then let only a part of that entry be committed.
    */
   async #waitForWrite(): Promise<void> {
     while (this.#core.writing && !this.#core.closed) await this.#core.scheduler.turn();

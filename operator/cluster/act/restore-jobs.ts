@@ -7,6 +7,9 @@
  * - the restore Job, which fills that claim. A restore in place has two such Jobs, called stages: `Build` writes the new data
  *   beside the old data, and `Replace` exchanges the two
  * - the relay Job, for backups that are stored on a claim. It mounts that claim, and serves its files to Jobs on other nodes
+ *
+ * The actions are declared in ../model/action.ts. Their `origin` is where the snapshot is stored. It is null if the claim was
+ * created from a VolumeSnapshot (`copy`), and so already has the data.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
@@ -58,6 +61,7 @@ export const RESTORE_HANDLERS = {
     );
   }),
   checkJob: duringRestore(async (actor, { origin, node }, journal, operation) => {
+    // `node` is the first member's node. The action has it only if the Job must run where that member's volume can be mounted.
     const allowedNodes = node === undefined ? null : await nodesOfFirstVolume(actor, node);
     await actor.restores.check(
       checkRequestOf(actor.observed, journal, operation, origin, allowedNodes),
@@ -69,20 +73,23 @@ export const RESTORE_HANDLERS = {
   relayJob: duringRestore(({ restores, observed }, { place }, journal, operation) => {
     const { cluster } = observed;
     const { podTemplate } = templateSource(journal).spec;
-    const { programImage: image, programPull: pull } = snapshotAccessOf(
-      observed,
-      journal,
-      operation,
-    );
+    // The relay only serves the files of the claim `place`, so it does not need the members' image.
+    const { programImage, programPull } = snapshotAccessOf(observed, journal, operation);
     const job = relayJobName(cluster.metadata.name, operation.nonce);
     const base = jobBaseOf(observed, journal, job, jobTemplateOf(cluster, podTemplate));
     const hasNetworkPolicy = journal.accepted.spec.networkPolicy === "Enabled";
-    return restores.relay({ ...base, place, image, pull, hasNetworkPolicy });
+    return restores.relay({
+      ...base,
+      place,
+      image: programImage,
+      pull: programPull,
+      hasNetworkPolicy,
+    });
   }),
   deleteCheckJob: deletingJob(checkJobName),
   deleteRestoreJob: deletingJob(restoreJobName),
-  // Deletes any Job by its name, also when no restore is in progress. A Job is called held if its transfer has ended, but its pod
-  // keeps running or blocks the deletion of a claim.
+  // Deletes a Job that is no longer needed, but whose pod might keep running or keep a claim in use. Unlike the other handlers,
+  // this one also acts when no restore is in progress.
   deleteHeldJob: ({ restores, observed }, { job }) => restores.drop(refTo(observed, job)),
 } satisfies Partial<Handlers>;
 
@@ -181,8 +188,11 @@ function jobBaseOf(
 }
 
 /**
- * Returns how a Job reads the snapshot: with which images, and through which relay. `programImage` has the `quorate-operator`
- * program that runs the Job, and `image` has the members' program, which writes the data.
+ * Returns how a Job reads the snapshot: with which images, and through which relay. A Job uses two programs, which may come from
+ * different images:
+ *
+ * - `quorate-operator` runs the Job, and comes from `programImage`. That is normally the operator's own image (`isOwnProgram`).
+ * - `quorate` writes the data, and comes from `image`. That is normally the members' image, so that they can read the data.
  */
 function snapshotAccessOf(
   observed: ObservedState,
@@ -190,15 +200,19 @@ function snapshotAccessOf(
   { nonce, stage, isRelayed, lacksOperatorImage }: Operation<"Restore">,
 ): Omit<SnapshotSource, "origin"> {
   const { cluster, defaults } = observed;
-  const { image, programImage } = restoreImagesOf(observed, journal, lacksOperatorImage);
+  const { image: memberImage, programImage } = restoreImagesOf(
+    observed,
+    journal,
+    lacksOperatorImage,
+  );
   // The stage `Replace` only renames directories, so it does not need the members' image.
-  const mainImage = stage === "Replace" ? programImage : image;
+  const image = stage === "Replace" ? programImage : memberImage;
   return {
-    image: mainImage,
+    image,
     programImage,
     isOwnProgram: programImage === defaults.image,
     clusterId: journal.clusterId,
-    pull: pullSettingsOf(observed, journal, mainImage),
+    pull: pullSettingsOf(observed, journal, image),
     programPull: pullSettingsOf(observed, journal, programImage),
     relay: isRelayed === true ? relayJobName(cluster.metadata.name, nonce) : undefined,
   };
@@ -228,6 +242,7 @@ function restoreRequestOf(
     dataDir: MEMBER_DIR,
     nonce: operation.nonce,
     inPlace: operation.inPlace,
+    // The identity of the restored cluster and its first member. `token` is the value of `--initial-cluster-token`.
     member: podName(name, 0),
     peerUrl: peerUrlOf(observed, journal, 0),
     token: `${namespace}/${name}`,

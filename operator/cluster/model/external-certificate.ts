@@ -2,7 +2,7 @@
  * Finds the problems of a certificate that a user or cert-manager supplies in a Secret. The operator copies a supplied
  * certificate into a Secret of its own, but only if it has no problem. In this file, a `leaf` describes one of the operator's
  * Secrets: `leaf.secret` is its name, and `leaf.from` names the supplied Secret, or is null if the operator issues the
- * certificate.
+ * certificate. `leaf.side` says whether the certificate is for the connections of clients or for those of peers.
  */
 import { type X509Certificate, createPrivateKey } from "node:crypto";
 import { CERTIFICATE } from "../../kube/resources.ts";
@@ -38,8 +38,8 @@ export function suppliedCertificateProblem(view: ClusterView): string | null {
 
 /** Which certificate is missing before the first member can serve TLS; null if none is. */
 export function missingCertificate(view: ClusterView): string | null {
-  const refused = suppliedCertificateProblem(view);
-  if (refused !== null) return refused;
+  const problem = suppliedCertificateProblem(view);
+  if (problem !== null) return problem;
   const missing = managedCertificatesOf(view).find(
     ({ secret }) => !view.observed.secrets.has(secret),
   );
@@ -67,12 +67,12 @@ export function problemWith(view: ClusterView, leaf: ManagedCertificate): string
 function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null {
   const { from, side } = leaf;
   if (from === null) return null;
-  const given = view.observed.secrets.get(from);
-  const [chain, key] = ["tls.crt", "tls.key"].map((name) => textOf(given, name));
+  const suppliedSecret = view.observed.secrets.get(from);
+  const [chain, key] = ["tls.crt", "tls.key"].map((name) => textOf(suppliedSecret, name));
   if (chain == null || key == null) return incompleteSecretMessage(view, leaf, from);
-  // Clients may trust a public CA, but members must not trust one for their peers.
-  const bundle = side === "peer" ? privateCas(view, leaf) : privateAndPublicCas(view, leaf);
-  if (bundle === null) return noTrustedCaMessage(view, leaf, from);
+  // Clients may trust a public CA. Members must not, because anyone with a certificate from that CA could then act as a peer.
+  const trustedCas = side === "peer" ? privateCas(view, leaf) : privateAndPublicCas(view, leaf);
+  if (trustedCas === null) return noTrustedCaMessage(view, leaf, from);
   const certificate = parse(chain);
   if (certificate === null) return `tls.crt of the Secret ${from} is not a certificate`;
   const defect = validityOrKeyProblem(certificate, key, view);
@@ -82,10 +82,13 @@ function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null
   );
   if (uncoveredHost !== undefined)
     return `the certificate in the Secret ${from} is not valid for ${uncoveredHost}, the members' DNS name`;
-  return hasTrustedChain(certificate, splitBundle(chain), splitBundle(bundle))
+  return hasTrustedChain(certificate, splitBundle(chain), splitBundle(trustedCas))
     ? null
     : `the certificate in the Secret ${from} was not signed by a CA in its ca.crt`;
 }
+
+// `suppliedCa` returns the CAs that the holder of a certificate may trust, and `isServer` says whether that holder is a member or
+// a client. The next two functions set that field to get either answer for the same certificate.
 
 /** Returns the supplied certificate's CAs that a member may trust, which excludes public CAs. Returns null if there are none. */
 function privateCas({ observed }: ClusterView, leaf: ManagedCertificate): string | null {
@@ -149,6 +152,7 @@ function validityOrKeyProblem(
 function requiredHosts({ observed, journal, spec }: ClusterView, side: Side): string[] {
   const { names, extraNames = [] } = spec.tls?.client ?? {};
   if (side === "client" && names === "ExtraNames")
+    // `hostIn` turns a wildcard into a host name that it matches.
     return extraNames.filter((host) => !isAddress(host)).map(hostIn);
   const { name, namespace = "" } = observed.cluster.metadata;
   const { clusterDomain } = journal.pinned;

@@ -3,6 +3,12 @@
  * original's ID and peer URLs. So all members are fenced, which keeps them from running with those disks. Then the member with
  * the newest log continues under a new cluster ID. That ID keeps the copy away from the original and its archive.
  *
+ * 1. `planCopyFencing` recognizes a copy by its journal or its disks, fences the members, and begins the operation `Bootstrap`.
+ *    bootstrap.ts then calls the other steps.
+ * 2. `planCopiedPodDeletion` has the copied pods replaced by pods of this namespace, which report their disks.
+ * 3. `planCopyRecovery` begins the operation `RecoverQuorum` with the newest disk. If all disks are empty, `reportEmptyCopy` asks
+ *    the user what to do instead.
+ *
  * A slot's `boot` is the member's report about its disk. Its `memberId` is null if the disk is empty. `copyOf` is always the
  * namespace of the original.
  */
@@ -35,6 +41,7 @@ export function planCopyFencing(view: ClusterView): Action | null {
   if (operation?.type === "Restore" && !operation.inPlace && operation.restored === null)
     return null;
   const withClaims = slots.filter(({ claim }) => claim !== null);
+  // `Bootstrap` waits for a report about each of these claims, so the new `size` includes a pod for each of them.
   const priorClaims = withClaims.map(({ claim }) => claim?.metadata.uid ?? "");
   return begin(
     view,
@@ -70,7 +77,8 @@ function advertisedNamespace(pod: object | undefined): string | null {
 
 /**
  * Returns the namespace that the disks were copied from, or null. Volumes may be copied without the journal. All disks must be
- * copies, so that one stray disk does not fence a whole cluster.
+ * copies, so that one stray disk does not fence a whole cluster. For the same reason, every member must have reported its disk
+ * during `Bootstrap`. Also returns null if the copied disks are fenced already.
  */
 function originalNamespaceOfDisks(view: ClusterView): string | null {
   const { journal, slots } = view;
@@ -78,16 +86,15 @@ function originalNamespaceOfDisks(view: ClusterView): string | null {
   const withData = slots.filter(({ boot }) => boot?.memberId != null);
   const originalNamespaces = withData.map((slot) => originalNamespaceOfDisk(view, slot));
   const areAllCopies = !originalNamespaces.includes(null);
+  // A quorum recovery has already fenced the old disks.
   if (operation?.type === "RecoverQuorum" || !areAllCopies) return null;
-  // Disks that look like copies are not always a reason to fence:
-  // - During `Bootstrap`, every member must have reported its disk. If the operation has `copyOf`, the members are fenced
-  //   already.
-  // - At other times, the disks must have the journal's cluster ID. Otherwise they may be old disks that a recovery has fenced.
-  const needsFencing =
-    operation?.type === "Bootstrap"
-      ? operation.copyOf === undefined && slots.every(({ boot }) => boot !== null)
-      : withData.every(({ boot }) => boot?.clusterId === clusterId);
-  return needsFencing ? (originalNamespaces[0] ?? null) : null;
+  const copyOf = originalNamespaces[0] ?? null;
+  if (operation?.type === "Bootstrap") {
+    const isFencedAlready = operation.copyOf !== undefined;
+    return !isFencedAlready && slots.every(({ boot }) => boot !== null) ? copyOf : null;
+  }
+  // Disks with another cluster ID than the journal's may be old disks that an earlier recovery has fenced.
+  return withData.every(({ boot }) => boot?.clusterId === clusterId) ? copyOf : null;
 }
 
 /**
@@ -112,6 +119,7 @@ export function planCopiedPodDeletion(view: ClusterView): Action | null {
     if (pod === null || isTerminating(pod) || isBeingRestored(pod) || isOnDeletedClaim(view, slot))
       continue;
     const isCopied = advertisedNamespace(pod) !== view.observed.cluster.metadata.namespace;
+    // As long as the pod matches the StatefulSet's template, its replacement would advertise the same URLs.
     if (isCopied && hasOutdatedPod(view, slot))
       return { kind: "deletePod", name: slot.name, uid: pod.metadata.uid ?? "" };
   }

@@ -44,7 +44,10 @@ export interface Outcome {
   readonly problems: readonly Problem[];
 }
 
-/** Returns the cluster's problems. A cause comes before the problems that result from it. */
+/**
+ * Returns the cluster's problems. A cause comes before the problems that result from it. `action` is what this reconcile has
+ * planned. If that is to wait, and the wait is stalled, it is a problem too. `view` is null while the cluster has no journal.
+ */
 export function problemsOf(
   view: ClusterView | null,
   action: Action,
@@ -53,9 +56,11 @@ export function problemsOf(
   const actionProblems =
     action.kind === "wait" && action.stalled ? stalling(action.reason, action.message) : [];
   if (view === null) return actionProblems;
+  // Reports voters whose claims are being deleted. It is listed early if it is stalled, and last if it is not.
   const claimsWait = deletedClaimsWait(view);
   const outOfMemorySlots = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
+    // What is wrong with the members, their pods, and their disks. A null message adds no problem.
     ...stalling("DataLost", lostQuorumMessage(view)),
     ...(claimsWait?.stalled === true ? stalling(claimsWait.reason, claimsWait.message) : []),
     ...stalling("PodNotStopped", overduePodsMessage(view)),
@@ -67,7 +72,8 @@ export function problemsOf(
     ...diskProblem(view),
     ...spaceProblem(view),
     ...cordonProblems(view),
-    // The action may be the wait for deleted claims, which is listed above.
+
+    // What the operator cannot get done. The action may be the wait for deleted claims, which is not listed again.
     ...actionProblems.filter(({ reason }) => reason !== claimsWait?.reason),
     // A setback may be what the action waits for, and is then not listed again.
     ...setbacks.flatMap(({ wait }) =>
@@ -76,6 +82,8 @@ export function problemsOf(
         : [],
     ),
     ...stalling("SpecRefused", unfulfilledSpec(view)),
+
+    // What may end by itself.
     ...transient("PodRejected", rejectedPodMessage(view)),
     ...transient("NodeDown", silentNodesMessage(view)),
     ...(claimsWait?.stalled === false ? transient(claimsWait.reason, claimsWait.message) : []),
@@ -151,16 +159,18 @@ function lostQuorumMessage(view: ClusterView): string | null {
 function spaceProblem(view: ClusterView): Problem[] {
   if (!hasSpaceAlarm(view)) return [];
   const what = "the cluster refuses writes for lack of space (alarm NOSPACE)";
-  const refusal = spaceAdviceForAdmin(view);
-  return refusal === null
+  // There is advice only if the operator cannot end the alarm by itself.
+  const advice = spaceAdviceForAdmin(view);
+  return advice === null
     ? transient("NoSpace", `${what}${largestPrefixClause(view)}`)
-    : stalling("NoSpace", `${what}, and ${refusal}${largestPrefixClause(view)}`);
+    : stalling("NoSpace", `${what}, and ${advice}${largestPrefixClause(view)}`);
 }
 
 function diskProblem(view: ClusterView): Problem[] {
   const message = fullDisksMessage(view);
   if (message === null) return [];
   const { cluster, now } = view.observed;
+  // The time since the cluster became unready stands in for how long the disks have been full.
   const ready = findCondition(cluster.status?.conditions, "Ready");
   const isLasting =
     ready?.status === "False" && now - Date.parse(ready.lastTransitionTime) >= DISK_FULL_MS;
