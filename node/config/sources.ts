@@ -28,6 +28,7 @@ import {
 export const DIALECT: Dialect = {
   ...PLAIN,
   takesDashedValues: true,
+  // An empty value counts as false.
   parseBoolean: (text) => text !== "" && parseBoolean(text),
   parseInteger,
   error(problem) {
@@ -63,20 +64,21 @@ export interface SettingsSource {
 /** Set by the process itself when it restarts with options of the runtime. */
 const RUNTIME_VARIABLE = "QUORATE_RUNTIME";
 
-/** Returns the given settings. Throws a "configuration" error with one line that says what to change. */
+/** Returns the settings that the user has given. Throws a "configuration" error with one line that says what to change. */
 export function readSettings(source: SettingsSource): Settings {
   // `--version=false` asks for nothing, so it is dropped.
   const words = source.args.filter((word) => !/^--?version=(0|f|false)$/i.test(word));
-  const flags = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
-  const environment = new Map([
+  // Both maps have values by the name of the flag. A QUORATE_ variable overrides an ETCD_ variable.
+  const commandLineFlags = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
+  const environmentFlags = new Map([
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "ETCD_"),
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "QUORATE_"),
   ]);
-  const file = flags.get("config-file") ?? environment.get("config-file") ?? "";
+  const file = commandLineFlags.get("config-file") ?? environmentFlags.get("config-file") ?? "";
   const { unread, ...settings } =
     file === ""
-      ? fromFlagsAndVariables(source, words, flags, environment)
-      : fromFile(file, source.readFile(file), flags);
+      ? fromFlagsAndVariables(source, words, commandLineFlags, environmentFlags)
+      : fromFile(file, source.readFile(file), commandLineFlags);
   const problems = describeUnread([
     ...unread,
     ...Object.entries(source.environment).map(([name, text = ""]) =>
@@ -94,31 +96,32 @@ export function readSettings(source: SettingsSource): Settings {
 function fromFlagsAndVariables(
   source: SettingsSource,
   words: readonly string[],
-  flags: ReadonlyMap<string, string>,
-  environment: ReadonlyMap<string, string>,
+  commandLineFlags: ReadonlyMap<string, string>,
+  environmentFlags: ReadonlyMap<string, string>,
 ): SettingsWithUnread {
   return {
-    values: new Map([...environment, ...flags]),
+    values: new Map([...environmentFlags, ...commandLineFlags]),
     warnings: [
-      ...unknownVariables(source.environment),
-      ...warnOfSurprisingValues(words, environment),
+      ...warnOfUnknownVariables(source.environment),
+      ...warnOfSurprisingValues(words, environmentFlags),
     ],
     unread: [],
   };
 }
 
 /**
- * Returns the settings in a YAML file. `flags` are those of the command line, all of which the file overrides. `unread` has an
- * item for each of them, and for each key in the file with which only an older etcd named a trusted CA.
+ * Returns the settings in a YAML file. Two kinds of settings are then ignored, and may be reported as unread:
+ * - All flags on the command line.
+ * - The file's `outdatedCaKeys`, which name a trusted CA in a way that only older releases of etcd understood.
  */
 function fromFile(
   path: string,
   text: string,
-  flags: ReadonlyMap<string, string>,
+  commandLineFlags: ReadonlyMap<string, string>,
 ): SettingsWithUnread {
   const { values: given, places, warnings, outdatedCaKeys } = readYaml(path, text);
   const values = byCurrentName(ACCEPTED_FLAGS, given);
-  const ignored = [...flags.keys()].filter((name) => name !== "config-file");
+  const ignored = [...commandLineFlags.keys()].filter((name) => name !== "config-file");
   const notes = ignored.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
   if (values.has("listen-client-urls") && !values.has("advertise-client-urls")) {
     // As in etcd, leaving this flag out is an error on the command line, but not in a file.
@@ -128,7 +131,9 @@ function fromFile(
   // In a file, but not on the command line, etcd reads 0 as the default.
   if (values.get("self-signed-cert-validity") === "0") values.delete("self-signed-cert-validity");
   const unread = [
-    ...[...flags].map(([flag, value]) => unreadSetting(`--${flag}`, flag, value, values, path)),
+    ...[...commandLineFlags].map(([flag, value]) =>
+      unreadSetting(`--${flag}`, flag, value, values, path),
+    ),
     ...outdatedCaKeys.map(({ key, flag }) => unreadSetting(key, flag, null, values, null)),
   ];
   return { values, places, warnings: [...warnings, ...notes], unread };
@@ -137,18 +142,19 @@ function fromFile(
 /** Warns of values that the member probably reads differently than the user intended. */
 function* warnOfSurprisingValues(
   words: readonly string[],
-  environment: ReadonlyMap<string, string>,
+  environmentFlags: ReadonlyMap<string, string>,
 ): Iterable<string> {
   // As in etcd, the last value of a repeated flag counts. For most flags, that is what the user wants.
   if (words.filter((word) => /^--?prefix-limits(=|$)/.test(word)).length > 1)
     yield "--prefix-limits is repeated, and only the last one counts: separate the limits with commas";
   // The carriage return is kept. Removing it would change the name or data directory of a member that has already run with it.
-  for (const [name, text] of environment)
+  for (const [name, text] of environmentFlags)
     if (text.endsWith("\r"))
       yield `the environment variable for --${name} ends with a carriage return, which counts as a part of its value`;
 }
 
-function unknownVariables(environment: SettingsSource["environment"]): string[] {
+/** Warns of each ETCD_ or QUORATE_ variable that stands for no flag. */
+function warnOfUnknownVariables(environment: SettingsSource["environment"]): string[] {
   return Object.keys(environment).flatMap((name) => {
     const flag = flagOfVariable(name);
     if (flag === null || name === RUNTIME_VARIABLE || FLAG_NAMES.has(flag)) return [];

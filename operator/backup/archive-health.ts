@@ -1,6 +1,8 @@
 /**
  * Computes the condition ArchiveReady, and the status of a cluster's archive. The archive is a continuous backup, which an
  * archiver pod writes to a bucket or a volume (the store). A proof is a periodic test restore of the archive. Pure.
+ *
+ * Most facts come from the report of the archiver's pod. While that pod does not answer, the previous status stands in for it.
  */
 import { timeText } from "../../src/base/time-text.ts";
 import { durationMs } from "../../src/process/duration.ts";
@@ -54,13 +56,13 @@ export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): n
  * change causes a write of the status.
  */
 export function archiveState(facts: ArchiveFacts): ArchiveState {
-  const [status, reason, message] = judge(facts);
+  const [conditionStatus, reason, message] = judge(facts);
   const lastKnown = facts.report.known ? statusOf(facts.report.value) : facts.previousStatus;
   // The previous message is dropped. The status has a message only while the condition is not True.
   const { message: _, ...fields } = lastKnown ?? {};
-  const next: ArchiveStatus = { ...fields, ...(status === "True" ? {} : { message }) };
+  const next: ArchiveStatus = { ...fields, ...(conditionStatus === "True" ? {} : { message }) };
   return {
-    condition: { type: "ArchiveReady", status, reason, message },
+    condition: { type: "ArchiveReady", status: conditionStatus, reason, message },
     // Keeps the previous status if the archive has only advanced by less than a minute.
     status: hasOnlySmallProgress(facts.previousStatus, next, PROGRESS_FIELDS)
       ? facts.previousStatus
@@ -94,9 +96,9 @@ type Judgment = readonly [
 
 /** Returns the condition. Each of the checks `judge…` returns null if it has nothing to report, and the first report counts. */
 function judge(facts: ArchiveFacts): Judgment {
-  const { report, obstacle, stopReason: rest } = facts;
+  const { report, obstacle, stopReason } = facts;
   if (obstacle !== null) return ["False", obstacle.reason, obstacle.message];
-  if (rest !== null) return ["Unknown", rest, STOPPED_MESSAGES[rest]];
+  if (stopReason !== null) return ["Unknown", stopReason, STOPPED_MESSAGES[stopReason]];
   const problem = report.known ? report.value.problem : null;
   if (problem !== null && !TRANSIENT_PROBLEMS.has(problem.reason))
     return ["False", "StoreFails", problem.message];
@@ -108,8 +110,10 @@ function judge(facts: ArchiveFacts): Judgment {
 }
 
 /** Reports an archive that has no full snapshot yet, or that is too far behind the cluster. */
-function judgeLag({ now, spec, report, previousStatus: before }: ArchiveFacts): Judgment | null {
-  const restorableTo = report.known ? report.value.restorableTo : (before?.restorableTo ?? null);
+function judgeLag({ now, spec, report, previousStatus }: ArchiveFacts): Judgment | null {
+  const restorableTo = report.known
+    ? report.value.restorableTo
+    : (previousStatus?.restorableTo ?? null);
   const why = report.known ? (report.value.problem?.message ?? "") : report.why;
   const because = why === "" ? "" : `: ${why}`;
   if (restorableTo === null)
@@ -151,16 +155,16 @@ function judgeProof({
   spec,
   report,
   proofFailure,
-  deployedUnixMs: since,
-  previousStatus: before,
+  deployedUnixMs,
+  previousStatus,
 }: ArchiveFacts): Judgment | null {
   const periodMs = proofPeriodMs(spec);
   if (periodMs === null) return null;
   if (proofFailure !== null)
     return ["False", "NotProved", `the last test restore failed: ${proofFailure}`];
-  const provedAt = report.known ? report.value.provedAt : (before?.provedAt ?? null);
-  // Two periods may pass after the last successful proof. If there has been none, they count from the start of the archive.
-  const countedFrom = Math.max(since, Date.parse(provedAt ?? "") || 0);
+  const provedAt = report.known ? report.value.provedAt : (previousStatus?.provedAt ?? null);
+  // A proof is overdue two periods after the last successful one, or after the archiver was deployed, whichever is later.
+  const countedFrom = Math.max(deployedUnixMs, Date.parse(provedAt ?? "") || 0);
   if (now - countedFrom <= 2 * periodMs) return null;
   return [
     "False",

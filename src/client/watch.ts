@@ -6,6 +6,11 @@
  * revision. So a watch that receives nothing for a while sends a progress request. The member answers with the revision up to
  * which it has sent all events.
  *
+ * In all, there are three reasons for a progress request. Only the answer to the last one becomes a batch:
+ * - A stream begins, and tests whether the member's answers can be trusted (`#isHasty`).
+ * - The watch has received nothing for `QUIET_MS` (`#onQuiet`).
+ * - The application calls `requestProgress`.
+ *
  * Invariant: exactly the events below `#nextRevision` have been put into the queue.
  */
 import { API_ERRORS, WATCH_REASONS } from "../api/api-errors.ts";
@@ -107,24 +112,38 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   readonly #calls: Calls;
   readonly #range: KeyRange;
   readonly #options: WatchOptions;
-  /** Aborted by `close`, and by the option `signal`. */
+
+  // The state of the watch, which outlasts its streams.
+  /** Aborted by `close`, by the option `signal`, and when the client is closed. */
   readonly #closer = new AbortController();
-  readonly #ended: Promise<void>;
   readonly #started: Deferred<number> = deferred();
-  readonly #queue: QueuedBatch[] = [];
-  #queuedBytes = 0;
-  #isPaused = false;
-  /** Resolved when a batch is in the queue, or when the watch has ended. */
-  #waiting: Deferred<void> | null = null;
+  /** Resolves after `#isOver` has become true. */
+  readonly #ended: Promise<void>;
+  /** Whether the watch was closed or has failed with `#error`. The queue may still have batches. */
   #isOver = false;
   #error: ClientError | null = null;
   /** The next revision to deliver; 0 if the first response decides it. */
   #nextRevision: number;
-  /** The events of a fragmented response, collected until its last fragment arrives. */
-  #fragmentEvents: Event[] = [];
+  /** Whether the application has called `requestProgress`, and has not got its batch yet. */
+  #isProgressWanted = false;
+  #wasEverCreated = false;
+  /** Number of tokens that members have rejected since the watch was last created. */
+  #rejectedTokens = 0;
+
+  // The batches that the application has not read yet.
+  readonly #queue: QueuedBatch[] = [];
+  #queuedBytes = 0;
+  /** Whether the queue is too full to read more from the stream. */
+  #isPaused = false;
+  /** What iterators await while the queue is empty. Resolved when a batch arrives, or when the watch has ended. */
+  #wakeup: Deferred<void> | null = null;
+
+  // The state of the current stream.
   #stream: OpenStream<WatchRequest> | null = null;
   /** Whether the member has created the watch on this stream. */
-  #isListening = false;
+  #isCreatedOnStream = false;
+  /** The events of a fragmented response, collected until its last fragment arrives. */
+  #fragmentEvents: Event[] = [];
   /**
    * Whether the member is "hasty": it answers progress requests at once, even ahead of pending events, as etcd did before 3.5.8.
    * Such an answer could advance `#nextRevision` past those events, so a quiet watch does not ask a hasty member. To detect one,
@@ -134,14 +153,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #quietTimer: NodeJS.Timeout | null = null;
   /** Whether the progress request of `#onQuiet` is still unanswered. A member that has events left to send does not answer. */
   #isQuietRequestOpen = false;
-  /** Whether the application has called `requestProgress`, and has not got its batch yet. */
-  #isProgressWanted = false;
-  /** Whether the current stream has delivered a response. If so, the pause before the next stream is the shortest one again. */
+  /** Whether this stream has delivered a response. If so, the pause before the next stream is the shortest one again. */
   #hasReceived = false;
-  /** Whether a member has created the watch on any stream so far. */
-  #wasCreated = false;
-  /** Number of tokens that members have rejected since the watch was last created. */
-  #rejectedTokens = 0;
 
   constructor(calls: Calls, range: KeyRange, options: WatchOptions) {
     check("range", range, RANGE);
@@ -152,7 +165,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#nextRevision = options.fromRevision ?? 0;
     // The application need not await `started`, so its rejection must not count as unhandled.
     this.#started.promise.catch(() => {});
-    this.#ended = this.#run();
+    this.#ended = this.#readStreams();
   }
 
   /** Resolves with the first watched revision when a member has created the watch. Rejects if that fails. */
@@ -163,7 +176,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Requests a batch without events, whose `nextRevision` shows the progress. */
   requestProgress(): void {
     this.#isProgressWanted = true;
-    if (this.#isListening) this.#stream?.send(PROGRESS_REQUEST);
+    if (this.#isCreatedOnStream) this.#stream?.send(PROGRESS_REQUEST);
   }
 
   /** Closes the watch, and drops unread batches. */
@@ -197,8 +210,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
           if (this.#error !== null) throw this.#error;
           return;
         } else {
-          this.#waiting ??= deferred();
-          await this.#waiting.promise;
+          this.#wakeup ??= deferred();
+          await this.#wakeup.promise;
         }
       }
     } finally {
@@ -207,9 +220,10 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   /** Opens one stream after another, until the watch is closed or fails. */
-  async #run(): Promise<void> {
+  async #readStreams(): Promise<void> {
     const { signal } = this.#options;
     const closer = this.#closer;
+    // This deadline never expires. It only combines `signal` with the signal that the client is closed.
     const removeAbortListener = this.#calls
       .deadline({ timeoutMs: Number.POSITIVE_INFINITY, signal })
       .onAbort(() => closer.abort());
@@ -217,7 +231,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       for (let round = 0; !closer.signal.aborted; round++) {
         if (round > 0) await this.#pause(retryPauseMs(round - 1));
         this.#hasReceived = false;
-        await this.#listen();
+        await this.#readOneStream();
         // After a stream that worked, the backoff starts over: the next round is 1, which has the shortest pause.
         if (this.#hasReceived) round = 0;
       }
@@ -238,7 +252,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   /** Reads one stream to its end. Throws if opening another one would not help. */
-  async #listen(): Promise<void> {
+  async #readOneStream(): Promise<void> {
     const streamEnd = deferred<ClientError | null>();
     const { signal } = this.#closer;
     let stream: OpenStream<WatchRequest> | null = null;
@@ -266,7 +280,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     } finally {
       this.#stream = null;
       this.#fragmentEvents = [];
-      this.#isListening = this.#isHasty = this.#isQuietRequestOpen = false;
+      this.#isCreatedOnStream = this.#isHasty = this.#isQuietRequestOpen = false;
       clearInterval(this.#quietTimer ?? undefined);
       removeAbortListener();
       stream?.cancel();
@@ -290,7 +304,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #throwIfFatal(stream: OpenStream<WatchRequest>, error: ClientError | null): void {
     if (error === null || isStreamRetryable(error.code)) return;
     // A watch that was running and has moved to a learner does not fail, but keeps looking for a voter.
-    if (this.#wasCreated && error.is("notSupportedForLearner")) return;
+    if (this.#wasEverCreated && error.is("notSupportedForLearner")) return;
     const mayWorkWithNewToken = stream.maybeDiscardToken(error);
     if (!mayWorkWithNewToken || ++this.#rejectedTokens > REJECTIONS_MAX) throw error;
   }
@@ -303,7 +317,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       return;
     }
     // The watch does not exist yet, so this answers the progress request with which the stream began.
-    if (!this.#isListening && !message.created) {
+    if (!this.#isCreatedOnStream && !message.created) {
       this.#isHasty = true;
       return;
     }
@@ -315,13 +329,13 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   #onQuiet(): void {
-    if (!this.#isListening || this.#isHasty || this.#isPaused) return;
+    if (!this.#isCreatedOnStream || this.#isHasty || this.#isPaused) return;
     this.#isQuietRequestOpen = true;
     this.#stream?.send(PROGRESS_REQUEST);
   }
 
   #onCreated(revision: number): void {
-    this.#wasCreated = this.#isListening = true;
+    this.#wasEverCreated = this.#isCreatedOnStream = true;
     this.#rejectedTokens = 0;
     // Without `fromRevision`, the watch starts after the member's current revision. A later stream must resume from there, since
     // starting at the then current revision would skip changes.
@@ -383,8 +397,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   #wake(): void {
-    this.#waiting?.resolve();
-    this.#waiting = null;
+    this.#wakeup?.resolve();
+    this.#wakeup = null;
   }
 }
 

@@ -82,7 +82,8 @@ export function toQuery(request: RangeRequest): RangeQuery {
 export class RangeCall extends ReadCall<RangeQuery> {
   serve(): void {
     const { context, call, request: query, principal } = this;
-    // `takeoverError` rejects the read if it could miss the writes of another cluster, for example because this one is frozen.
+    // `takeoverError` rejects the read if it could miss the writes of another cluster. That is so if this cluster is frozen, or
+    // if it follows another one and the read has not waited for that cluster's writes (`isFresh`).
     const error = isPositionQuery(query) ? null : takeoverError(context, this.isFresh);
     if (error !== null) {
       fail(call, error);
@@ -136,6 +137,8 @@ export function serveRange(
 ): void {
   if (call.ended) return;
   context.stats.readActivity++;
+
+  // Estimates the size of the rows, which decides what the range may have to wait for.
   const isList = query.end !== null && !query.countOnly;
   const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
   const isLarge = expectedBytes > PART_BYTES;
@@ -148,6 +151,7 @@ export function serveRange(
     });
     return;
   }
+
   const { ranges } = context.stats;
   // Only a sample of the ranges that are answered at once is timed. -1 means that this range is not in the sample.
   const beganMs = ranges.isSampled() ? performance.now() : -1;
@@ -158,6 +162,8 @@ export function serveRange(
     if (beganMs >= 0) ranges.onSampled((performance.now() - beganMs) / 1000);
     return;
   }
+
+  // The answer waits for the disk. Only a serializable range has no trace yet.
   call.trace ??= new SerializableRangeTrace(query);
   recordDuration(context.stats, context.config.warnApplyMs, reading);
   const readEnded = reading.catch((error: unknown) => {
@@ -186,7 +192,10 @@ function waitBeforeRead(
   return diskReads.onMayRead.bind(diskReads, call.remoteAddress);
 }
 
-/** Answers a range of at most one row. Returns null if the call is answered already, and otherwise a promise of the answer. */
+/**
+ * Answers a range that is not a list: it names one key, or asks only for a count. Returns null if the call is answered already,
+ * and otherwise a promise of the answer.
+ */
 function serveKey(
   context: KvContext,
   call: UnaryCall,
@@ -199,7 +208,7 @@ function serveKey(
   } catch (error) {
     return Promise.reject(error);
   }
-  if (outcome instanceof Promise) return answerLater(context, call, outcome, principal);
+  if (outcome instanceof Promise) return serveKeyLater(context, call, outcome, principal);
   if (outcome.kind !== "rows") failRevision(call, outcome);
   else {
     const { revision, rows, more, count } = outcome;
@@ -208,8 +217,8 @@ function serveKey(
   return null;
 }
 
-/** Answers a range of at most one row once the store has read it. */
-async function answerLater(
+/** Finishes `serveKey` once the store has read the row. */
+async function serveKeyLater(
   context: KvContext,
   call: UnaryCall,
   reading: Promise<RangeOutcome>,
@@ -229,7 +238,10 @@ async function answerLater(
   context.diskReads.onRead(size);
 }
 
-/** Answers a range of any number of rows. Returns a promise while the reply waits for the disk, and null otherwise. */
+/**
+ * Answers a list. The store puts the rows into a `RangeReply`, which is then sent: at once by `send`, or by `sendLater` if the
+ * store returns a promise. Returns a promise while the reply waits for the disk, and null otherwise.
+ */
 function serveList(
   context: KvContext,
   call: UnaryCall,
@@ -238,6 +250,7 @@ function serveList(
   expectedBytes: number,
 ): Promise<void> | null {
   const isShort = expectedBytes <= PART_BYTES;
+  // A large range has waited for room in `ResponseBudget`, so this can be false only for one that is expected to be short.
   const budgetHadRoom = context.responses.freeBytes > 0;
   const reply = new RangeReply(context, call, expectedBytes);
   // `cancelRange` finds the reply there.
@@ -250,7 +263,7 @@ function serveList(
       return null;
     }
     if (budgetHadRoom || bytes <= PART_BYTES) return reply.send(outcome);
-    // The rows are larger than expected and the budget had no room, so the range starts over and waits for the budget.
+    // The range was expected to be short, but is large. It starts over with its real size, so that it waits for the budget.
     reply.abort();
     serveRange(context, call, query, principal, bytes);
     return null;

@@ -8,6 +8,9 @@
  * - A page is the summary of that read: its revision, and the key at which the range continues.
  * - A batch is the rows of one message to the client. Batches are taken from the current window while the following window is
  *   being read.
+ *
+ * For example, the first batch has 1,000 rows of 1 KiB, and its window has just these rows. With an `aheadBytes` of 8 MiB, each
+ * later window then has about 8,000 rows, which is enough for eight such batches.
  */
 import { giveBuffer } from "../../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../../src/base/bytes.ts";
@@ -17,7 +20,7 @@ import { RowFields, RowsReleased, splitFields } from "../../../src/mvcc/row-fiel
 
 /** Nothing is read ahead after a batch that is smaller than this, because the client may want no more rows. */
 const BATCH_BYTES_MIN = 256 * 1024;
-/** A window may take this many bytes, or twice the `aheadBytes` of `take` if that is more. */
+/** A window may always take this many bytes. */
 const WINDOW_BYTES_MIN = 16 * 1024 * 1024;
 
 /** Adds the first `query.limit` rows of a range to `rows`, without counting the others. */
@@ -47,6 +50,11 @@ export function freeBatch({ parts }: Batch): void {
 function lastKeyOf(parts: readonly Uint8Array[]): Key {
   const records = splitFields(parts.at(-1) as Uint8Array);
   return keyOf(records.at(-1) as Uint8Array);
+}
+
+/** Returns the most memory that a window may take. */
+function windowBytesMax(aheadBytes: number): number {
+  return Math.max(WINDOW_BYTES_MIN, 2 * aheadBytes);
 }
 
 /** Ends a read whose rows are larger than expected. */
@@ -96,7 +104,10 @@ export class ReadAhead {
   #takenRows = 0;
   /** The batch that `take` returned most recently. The size of its rows decides how many rows are read ahead. */
   #previousBatch: Batch | null = null;
-  /** The last key of that batch. After `release`, the reading continues behind this key. */
+  /**
+   * The last key of that batch. After `release`, the reading continues behind this key. Null before the first batch and after the
+   * last.
+   */
   #previousKey: Key | null = null;
   #isClosed = false;
   /** The most rows in a window. It is lowered when rows turn out to be large, and raised again with each window that fits. */
@@ -121,11 +132,12 @@ export class ReadAhead {
    * batch. Once they reach `BATCH_BYTES_MIN`, each window has about `aheadBytes`, and two windows may be held at a time.
    */
   async take(rowsMax: number, aheadBytes: number): Promise<Batch | RevisionError> {
-    const bytesMax = Math.max(WINDOW_BYTES_MIN, 2 * aheadBytes);
+    const bytesMax = windowBytesMax(aheadBytes);
     const parts: Uint8Array[] = [];
-    let [bytes, rows] = [0, 0];
+    let [batchBytes, batchRows] = [0, 0];
+    // Each round takes rows from one window. If that window ends before the batch is full, the next one supplies the other rows.
     for (;;) {
-      const missingRows = rowsMax - rows;
+      const missingRows = rowsMax - batchRows;
       const windowRows = Math.max(missingRows, this.#rowsAhead(aheadBytes));
       this.#current ??= this.#open(this.#nextWindowKey, this.#takenRows, windowRows, bytesMax);
       const page = await this.#loadCurrent();
@@ -134,42 +146,50 @@ export class ReadAhead {
       const window = this.#current;
       this.#revision ||= page.revision;
 
-      // Begins to read the following window, if it would have more rows than one batch. `page.next` is its first key, or null if
-      // the range has no more keys.
+      // `page.next` is the first key after the window, or null if the range has no more keys.
       const rowsReadSoFar = window.rowsBefore + window.rows.count;
       const isLastWindow = page.next === null || rowsReadSoFar >= this.#limit;
       if (page.next !== null) {
         this.#nextWindowKey = page.next;
-        const aheadRows = this.#rowsAhead(aheadBytes);
-        if (!isLastWindow && aheadRows > rowsMax)
-          this.#following ??= this.#open(page.next, rowsReadSoFar, aheadRows, bytesMax);
+        if (!isLastWindow) this.#maybeOpenFollowing(page.next, rowsReadSoFar, rowsMax, aheadBytes);
       }
 
-      // Moves rows from the window to the batch, until the batch is full or all rows of the window are taken (`areAllTaken`).
+      // Moves rows from the window to the batch. The window counts the rows and bytes that were taken from it.
       const { taken: takenBefore, takenBytes: takenBytesBefore } = window.rows;
       const takenMax = takenBefore + missingRows;
       while (!window.rows.areAllTaken && window.rows.taken < takenMax) {
         parts.push(await window.rows.take(takenMax - window.rows.taken));
       }
-      bytes += window.rows.takenBytes - takenBytesBefore;
-      rows += window.rows.taken - takenBefore;
+      batchBytes += window.rows.takenBytes - takenBytesBefore;
+      batchRows += window.rows.taken - takenBefore;
       this.#takenRows = window.rowsBefore + window.rows.taken;
       if (window.rows.areAllTaken) this.#leaveWindow(window);
 
       const isLast = isLastWindow && window.rows.areAllTaken;
-      // The window has ended before the batch is full, so the next window supplies the other rows.
-      if (!isLast && rows < rowsMax) continue;
-      const rest = isLast ? page.next : null;
+      if (!isLast && batchRows < rowsMax) continue;
+      const keyAfterLimit = isLast ? page.next : null;
       this.#previousKey = isLast ? null : lastKeyOf(parts);
       return (this.#previousBatch = {
         kind: "batch",
         parts,
-        bytes,
-        rows,
+        bytes: batchBytes,
+        rows: batchRows,
         isLast,
-        keyAfterLimit: rest,
+        keyAfterLimit,
       });
     }
+  }
+
+  /** Begins to read the following window at `key`, unless it is open already or would have no more rows than one batch. */
+  #maybeOpenFollowing(
+    key: Key,
+    rowsBefore: number,
+    batchRowsMax: number,
+    aheadBytes: number,
+  ): void {
+    const aheadRows = this.#rowsAhead(aheadBytes);
+    if (aheadRows > batchRowsMax)
+      this.#following ??= this.#open(key, rowsBefore, aheadRows, windowBytesMax(aheadBytes));
   }
 
   #leaveWindow(window: Window): void {

@@ -1,7 +1,10 @@
 /**
  * Tracks the actions of one cluster that did not work: Kubernetes refused them, they keep failing, or they are needed again right
  * after they were done. Such an action is set aside: the plan continues without it, and tries it again when there is nothing else
- * to do.
+ * to do. `whySetAside` has the exact rules.
+ *
+ * A `Wait` is an action that does nothing. It has a reason and a message for the status. A plan may propose one, and this
+ * file also uses one to say why another action is set aside.
  *
  * Each reconcile calls `begin`, then `admit` for the actions that its plan proposes, then `end`, and finally `record` for the
  * action that it has carried out.
@@ -15,7 +18,7 @@ import { type Action, type Setback, type Wait, stalled, wait } from "./action.ts
 import type { ObservedState } from "./observed-state.ts";
 import { REMEDIES } from "./remedies.ts";
 
-/** An action is set aside after this many attempts, or at once if Kubernetes refuses it. */
+/** An action that is still needed after this many attempts is set aside, even if the attempts have succeeded. */
 const ATTEMPTS_MAX = 3;
 /** An action that has not worked for this long is reported as stalled, since more attempts alone are not expected to help. */
 const STALLED_AFTER_MS = 60_000;
@@ -28,14 +31,14 @@ const CONNECTING_MS = 15_000;
 
 interface Attempts {
   action: Action;
-  /** The number of attempts. It is 0 if `action` is a wait, which is never attempted. */
+  /** The number of attempts, failed or successful. It is 0 if `action` is a wait, which is never attempted. */
   count: number;
   readonly firstAt: number;
   lastAt: number;
   /** The failure of the last attempt; null if that attempt succeeded. */
   failure: Failure | null;
   /** Why the action is set aside; null while it is not. */
-  wait: Wait | null;
+  setAside: Wait | null;
   /** When a plan last proposed the action. */
   plannedAt: number;
 }
@@ -79,7 +82,7 @@ export class Setbacks {
    */
   admit(observed: ObservedState, action: Action): Action {
     if (action.kind === "settled") return action;
-    if (action.kind === "wait") this.#attemptsOf(observed, action).wait = action;
+    if (action.kind === "wait") this.#attemptsOf(observed, action).setAside = action;
     // For each part, why it is set aside, or null if it may run.
     const waits = partsOf(action).map((part) => this.#noteProposal(observed, part));
     const [firstWait] = waits;
@@ -98,23 +101,23 @@ export class Setbacks {
    * - No plan has proposed the action for `STALLED_AFTER_MS`.
    */
   end({ now }: ObservedState, isIdle: boolean): void {
-    for (const [key, each] of this.#attempts) {
-      if (this.#planned.has(each)) continue;
+    for (const [key, attempts] of this.#attempts) {
+      if (this.#planned.has(attempts)) continue;
       // A recent success is remembered, so that the action's count continues if another controller undoes it.
-      const hasSucceeded = each.failure === null && each.count !== 0;
-      const isRecentSuccess = hasSucceeded && now - each.lastAt < UNDO_WINDOW_MS;
-      const isLongUnplanned = now - each.plannedAt > STALLED_AFTER_MS;
+      const hasSucceeded = attempts.failure === null && attempts.count !== 0;
+      const isRecentSuccess = hasSucceeded && now - attempts.lastAt < UNDO_WINDOW_MS;
+      const isLongUnplanned = now - attempts.plannedAt > STALLED_AFTER_MS;
       if ((isIdle && !isRecentSuccess) || isLongUnplanned) this.#attempts.delete(key);
     }
   }
 
   /** The next action of this plan to try again, and when; null if there is none. */
   nextRetry(): { readonly action: Action; readonly at: number } | null {
-    const retries = [...this.#planned].flatMap(({ action, wait: why, firstAt, lastAt }) => {
-      if (why === null || action.kind === "wait") return [];
+    const retries = [...this.#planned].flatMap(({ action, setAside, firstAt, lastAt }) => {
+      if (setAside === null || action.kind === "wait") return [];
       // The pause is as long as the attempts have lasted so far, up to the wait's own interval, `afterMs`. For example, attempts
       // at 0 and 2 seconds are followed by attempts at 4, 8, and 16 seconds.
-      const pauseMs = Math.min(why.afterMs, Math.max(PAUSE_MS_MIN, lastAt - firstAt));
+      const pauseMs = Math.min(setAside.afterMs, Math.max(PAUSE_MS_MIN, lastAt - firstAt));
       return [{ action, at: lastAt + pauseMs }];
     });
     return retries.toSorted((a, b) => a.at - b.at)[0] ?? null;
@@ -128,15 +131,16 @@ export class Setbacks {
     attempts.count = hasRecovered ? 1 : attempts.count + 1;
     attempts.lastAt = now;
     attempts.failure = failure;
-    if (hasRecovered) attempts.wait = null;
-    if (failure !== null) attempts.wait = waitFor(attempts);
-    return attempts.wait !== null;
+    if (hasRecovered) attempts.setAside = null;
+    // A success does not set the action aside here. `#noteProposal` may do that, if a later plan still needs the action.
+    if (failure !== null) attempts.setAside = whySetAside(attempts);
+    return attempts.setAside !== null;
   }
 
   /** The actions that are set aside, each with the reason, for the cluster's status. */
   get all(): Setback[] {
-    return [...this.#attempts.values()].flatMap(({ action, wait: why }) =>
-      why === null ? [] : [{ action, wait: why }],
+    return [...this.#attempts.values()].flatMap(({ action, setAside }) =>
+      setAside === null ? [] : [{ action, wait: setAside }],
     );
   }
 
@@ -148,8 +152,8 @@ export class Setbacks {
     if (!this.#planned.has(attempts)) attempts.action = action;
     this.#planned.add(attempts);
     attempts.plannedAt = observed.now;
-    if (action.kind !== "wait") attempts.wait = waitFor(attempts);
-    return attempts.wait;
+    if (action.kind !== "wait") attempts.setAside = whySetAside(attempts);
+    return attempts.setAside;
   }
 
   #attemptsOf(observed: ObservedState, action: Action): Attempts {
@@ -161,7 +165,7 @@ export class Setbacks {
       firstAt: now,
       lastAt: now,
       failure: null,
-      wait: null,
+      setAside: null,
       plannedAt: now,
     };
     this.#attempts.set(key, attempts);
@@ -169,8 +173,12 @@ export class Setbacks {
   }
 }
 
-/** Why an action that is still needed has to wait; null if it is tried at once. */
-function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | null {
+/**
+ * Returns why an action that is still needed is set aside, or null if it may be tried at once. One failure is enough if the
+ * caller has given a wait for it, if Kubernetes has refused the request, or if the members have only just connected. In any other
+ * case, it takes `ATTEMPTS_MAX` attempts.
+ */
+function whySetAside({ action, count, failure, firstAt, lastAt }: Attempts): Wait | null {
   if (failure?.wait !== undefined) return failure.wait;
   const thrown = failure?.thrown;
   if (isRefusal(thrown))

@@ -4,6 +4,9 @@
  * A slot is one ordinal of the StatefulSet, with its pod, claim, and member. Its `boot` is the report that the member serves at
  * `/boot`, even without a quorum (src/api/boot.ts), and its `state` is what the member reports over gRPC. Each is null if it
  * could not be read.
+ *
+ * `journal.pinned` has the inputs of the pod template besides the spec, such as the version. They are stored in the journal so
+ * that an upgrade of the operator does not change them.
  */
 import { versionInTag } from "../../../src/base/version.ts";
 import type { MemberStatus, OperationStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
@@ -59,11 +62,13 @@ export function buildStatus(
   };
   if (view === null) return base;
   const { journal, spec } = view;
+  // Null unless this cluster follows another one.
   const following = followingState(view, action);
   // Sorted, so that `status.version` is the oldest version that a member runs.
   const versions = view.slots
     .flatMap(({ boot }) => boot?.version ?? [])
     .toSorted(VERSION_ORDER.compare);
+  // The members whose volumes do not match the spec, for example in their storage class.
   const outdatedVolumes = onOutdatedVolumes(view).map(({ name }) => name);
   const alarms = valueOf(observed.alarms) ?? [];
   return {
@@ -72,7 +77,7 @@ export function buildStatus(
     incarnation: journal.incarnation,
     updatedReplicas: countUpdatedPods(view),
     ...(versions[0] === undefined ? {} : { version: versions[0] }),
-    ...reportedBuild(view.slots),
+    ...commitAndStoreFormatOf(view.slots),
     targetVersion: versionInTag(journal.pinned.version),
     image: imageOf(spec, journal.pinned),
     layoutRevision: journal.pinned.layoutRevision,
@@ -97,11 +102,14 @@ export function buildStatus(
 
 /** Returns the number of pods that have the template that the spec asks for, even if the rollout of that template has failed. */
 function countUpdatedPods(view: ClusterView): number {
+  // A revision here is the StatefulSet's name for a template. After a failed rollout, the StatefulSet goes back to the last good
+  // template, so only the journal knows the revision that the spec asks for.
   const wantedRevision = view.journal.failed?.revision ?? updateRevision(view);
   if (wantedRevision === null) return 0;
   return view.slots.filter(({ pod }) => pod !== null && revisionOf(pod) === wantedRevision).length;
 }
 
+/** Returns the largest database and the smallest quota among the members that answer. */
 function dbSizeAndQuotaOf(
   slots: readonly MemberSlot[],
 ): Pick<QuorateClusterStatus, "dbSize" | "dbQuota"> {
@@ -121,6 +129,7 @@ function volumeSizeOf(view: ClusterView): { readonly volumeSize?: string } {
   return size === undefined ? {} : { volumeSize: size };
 }
 
+/** While the operation waits, the status shows the reason for the wait in place of the step. */
 function operationStatus(operation: Operation, action: Action): OperationStatus {
   const { id, type, step, attempts, startedAt, deadline } = operation;
   return {
@@ -171,6 +180,7 @@ function logPositionOf(
   // The member list is read linearizably, which succeeds only if there is a leader.
   const hasLeader =
     view.memberList !== null || view.slots.some((slot) => slot.boot?.leader != null);
+  // No quorum is expected of a new cluster that has not started yet.
   if (hasLeader || !expectsQuorum(view) || boot === null) return {};
   const { lastTerm, lastIndex } = boot;
   return {
@@ -206,18 +216,22 @@ function lastBackupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "b
 }
 
 /**
- * Returns the commit if all members that answer report the same one, and the newest store format if every member reports its
- * format.
+ * Returns what the members report about their software and data:
+ * - `commit` is the Git commit of their build. It is absent unless all members that answer report the same one.
+ * - `storeFormat` is the newest format of their stores. It is absent unless every member reports its format.
  */
-function reportedBuild(slots: readonly MemberSlot[]): { commit?: string; storeFormat?: number } {
-  const [commit, ...others] = new Set(
+function commitAndStoreFormatOf(slots: readonly MemberSlot[]): {
+  commit?: string;
+  storeFormat?: number;
+} {
+  const [commit, ...otherCommits] = new Set(
     slots.flatMap(({ boot }) => (boot === null ? [] : [boot.commit])),
   );
   // `needs.store` is the format of the member's store, which a release must be able to read to run on it.
   const formats = slots.flatMap(({ boot }) => boot?.needs?.store ?? []);
-  const isComplete = formats.length > 0 && formats.length === slots.length;
+  const areAllFormatsKnown = formats.length > 0 && formats.length === slots.length;
   return {
-    ...(commit === undefined || others.length > 0 ? {} : { commit }),
-    ...(isComplete ? { storeFormat: Math.max(...formats) } : {}),
+    ...(commit === undefined || otherCommits.length > 0 ? {} : { commit }),
+    ...(areAllFormatsKnown ? { storeFormat: Math.max(...formats) } : {}),
   };
 }

@@ -104,8 +104,14 @@ export async function countDead({ records, writer }: StoreParts, file: ValueFile
 }
 
 /**
- * Copies the live large records of `range` to one new value file, which replaces `old`, the value files in that range. Some of
- * those records may come from LevelDB, which held them whole. Replaces these with summaries, and returns their total size.
+ * Gathers the live large records of `range` in one new value file. They may come from `old`, the value files in that range, or
+ * from LevelDB, which may hold some of them whole.
+ *
+ * 1. Copies the records to a draft, a file that is not part of the store yet, and makes it durable.
+ * 2. Replaces the files `old` with the draft. If the range has no large records, there is no draft, and `old` is just deleted.
+ * 3. Replaces each record that LevelDB holds whole with its summary.
+ *
+ * Returns the total size of the records that step 3 has replaced.
  */
 export async function rewrite(
   parts: StoreParts,
@@ -123,10 +129,10 @@ export async function rewrite(
       draft ??= await files.createDraft();
       await draft.append(large);
       if (draft.isSyncDue) await draft.sync();
-      const stored = await records.getMany(large.map(([key]) => key));
+      const valuesInLevelDb = await records.getMany(large.map(([key]) => key));
       for (const [at, [key, value]] of large.entries()) {
         // A summary is needed only if LevelDB still holds the record whole.
-        if (!isLarge(key, stored[at] ?? EMPTY)) continue;
+        if (!isLarge(key, valuesInLevelDb[at] ?? EMPTY)) continue;
         summaries.push([Uint8Array.from(key), summarize(key, value)]);
         convertedBytes += value.length;
       }
@@ -151,7 +157,8 @@ export async function rewrite(
 /** Writes the records of a file whole to LevelDB, for a conversion back to format 1, which has no value files. */
 export async function copyBack(parts: StoreParts, file: ValueFile): Promise<void> {
   const { writer } = parts;
-  // `tidy.ts` searches LevelDB for whole records again only if this count has changed. The amount does not matter.
+  // A later conversion to format 2 must find the copies. `tidy.ts` repeats its search for whole large records whenever the
+  // counter `wholeRecords` has changed, by any amount.
   writer.wholeRecords++;
   for await (const slice of slicesOf(parts, rangeOf([file]), WHOLE_RECORDS)) {
     const large = checkedLarge(slice);
@@ -165,12 +172,14 @@ export async function dropCopied(
   file: ValueFile,
   pause: () => Promise<void>,
 ): Promise<void> {
-  // The copies must be durable before the file is deleted, so LevelDB is flushed. For the last file it is compacted instead,
-  // which also removes the overwritten summaries from its tables. An earlier release could mistake such a summary for the record,
-  // because it reads a revision from any table that has it (`level/lookup.ts`).
-  const isLast = files.all.length === 1;
+  // The copies must be durable before the file is deleted, so LevelDB is flushed.
+  //
+  // After the last file, an earlier release may open the store. That release reads a revision from any of LevelDB's tables that
+  // has it (`level/lookup.ts`), so it could find an overwritten summary instead of the copy. For the last file, LevelDB is
+  // therefore compacted instead of flushed, which also removes those summaries.
+  const isLastFile = files.all.length === 1;
   await writer.flushing(async () =>
-    isLast
+    isLastFile
       ? records.compact(KEYS_BUCKET_RANGE.from, KEYS_BUCKET_RANGE.end, pause)
       : records.flush(),
   );

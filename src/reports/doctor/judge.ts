@@ -6,7 +6,8 @@
  * 2. `correlate` turns each fault into an incident, by attaching the elections and the harms that the fault explains. Harms are
  *    failed calls, slow calls, and ended leases.
  * 3. Those consequences may raise the incident's severity. An incident whose severity stays null is too small for a finding.
- * 4. A series of similar incidents becomes one finding.
+ * 4. A series of similar incidents becomes one finding. For example, if a member's disk is slow three times, a few minutes apart,
+ *    the report has one finding with three episodes.
  *
  * The last finding is a summary of what was checked.
  */
@@ -82,19 +83,24 @@ export function judge(evidence: Evidence): Diagnosis {
     .toSorted((a, b) => b.untilMs - a.untilMs)
     .slice(0, FINDINGS_MAX);
   const { findings, gaps } = findingsOf(incidents);
-  // The summary must not claim that nothing was found for these kinds. A fault may name a second kind that it implies
-  // (`related`).
-  const foundKinds = [...incidents, ...minorFailures].flatMap(({ kind, related = kind }) => [
-    kind,
-    related,
-  ]);
-  const { summary, notChecked } = coverageOf(evidence, foundKinds);
+  const { summary, notChecked } = coverageOf(
+    evidence,
+    foundKinds([...incidents, ...minorFailures]),
+  );
   const summaryFinding = okFinding(
     [summary, ...minorFailures.map(({ cause }) => cause)].join("\n"),
   );
   const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
   const all = isAnyAnswering ? [...findings, summaryFinding] : [nobodyAnswers(evidence)];
   return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
+}
+
+/**
+ * Returns the kinds that the summary must not list under "Nothing found". An incident may add a second kind, `related`. For
+ * example, a partition that was caused by certificates adds "certificate".
+ */
+function foundKinds(incidents: readonly Incident[]): FaultKind[] {
+  return incidents.flatMap(({ kind, related = kind }) => [kind, related]);
 }
 
 function findFaults(evidence: Evidence): readonly Fault[] {
@@ -107,6 +113,7 @@ function findFaults(evidence: Evidence): readonly Fault[] {
 function findingsOf(incidents: readonly Incident[]): { findings: Finding[]; gaps: string[] } {
   const ranked: Ranked[] = [];
   const gaps: string[] = [];
+  // Incidents are alike if they have the same kind and subject. Some name their own `subject`, such as a client.
   const groups = Map.groupBy(incidents, (one) => `${one.kind} ${one.subject ?? subjectOf(one)}`);
   for (const alike of groups.values()) {
     // The series are reversed, so that the newest are kept among equally urgent ones.
@@ -127,6 +134,7 @@ function findingsOf(incidents: readonly Incident[]): { findings: Finding[]; gaps
   return { findings, gaps };
 }
 
+/** Returns the incident's member, or the members at the `ends` of its faulty network links, or "the cluster". */
 function subjectOf({ member, ends }: Incident): string {
   return member ?? (ends === undefined ? "the cluster" : list(ends));
 }
@@ -166,6 +174,7 @@ function severityOf(incident: Incident): Incident["severity"] {
   // The kind "election" is an election without a known cause. It is a problem only if calls failed too.
   if (elections.length > 0 && (kind !== "election" || hasFailedCalls)) return "problem";
   if (hasFailedCalls) return severity === null ? "warning" : "problem";
+  // Slow calls only turn a minor incident into a warning. They must be widespread, or be enough to blame a heavy caller.
   const slowCalls = kind === "heavyCaller" ? countHarms(incident, "slowCalls") : 0;
   const hasSlowedCalls =
     slowCalls >= Math.max(SLOW_CALLS_MIN, SLOW_CALLS_SHARE * weight) ||
@@ -174,8 +183,8 @@ function severityOf(incident: Incident): Incident["severity"] {
 }
 
 /**
- * Returns the finding for a series of incidents. One incident describes the series: an ongoing one if there is any, then the
- * gravest, then the largest.
+ * Returns the finding for a series of incidents. One main incident describes the series: an ongoing one if there is any, then
+ * the gravest, then the largest, by its `weight`.
  */
 function mergeSeries(series: readonly Incident[]): Ranked {
   const gravityOf = ({ severity }: Incident): number => GRAVITY[severity ?? "ok"];
@@ -185,17 +194,19 @@ function mergeSeries(series: readonly Incident[]): Ranked {
       gravityOf(b) - gravityOf(a) ||
       (b.weight ?? 0) - (a.weight ?? 0),
   );
-  const gravest = assertDefined(first, "a run is not empty");
-  return { finding: findingOf(series, gravest), depth: gravest.isOngoing ? depthOf(gravest) : 0 };
+  const main = assertDefined(first, "a run is not empty");
+  // Only ongoing findings are ordered by cause and symptom. Past ones of equal severity are ordered by time.
+  return { finding: findingOf(series, main), depth: main.isOngoing ? depthOf(main) : 0 };
 }
 
-function findingOf(series: readonly Incident[], gravest: Incident): Finding {
-  const { kind, member } = gravest;
+function findingOf(series: readonly Incident[], main: Incident): Finding {
+  const { kind, member } = main;
+  // An incident is undated if it is present now, but its start is unknown.
   const dated = series.filter(({ isUndated }) => isUndated !== true);
   const episodes = dated.length === 0 ? [] : splitIntoSeries(dated, SAME_EPISODE_MS);
   const { fromMs, untilMs, isOngoing } = coveringPeriod(series);
   const episodesText = `There were ${episodes.length} such episodes in ${span(untilMs - fromMs)}.`;
-  const [effect, remedy] = ADVICE[kind];
+  const [defaultEffect, defaultRemedy] = ADVICE[kind];
   return {
     severity: series.some(({ severity }) => severity === "problem") ? "problem" : "warning",
     kind,
@@ -203,9 +214,9 @@ function findingOf(series: readonly Incident[], gravest: Incident): Finding {
     unixMs: dated.length === 0 ? null : Math.round(coveringPeriod(dated).fromMs),
     isOngoing,
     // A cause may have several lines, and the sentence goes at the end of the first.
-    cause: episodes.length > 1 ? gravest.cause.replace(/$/m, ` ${episodesText}`) : gravest.cause,
-    effect: effectOf(series, gravest.effect ?? effect, isOngoing),
-    remedy: gravest.remedy ?? remedy,
+    cause: episodes.length > 1 ? main.cause.replace(/$/m, ` ${episodesText}`) : main.cause,
+    effect: effectOf(series, main.effect ?? defaultEffect, isOngoing),
+    remedy: main.remedy ?? defaultRemedy,
   };
 }
 
@@ -214,23 +225,23 @@ function findingOf(series: readonly Incident[], gravest: Incident): Finding {
  * lasts, or if nothing was observed.
  */
 function effectOf(series: readonly Incident[], defaultEffect: string, isOngoing: boolean): string {
-  const all = { harms: series.flatMap(({ harms }) => harms) };
+  const wholeSeries = { harms: series.flatMap(({ harms }) => harms) };
   // A finding about calls already has their number in its cause.
   const callsToMention = (calls: FaultKind): number =>
-    series[0]?.kind === calls ? 0 : countHarms(all, calls);
+    series[0]?.kind === calls ? 0 : countHarms(wholeSeries, calls);
   const counts = [
     [callsToMention("failedCalls"), "call", "failed"],
     [callsToMention("slowCalls"), "call", "took long"],
-    [countHarms(all, "leaseEnded"), "lease", "ended"],
+    [countHarms(wholeSeries, "leaseEnded"), "lease", "ended"],
   ] as const;
-  const suffered = counts
+  const harmTexts = counts
     .filter(([count]) => count > 0)
     .map(([count, noun, verb]) => `${counted(count, noun)} ${verb}`);
   const observed = [
     ...electionText(series.flatMap(({ elections }) => elections)),
-    ...(suffered.length === 0
+    ...(harmTexts.length === 0
       ? []
-      : [`Meanwhile, ${new Intl.ListFormat("en-US").format(suffered)}.`]),
+      : [`Meanwhile, ${new Intl.ListFormat("en-US").format(harmTexts)}.`]),
   ];
   const needsDefault = isOngoing || observed.length === 0;
   return [...(needsDefault ? [defaultEffect] : []), ...observed].join(" ");
@@ -239,11 +250,12 @@ function effectOf(series: readonly Incident[], defaultEffect: string, isOngoing:
 function electionText(elections: readonly Election[]): string[] {
   const [first, second] = elections;
   if (first === undefined) return [];
-  const without = `${span(sum(elections, ({ leaderlessMs }) => leaderlessMs))} without a leader`;
-  if (second !== undefined) return [`There were ${elections.length} elections, and ${without}.`];
+  const leaderlessText = `${span(sum(elections, ({ leaderlessMs }) => leaderlessMs))} without a leader`;
+  if (second !== undefined)
+    return [`There were ${elections.length} elections, and ${leaderlessText}.`];
   const { former, leader } = first;
   const how = former === leader ? "was elected again" : `took over from ${former}`;
-  return [`${leader} ${how} after ${without}.`];
+  return [`${leader} ${how} after ${leaderlessText}.`];
 }
 
 function nobodyAnswers(evidence: Evidence): Finding {
