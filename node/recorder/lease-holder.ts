@@ -2,6 +2,9 @@
  * The record that a member keeps about the holder of a lease: the client that was granted the lease, or last renewed it. When the
  * lease ends, `lease-verdict.ts` uses the record to tell why. The record is not replicated, and its times are from this member's
  * `performance.now()`.
+ *
+ * The record is a `Holder`. To save memory, leases that are granted to one client at about the same time share one. A lease gets
+ * a `Holder` of its own when a client first tries to renew it.
  */
 import type { LeaseView } from "../../src/lease/lessor.ts";
 
@@ -12,7 +15,10 @@ import type { LeaseView } from "../../src/lease/lessor.ts";
 const GIVE_UP_TTL_SHARE = 0.9;
 /** Renewals that arrive within this share of the TTL after a late one may have been queued before the client gave up. */
 const QUEUED_RENEWAL_TTL_SHARE = 0.1;
-/** Grants share one holder, and so one time, if they are less than 1% of their TTL apart, and also less than this. */
+/**
+ * Leases that share a holder also share its `grantedMs`. So their grants must be less than 1% of the TTL apart, and also less
+ * than this: 100 ms for a TTL of 10 s, but only 1 s for a TTL of an hour.
+ */
 const SHARED_MS_MAX = 1_000;
 
 /** A period of time. */
@@ -38,17 +44,14 @@ export class ClientConnection {
     this.name = name;
   }
 
-  /**
-   * Returns the holder for a new lease. Leases that are granted together share one holder, so that those which are never renewed
-   * take next to no memory.
-   */
+  /** Returns the holder for a new lease: that of the previous grant if the two can share it, or else a new one. */
   holderOfGrant(user: string, ttlMs: number, nowMs: number): Holder {
     const last = this.#lastGrantHolder;
-    const isNear =
+    const isAboutSameTime =
       last !== null && Math.abs(nowMs - last.ttlStartMs) < Math.min(SHARED_MS_MAX, ttlMs / 100);
-    if (isNear && last.user === user) return last;
-    const isKept = false;
-    this.#lastGrantHolder = new Holder(this, user, nowMs, isKept);
+    if (isAboutSameTime && last.user === user) return last;
+    const wasRenewalTried = false;
+    this.#lastGrantHolder = new Holder(this, user, nowMs, wasRenewalTried);
     return this.#lastGrantHolder;
   }
 }
@@ -81,12 +84,12 @@ export class Holder {
     connection: ClientConnection,
     user: string,
     grantedMs: number | null,
-    isKept: boolean,
+    wasRenewalTried: boolean,
   ) {
     this.connection = connection;
     this.user = user;
     this.grantedMs = grantedMs;
-    this.wasRenewalTried = isKept;
+    this.wasRenewalTried = wasRenewalTried;
   }
 
   /** The time from which the client counts the TTL: the last renewal, or else the grant. -Infinity if both are unknown. */
@@ -133,12 +136,12 @@ export function ensureOwnHolder(
 ): Holder {
   const known = holderOf(lease);
   if (known?.wasRenewalTried === true) return known;
-  const isKept = true;
+  const wasRenewalTried = true;
   const holder = new Holder(
     known?.connection ?? connection,
     known?.user ?? user,
     known?.grantedMs ?? null,
-    isKept,
+    wasRenewalTried,
   );
   lease.holder = holder;
   return holder;

@@ -8,6 +8,9 @@
  * - "reject": the member rejects the call if it needs a quorum.
  * - "withhold": the member rejects every call.
  *
+ * To redirect a call is to end it, unexecuted, with the error text `REDIRECTED`. Quorate's client library and etcd's Go client
+ * then repeat it at another member. In the last three states, `Departures` also asks clients to reconnect, and ends streams.
+ *
  * In this file, `request` is null for a stream, and a call is local if this member can answer it without a quorum. The restart
  * gate opens once the member has applied as much as it had before its restart.
  */
@@ -83,11 +86,14 @@ export class Detours {
     return stream;
   }
 
-  /** Returns the method with the detours in front of it. `openMoving` is null unless its streams can move. */
+  /**
+   * Returns the method with the detours in front of it. If its streams can move between members, as watches can, the router
+   * passes `openAsMoving`, which ends up in `openMoving`. Any other stream that is forwarded stays with the same peer.
+   */
   guard(
     rpc: Rpc,
     method: Method,
-    openMoving: ((call: StreamCall) => StreamReceiver) | null,
+    openAsMoving: ((call: StreamCall) => StreamReceiver) | null,
   ): Method {
     const { forwarder, states } = this.#context;
     // A call first meets this barrier, which returns null to let it pass, or else a function that tells when it may pass. After
@@ -101,7 +107,7 @@ export class Detours {
         const detour = states.calls === "serve" ? null : this.#chooseDetour(rpc, call, null);
         if (detour === null) return method.open(call);
         if (detour === "ended") return IGNORE_ALL;
-        return openMoving?.(call) ?? forwarder.stream(call, detour);
+        return openAsMoving?.(call) ?? forwarder.stream(call, detour);
       };
       return this.#held.guard({ kind: method.kind, open }, barrier);
     }
@@ -176,17 +182,26 @@ export class Detours {
     return mayPass() ? null : mayPass;
   }
 
-  /** Returns the peer that serves the call, "ended" if the call was turned away, or null if this member serves it. */
+  /**
+   * Returns the peer that serves the call, "ended" if the call was turned away, or null if this member serves it. The first of
+   * these that is possible happens:
+   * 1. Quorate's client library is redirected, if it is already connected to another member.
+   * 2. The call is rejected, if the member's state requires that.
+   * 3. The call is forwarded to the stand-in.
+   * 4. etcd's Go client is steered to another member.
+   * 5. This member serves the call.
+   */
   #chooseDetour(rpc: Rpc, call: ServerCall, request: Uint8Array | null): MemberId | "ended" | null {
     const { calls, standIn } = this.#context.states;
+    // In the state "hold", the barrier has already let this call pass.
     if (calls === "hold" || !mayDetour(call, request)) return null;
     // With no peer to forward to, the member may also ask the client to reconnect, so that a load balancer picks another member.
     if (standIn === null) this.#departures.onCall(call);
     const isLocal = !needsQuorum(rpc, request);
     const isRejected = calls === "withhold" || (calls === "reject" && !isLocal);
     const isLocalUnary = isLocal && request !== null;
-    // Quorate's client library says in a header whether it is also connected to another member. Such a client is sent there,
-    // unless this member can answer its unary call alone.
+    // The client library says in a header whether it has another connection. It is not sent there for a unary call that this
+    // member can and may answer alone.
     const isConnectedElsewhere = redirectConsentOf(call) === "now";
     if (isConnectedElsewhere && (isRejected || !isLocalUnary)) return this.#redirect(call);
     if (isRejected) return this.#reject(call, request);
@@ -213,7 +228,8 @@ export class Detours {
    * rejection, and lets the call through if it comes back.
    */
   #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
-    // The impairment "process" is a lack of CPU time. A unary call has then already waited by the time that it could be rejected.
+    // A stream is turned away if streams get their messages late here, and a unary call if it needs a quorum. The exception is a
+    // member that lacks CPU time (the impairment "process"): a unary call has already waited by the time that it gets here.
     const isSoonerElsewhere =
       request === null
         ? this.#departures.areStreamsStuck
@@ -221,7 +237,7 @@ export class Detours {
     if (!isSoonerElsewhere || !isGoClient(call)) return null;
     if (!this.#repeats.maybeReject(call, request)) return null;
     if (request !== null) return this.#redirect(call);
-    // grpc-go repeats a refused stream at once.
+    // A stream is ended with HTTP/2's REFUSED_STREAM instead, after which grpc-go opens it again at once.
     this.#rejectedCount++;
     call.refuse?.();
     return "ended";

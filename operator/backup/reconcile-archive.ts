@@ -1,6 +1,7 @@
 /**
  * Keeps the objects of a cluster's archive in line with its spec. The archive is a continuous backup, which the archiver's
- * Deployment writes to a bucket or a claim. Also starts regular proofs, which are Jobs that test the archive by restoring it.
+ * Deployment writes to a bucket or a PersistentVolumeClaim, called the archive's `place`. Also starts regular proofs, which are
+ * Jobs that test the archive by restoring it.
  */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
@@ -66,7 +67,7 @@ export async function reconcileArchive(
   }
   // The QuorateBackupStore or the claim that should hold the archive does not exist yet. The cluster's status reports that.
   if (observed.place === null) return { afterMs: RECONCILE_INTERVAL_MS };
-  const input = await inputOf(context, observed, observed.place);
+  const input = await readArchiveInput(context, observed, observed.place);
   const desired = await desiredObjects(kube, observed, input);
   const unwanted = OPTIONAL_ARCHIVE_KINDS.filter(
     (kind) => !desired.some(({ resource }) => resource === kind),
@@ -127,13 +128,13 @@ async function apply(
 
 async function desiredObjects(
   kube: KubeApi,
-  { cluster, stopReason: rest }: ObservedArchive,
+  { cluster, stopReason }: ObservedArchive,
   input: ArchiveInput,
 ): Promise<AppliedObject[]> {
   const { networkPolicy, monitoring } = withDefaults(cluster.spec);
   const isMonitored = monitoring.podMonitor === "IfAvailable" && (await kube.serves(POD_MONITOR));
-  // `stopReason` is the reason why the archiver should be stopped for now, such as a hibernating cluster.
-  const replicas = rest === null ? 1 : 0;
+  // `stopReason` is set while the archiver must not run, for example because the cluster hibernates.
+  const replicas = stopReason === null ? 1 : 0;
   return [
     ...(networkPolicy === "Enabled" ? [buildArchivePolicy(cluster)] : []),
     ...(isMonitored ? [buildArchiveMonitor(cluster, monitoring.labels)] : []),
@@ -141,7 +142,8 @@ async function desiredObjects(
   ];
 }
 
-async function inputOf(
+/** Collects what is needed to build the archiver's Deployment and the Job of a proof. */
+async function readArchiveInput(
   { kube, image }: BackupContext,
   { cluster, spec }: ObservedArchive,
   place: BackupStorage,
@@ -152,7 +154,7 @@ async function inputOf(
     cluster,
     spec,
     place,
-    source: sourceOf(cluster, await readAccess(kube, refTo(cluster, name))),
+    source: buildSourceCluster(cluster, await readAccess(kube, refTo(cluster, name))),
     image: withClusterPullSettings(image, cluster),
     template: jobTemplateOf(cluster, cluster.spec.podTemplate),
     assignsIds: await assignsJobIds(kube, statefulSet),
@@ -164,10 +166,11 @@ async function inputOf(
  * Describes the cluster for the archiver. It lists all members that the spec asks for, even those without a pod. A list of the
  * current pods would restart the archiver whenever a member's pod is replaced.
  */
-function sourceOf(cluster: QuorateCluster, access: MemberAccess | null): SourceCluster {
+function buildSourceCluster(cluster: QuorateCluster, access: MemberAccess | null): SourceCluster {
   const { name, namespace = "" } = cluster.metadata;
   const { tls, replicas, unsafe } = withDefaults(cluster.spec);
   const schemes = [...(access?.schemes.values() ?? [])];
+  // A member whose scheme is unknown is assumed to have that of another member, or else the one that the spec asks for.
   const fallbackScheme = schemes[0] ?? (unsafe.plaintext ? "http" : "https");
   const members = Array.from({ length: Math.max(1, replicas) }, (_, ordinal): SourceMember => {
     const pod = podName(name, ordinal);
@@ -203,6 +206,7 @@ async function digestSecrets(
   return digestOf(await Promise.all(versions));
 }
 
+/** Returns the names of the Secrets that give access to the place, with "" for each one that is not configured. */
 function secretNamesOf(place: BackupStorage): readonly string[] {
   switch (place.kind) {
     case "s3":
@@ -216,7 +220,11 @@ function secretNamesOf(place: BackupStorage): readonly string[] {
   }
 }
 
-/** Creates the Job of the next proof when it is due. The previous Job stays until then, since it holds the last outcome. */
+/**
+ * Creates the Job of the next proof when it is due. `proof` is the existing Job, with its pods and its outcome, or null. It
+ * normally stays until the next one is due, since it records the last outcome. It is deleted earlier if it blocks a restore, or
+ * if it has succeeded but a sidecar keeps its pod running.
+ */
 async function reconcileProof(
   context: BackupContext,
   observed: ObservedArchive,
@@ -233,7 +241,7 @@ async function reconcileProof(
   }
   const heldPod = proof?.pods.find((pod) => isHeldBySidecar(pod));
   if (proof !== null && heldPod !== undefined) {
-    // The proof has ended, but another container, such as a sidecar, keeps its pod running. After a success the Job can go,
+    // The pod is "held": the proof's container has ended, but a sidecar keeps the pod running. After a success the Job can go,
     // because the archive itself records the success. After a failure only the pod is deleted, so that the Job tries again or
     // fails.
     if (proof.outcome.kind === "succeeded") return await remove(kube, cluster, JOB, jobName);
@@ -255,11 +263,13 @@ function isProofDue({ now, spec, report, proof }: ObservedArchive): boolean {
   switch (proof?.outcome.kind) {
     case "running":
     case "held":
+      // The previous proof is not over. A "held" Job tries again once its pod is deleted.
       return false;
     case "failed":
       return now - proof.failedAt >= PROOF_RETRY_MS;
     default:
-      // The previous proof has succeeded, or there is no Job.
+      // The previous proof has succeeded, or there is no Job. The period counts from the last success that the archive records
+      // (0 if there is none), or from the start of the Job if that is later.
       return now - Math.max(provedAt, proof?.beganAt ?? 0) >= periodMs;
   }
 }

@@ -131,17 +131,19 @@ export class LevelBackend implements Records {
   #lastMeasurement = { bytes: 0, writes: 0, unchangedCalls: 0 };
   #committing = false;
   #closed: Promise<void> | null = null;
-  /** Whether there were writes since the store was opened, which may be missing in the tables. */
-  #hasWritten = false;
-  /**
-   * An upper bound of the memtable space that all batches have taken since the store was opened. It only grows, so its values
-   * also tell which of two events came first.
-   */
-  #memtableBytes = 0;
-  /** The value of `#memtableBytes` when the last successful flush began. */
-  #bytesAtLastFlush = 0;
-  /** `#memtableBytes` after the last batch that deleted a revision. Until that is flushed, a table may still have the record. */
-  #bytesAtLastDelete = 0;
+  /** False only until the first `commit` by a caller. Until then, the table files have all records. */
+  #tablesMayLackWrites = false;
+
+  // The next three fields are positions in the sequence of all batches since the store was opened, like offsets in a log. Each
+  // batch advances the position by the most bytes that it can take in a memtable. So the difference of two positions tells how
+  // full the memtable may be, and their order tells whether a batch has been flushed.
+
+  /** The end of the last committed batch. */
+  #writePosition = 0;
+  /** All batches up to here are in the tables. This was `#writePosition` when the last successful flush began. */
+  #flushedPosition = 0;
+  /** The end of the last batch that deleted a version of a key. Until that is flushed, a table may still have the record. */
+  #lastDeletePosition = 0;
 
   /**
    * Opens the store in `directory`, with the state of its last table, or creates it. Throws QuorateError "corruption" if its
@@ -196,7 +198,7 @@ export class LevelBackend implements Records {
       await this.commit(operations);
       await this.flush();
       // After the flush, the tables have all records again.
-      this.#hasWritten = false;
+      this.#tablesMayLackWrites = false;
     }
     await markChecked(this.#directory);
   }
@@ -257,24 +259,27 @@ export class LevelBackend implements Records {
   }
 
   view(): RecordsView {
-    // The view may read the table files directly only if all deletes of revisions are flushed.
-    const areTablesCurrent = this.#bytesAtLastDelete <= this.#bytesAtLastFlush;
+    // The view may read the table files directly only if all deletes of versions are flushed.
+    const areTablesCurrent = this.#lastDeletePosition <= this.#flushedPosition;
     return new LevelView(this.#level, this.#gate, areTablesCurrent ? this.#directory : null);
   }
 
-  /** LevelDB writes a memtable to a table when the next write finds it full (`MakeRoomForWrite` in db/db_impl.cc). */
+  /**
+   * Whether these operations may fill the memtable. LevelDB flushes a memtable by itself when the next write finds it full
+   * (`MakeRoomForWrite` in db/db_impl.cc).
+   */
   mayFlushAfter(operations: readonly BackendOperation[]): boolean {
-    const bytes = this.#memtableBytes - this.#bytesAtLastFlush + memtableBytesOf(operations);
+    const bytes = this.#writePosition - this.#flushedPosition + memtableBytesOf(operations);
     return bytes >= OPTIONS.writeBufferSize * MEMTABLE_SHARE_SAFE;
   }
 
   async commit(operations: readonly BackendOperation[]): Promise<void> {
     assert(!this.#committing, "one batch is committed at a time");
     this.#committing = true;
-    this.#hasWritten = true;
-    const bytesAfter = this.#memtableBytes + memtableBytesOf(operations);
+    this.#tablesMayLackWrites = true;
+    const endPosition = this.#writePosition + memtableBytesOf(operations);
     if (operations.some(({ type, key }) => type === "del" && key[0] === Bucket.keys))
-      this.#bytesAtLastDelete = bytesAfter;
+      this.#lastDeletePosition = endPosition;
     const batch = this.#batch;
     for (let from = 0; from < operations.length; from += OPERATIONS_PER_TURN) {
       if (from > 0) await new Promise((resolve) => setImmediate(resolve));
@@ -284,14 +289,14 @@ export class LevelBackend implements Records {
       this.#gate.write(async () => batch._write({ sync: false })),
     );
     batch._clear();
-    this.#memtableBytes = bytesAfter;
+    this.#writePosition = endPosition;
     this.#committing = false;
   }
 
   async flush(): Promise<void> {
-    const bytes = this.#memtableBytes;
+    const position = this.#writePosition;
     await withStorageErrors("flush the store", async () => this.#flusher.flush());
-    this.#bytesAtLastFlush = Math.max(this.#bytesAtLastFlush, bytes);
+    this.#flushedPosition = Math.max(this.#flushedPosition, position);
   }
 
   async #attemptFlush(): Promise<void> {
@@ -304,14 +309,14 @@ export class LevelBackend implements Records {
    * that, not for the merges that follow.
    */
   async #compactRange(from: Uint8Array, end: Uint8Array): Promise<void> {
-    const { merged } = await this.#gate.write(async () => {
-      const log = await newestLog(this.#directory);
-      const call = this.#level.compactRange(from, end);
-      await waitForNextLog(this.#directory, log, call);
+    const started = await this.#gate.write(async () => {
+      const previousLog = await newestLog(this.#directory);
+      const compacting = this.#level.compactRange(from, end);
+      await waitForNextLog(this.#directory, previousLog, compacting);
       // The promise is wrapped in an object, so that the gate does not wait for it.
-      return { merged: call };
+      return { compacting };
     });
-    await merged;
+    await started.compacting;
   }
 
   /**
@@ -377,15 +382,15 @@ export class LevelBackend implements Records {
     visit: RecordVisitor,
     from: Uint8Array = Uint8Array.of(bucket),
   ): Promise<void> {
-    // Until the first write, the table files have all records, and reading them directly is faster. `rest` is the key from which
-    // LevelDB must read the remaining records, or null if none remain.
-    let rest: Uint8Array | null = from;
-    if (!this.#hasWritten) {
-      rest = await withStorageErrors("read the store", async () =>
+    // Reading the table files directly is faster, if they have all records. `continueFrom` is the key from which LevelDB must
+    // read the remaining records, or null if none remain.
+    let continueFrom: Uint8Array | null = from;
+    if (!this.#tablesMayLackWrites) {
+      continueFrom = await withStorageErrors("read the store", async () =>
         scanTables(this.#directory, bucket, from, visit),
       );
     }
-    if (rest !== null) await scanView(this.view(), bucket, rest, visit);
+    if (continueFrom !== null) await scanView(this.view(), bucket, continueFrom, visit);
   }
 
   verify(pause: () => Promise<void>): AsyncGenerator<number, void> {
@@ -393,8 +398,8 @@ export class LevelBackend implements Records {
   }
 
   /**
-   * Returns the size of LevelDB's files. An idle store is measured only now and then, because each file costs a wake-up. It must
-   * still be measured, because a merge can change the size without a write.
+   * Returns the size of LevelDB's files. A member calls this once a second. Each file's `stat` wakes the process up, so an idle
+   * store is measured only now and then. It must still be measured, because a merge can change the size without a write.
    */
   async fileBytes(): Promise<number> {
     const { writes } = this.#gate;

@@ -52,26 +52,24 @@ const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
 export async function readHistory(client: Client, options: HistoryOptions): Promise<HistoryReport> {
   const { key, limit = DEFAULT_LIMIT, beforeRevision, bytesMax, archive, signal } = options;
   const before = beforeRevision || Number.POSITIVE_INFINITY;
-  // One extra change is read, so that the oldest listed version has an earlier one to be compared with.
+  // One more change is read than listed, so that the oldest listed version has an earlier one for its diff. A page of 50 reads up
+  // to 51 changes, and if `bytesMax` stops the reading after 20, the page has 19.
   const query = { key, before, count: limit + 1, bytesMax, signal };
   const stored = await completeFromPeers(client, await readStoredChanges(client, query), query);
-  // If reading stopped early because of `bytesMax`, the last change that was read serves as that extra one.
   const keyValues = stored.changes.map(({ kv }) => kv);
   const pageSize = exceedsBytesMax(keyValues, query) ? keyValues.length - 1 : limit;
-  const archived = archive && (await withArchivedIfReadable(stored, archive, query));
-  const { changes, completeFrom } = archived ?? stored;
+
+  const storedAndArchived = archive && (await withArchivedIfReadable(stored, archive, query));
+  const { changes, completeFrom } = storedAndArchived ?? stored;
   const versions = (await describeChanges(changes, options)).slice(0, pageSize);
   const hasMore = changes.length > pageSize;
-  const gaps = [...stored.gaps, ...(archived?.gaps ?? [])];
-  const withoutAuthor = versions.filter(({ user }) => user === null).length;
-  if (withoutAuthor > 0 && stored.knowsAuthors)
-    gaps.push(
-      `No member that answered knows who made ${withoutAuthor === 1 ? "one" : withoutAuthor} of these changes.`,
-    );
-  // The last page says if older changes may have been compacted, unless a gap about the archive already explains their absence.
+
+  const archiveGaps = storedAndArchived?.gaps ?? [];
+  const gaps = [...stored.gaps, ...archiveGaps, ...authorGaps(stored, versions)];
+  // No change is missing from the revision `completeFrom` on. The last page says that earlier ones were compacted, unless a gap
+  // about the archive already explains their absence.
   const endsAtCompaction = !hasMore && completeFrom > FIRST_WRITE;
-  const isExplainedByArchive = (archived?.gaps.length ?? 0) > 0;
-  if (endsAtCompaction && !isExplainedByArchive) {
+  if (endsAtCompaction && archiveGaps.length === 0) {
     const where = archive
       ? "The archive does not have them"
       : "Only an archive can still have them";
@@ -83,6 +81,16 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
     nextBeforeRevision: hasMore ? (versions.at(-1)?.revision ?? null) : null,
     gaps: [...new Set([...gaps, ...versions.flatMap(({ value }) => value?.gaps ?? [])])],
   };
+}
+
+/** Returns a gap if some of the versions have no known author. */
+function authorGaps({ knowsAuthors }: StoredChanges, versions: readonly KeyVersion[]): string[] {
+  const withoutAuthor = versions.filter(({ user }) => user === null).length;
+  // If the server records no authors at all, like etcd, `readStoredChanges` has already added a gap for that.
+  if (withoutAuthor === 0 || !knowsAuthors) return [];
+  return [
+    `No member that answered knows who made ${withoutAuthor === 1 ? "one" : withoutAuthor} of these changes.`,
+  ];
 }
 
 /**

@@ -134,24 +134,34 @@ export class LogSource implements MemberSource {
 
   /** Applies the log up to the target. Rejects if the target turns out not to be restorable. */
   async #replay(machine: StateMachine): Promise<void> {
-    // When the cluster was frozen, according to the first mark at or after `#frozenIndex`. Null while it is not frozen.
+    // When the cluster was frozen, according to the first mark at or after `#frozenIndex`. Null while it is not frozen, and until
+    // a part has such a mark.
     let frozenAtUnixMs: number | null = null;
     this.#options.observer?.onSnapshot(machine.store);
     for await (const part of this.#log.parts()) {
-      const wantsMore = await this.#apply(machine, part);
+      const needsNextPart = await this.#applyPart(machine, part);
       const frozenIndex = this.#frozenIndex;
       if (frozenIndex === null) frozenAtUnixMs = null;
       else frozenAtUnixMs ??= part.marks.find(({ index }) => index >= frozenIndex)?.unixMs ?? null;
-      if (!wantsMore) break;
+      if (!needsNextPart) break;
     }
+    this.#checkTargetWasRestored(machine, frozenAtUnixMs);
+  }
+
+  /**
+   * Throws if the replayed data is not what the target asks for. There are two cases:
+   * - The target is a time at which the cluster was frozen. Earlier releases kept archiving a frozen cluster. If it froze at
+   *   12:00, its archive has data for 13:00, but without that hour's writes, which went to the cluster that took over.
+   * - The target is a revision that the log does not reach.
+   */
+  #checkTargetWasRestored(machine: StateMachine, frozenAtUnixMs: number | null): void {
     const { target } = this.#options;
-    // Earlier releases kept archiving a frozen cluster after the switch. Such an archive looks as if nothing was written,
-    // although the writes went to the cluster that took over. So a time after the freeze is rejected, unless the first mark after
-    // the target shows that the cluster accepted writes again. The time of a mark is exact only to within `MARK_DELAY_MS_MAX`.
+    // The time of the freeze comes from a mark, so it is exact only to within `MARK_DELAY_MS_MAX`.
     const isAfterFreeze =
       target.kind === "time" &&
       frozenAtUnixMs !== null &&
       target.unixMs > frozenAtUnixMs + MARK_DELAY_MS_MAX;
+    // `isWrittenLater` means that the revision had risen by the first mark after the target, so the freeze was only temporary.
     if (isAfterFreeze && !this.#log.isWrittenLater)
       throw usageError(
         `--to-time=${timeText(target.unixMs)} is after the cluster was frozen for a switch, at revision ${machine.store.revision}: restore that revision, or the cluster that took over`,
@@ -162,8 +172,11 @@ export class LogSource implements MemberSource {
       );
   }
 
-  /** Applies the entries of one part of the log. Returns false once the target is reached. */
-  async #apply(machine: StateMachine, { entries, marks }: Continuation): Promise<boolean> {
+  /**
+   * Applies the entries of one part of the log, and updates `#frozenIndex`. Returns false if it has stopped at the target, which
+   * is either the entry `#log.lastIndex` or the target revision.
+   */
+  async #applyPart(machine: StateMachine, { entries, marks }: Continuation): Promise<boolean> {
     const { target, io, observer } = this.#options;
     observer?.onMarks(marks);
     const revisionByIndex = new Map(marks.map(({ index, revision }) => [index, revision]));

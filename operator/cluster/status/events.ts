@@ -1,7 +1,9 @@
 /**
- * Builds the Kubernetes Events of a QuorateCluster, from the differences between its previous status and its new one. A problem
- * (`problems.ts`) becomes a warning. A wait is the action of a reconcile that can do nothing now. A wait that needs a person is
- * "stalled", and is also a problem.
+ * Builds the Kubernetes Events of a QuorateCluster, from the differences between its previous status and its new one. Some events
+ * also depend on the outcome of the reconcile, which has an action and a list of problems (`problems.ts`):
+ * - A new problem becomes a warning.
+ * - The action "wait", which means that the operator can do nothing now, gets an event when its reason is new.
+ * - A wait that needs a person is "stalled". It is also among the problems, and gets only the problem's warning.
  */
 import { findCondition, type Reason } from "../../api/conditions.ts";
 import type {
@@ -33,14 +35,13 @@ export function eventsOf(
     events.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
   const waitReason = action.kind === "wait" ? action.reason : null;
-  // A wait that is also a problem gets only the problem's warning.
   const isWaitAProblem = problems.some(({ reason }) => reason === waitReason);
-  // A wait's message may change in every reconcile, and `newWarnings` would report each new message. So the wait is left out once
-  // the condition Stalled has its reason.
+  // The message of a stalled wait may change in every reconcile, and `newWarnings` would report each new message. So its problem
+  // is left out once the condition Stalled has its reason.
   const wasWaitReported = findCondition(before.conditions, "Stalled")?.reason === waitReason;
-  const reportableProblems = problems.filter(
-    ({ reason }) => reason !== waitReason || !wasWaitReported,
-  );
+  const isReportedWait = ({ reason }: UntypedEvent): boolean =>
+    wasWaitReported && reason === waitReason;
+  const reportableProblems = problems.filter((problem) => !isReportedWait(problem));
   return [
     ...(isWaitAProblem ? [] : actionEvents(before, action)),
     ...withType("Warning", newWarnings(before, status, reportableProblems, view)),
@@ -74,7 +75,7 @@ function actionEvents(before: QuorateClusterStatus, action: Action): StatusEvent
   return [{ type: reason === "AwaitMemberList" ? "Warning" : "Normal", reason, message }];
 }
 
-/** Returns the warnings to record. Each message is recorded once, when it first appears in the status. */
+/** Returns the problems and other warnings that are new in `status`, and a warning if Ready has just got the reason NoQuorum. */
 function newWarnings(
   before: QuorateClusterStatus,
   status: QuorateClusterStatus,
@@ -87,19 +88,31 @@ function newWarnings(
   const isNoQuorumNew =
     ready?.reason === "NoQuorum" &&
     findCondition(before.conditions, "Ready")?.reason !== ready.reason;
-  const isNew = ({ reason, message }: UntypedEvent): boolean => {
-    const hasMessage = ({ conditions = [] }: QuorateClusterStatus): boolean =>
-      conditions.some((each) => each.message.includes(message));
-    // The reason of Stalled is that of the first problem that needs a person.
-    const isReasonOfStalled = ({ conditions }: QuorateClusterStatus): boolean =>
-      findCondition(conditions, "Stalled")?.reason === reason;
-    // A known message is recorded again when its problem becomes the reason of Stalled, because the user then has to act.
-    return (
-      (hasMessage(status) && !hasMessage(before)) ||
-      (isReasonOfStalled(status) && !isReasonOfStalled(before))
-    );
-  };
-  return [...[...problems, ...otherWarnings].filter(isNew), ...(isNoQuorumNew ? [ready] : [])];
+  const warnings = [...problems, ...otherWarnings].filter((warning) =>
+    isNewWarning(warning, before, status),
+  );
+  return isNoQuorumNew ? [...warnings, ready] : warnings;
+}
+
+/**
+ * A warning is new in two cases:
+ * - Its message has just appeared in one of the conditions.
+ * - Its reason has just become that of the condition Stalled, which names the first problem that needs a person. The message may
+ *   have been recorded already, but now the user has to act.
+ */
+function isNewWarning(
+  { reason, message }: UntypedEvent,
+  before: QuorateClusterStatus,
+  status: QuorateClusterStatus,
+): boolean {
+  const hasMessage = ({ conditions = [] }: QuorateClusterStatus): boolean =>
+    conditions.some((each) => each.message.includes(message));
+  const isReasonOfStalled = ({ conditions }: QuorateClusterStatus): boolean =>
+    findCondition(conditions, "Stalled")?.reason === reason;
+  return (
+    (hasMessage(status) && !hasMessage(before)) ||
+    (isReasonOfStalled(status) && !isReasonOfStalled(before))
+  );
 }
 
 /** Returns the warnings for a lost quorum, for a shortage of memory or space that `problems` lacks, and for impaired members. */
@@ -123,6 +136,7 @@ function warningsBesidesProblems(
   return warnings;
 }
 
+/** Returns an event if the previous status had a NOSPACE alarm, and the members now report no alarm at all. */
 function repairedSpace(
   { alarms = [] }: QuorateClusterStatus,
   view: ClusterView | null,
@@ -148,13 +162,14 @@ function newTlsStages(
   { status: before }: QuorateCluster,
   { conditions = [] }: QuorateClusterStatus,
 ): UntypedEvent[] {
-  // The part of the message after the last "; " says what clients have to do.
-  const advice = ({ reason, message }: Condition): string =>
+  // The reason names the stage. The part of the message after the last "; " says what clients have to do.
+  const stageAndAdvice = ({ reason, message }: Condition): string =>
     `${reason} ${message.slice(message.lastIndexOf("; "))}`;
   const previous = findCondition(before?.conditions, "TLSReady");
   const current = findCondition(conditions, "TLSReady");
   if (current === null || !TLS_STAGES.has(current.reason)) return [];
-  return previous !== null && advice(previous) === advice(current) ? [] : [current];
+  const isUnchanged = previous !== null && stageAndAdvice(previous) === stageAndAdvice(current);
+  return isUnchanged ? [] : [current];
 }
 
 /** Returns an event for each member that has stopped because a user fenced it, and for each member that may serve again. */

@@ -40,11 +40,11 @@ import { Spool } from "./spool.ts";
 import { type Outcome, writeSteps } from "./write.ts";
 
 /**
- * The revision to go back to, and how it was chosen. There are three cases:
- * - With --revision or --at, only `revision` is set.
- * - With --deletion, `onlyDeletion` is the revision of that deletion, and `revision` is the one before it.
- * - Without those flags, the latest deletion is undone, and is in `deletion`. Under a prefix, the remaining fields describe the
- *   other deletions, which the user may have meant instead.
+ * The revision to go back to, and how it was chosen. `UndoPlan` describes each field. There are three cases:
+ * - With --revision=7, or an --at of that time, only `revision` is set, to 7.
+ * - With --deletion=8, `revision` is 7 and `onlyDeletion` is 8: only the keys that revision 8 deleted come back.
+ * - Without those flags, undo finds the latest deletion itself, puts it in `deletion`, and goes to the revision before it. Under
+ *   a prefix, the fields from `deletions` on describe the other deletions, which the user may have meant instead.
  */
 type Target = Pick<
   UndoPlan,
@@ -69,7 +69,7 @@ const NO_OTHER_DELETIONS = {
 /** The number of keys between two updates of the progress line. */
 const PROGRESS_KEYS = 500;
 
-/** Resolves with the exit code. */
+/** Resolves with the exit code. `point` is the value of --revision or --at, or null if neither is given. */
 export async function undo(
   ctl: UndoContext,
   key: Uint8Array,
@@ -86,14 +86,15 @@ export async function undo(
   if (ctl.format === "simple") ctl.print(planText(plan));
   let result: UndoResult | null = null;
   try {
-    const count = countOf(plan.plan, "recreate", "overwrite", "delete");
+    const { plan: keysByAction } = plan;
+    const writeCount = countOf(keysByAction, "recreate", "overwrite", "delete");
     if (ctl.flags["dry-run"]) {
       ctl.warn("Dry run: nothing was written.");
       return Exit.success;
     }
-    if (count === 0) ctl.warn("Nothing to write.");
+    if (writeCount === 0) ctl.warn("Nothing to write.");
     else {
-      await confirm(ctl, plan, count);
+      await confirm(ctl, plan, writeCount);
       await write(ctl, scope, plan, spool, (written) => (result = written));
     }
     return isComplete(plan, result) ? Exit.success : Exit.incomplete;
@@ -113,6 +114,11 @@ async function findTarget(
     const revision = point.kind === "time" ? await revisionAt(scope, point.unixMs) : point.revision;
     return { revision, deletion: null, ...NO_OTHER_DELETIONS };
   }
+  return await findLatestDeletionTarget(scope);
+}
+
+/** Returns the target that undoes the latest deletion. Rejects if the store has no deletion of the key, or under the prefix. */
+async function findLatestDeletionTarget(scope: Scope): Promise<Target> {
   const found = await findDeletions(scope);
   if (found === null) throw new CtlError(Exit.error, await whyNoDeletion(scope));
   const { first, largest, latest, recent, searchedFrom } = found;
@@ -156,6 +162,7 @@ async function showDeletion(scope: Scope, deletion: Deletion): Promise<ShownDele
   const change = await changeOf(scope, { key, modRevision: revision });
   const [shown] = await describeChanges([change], {});
   const unixMs = shown === undefined || shown.isTimeVague ? null : shown.unixMs;
+  // If the author is unknown, `user` is null, and `by` has only a placeholder.
   return { revision, count, unixMs, by: shown?.user === null ? null : (shown?.by ?? null) };
 }
 
@@ -185,7 +192,8 @@ async function makePlan(
     await marked.add(decision);
     if (!flags["dry-run"]) await spool.add(decision);
   }
-  if (Object.keys(tally.groups).length === 0) {
+  const foundNoKey = Object.keys(tally.groups).length === 0;
+  if (foundNoKey) {
     if (flags.deletion !== null)
       throw new CtlError(
         Exit.error,
@@ -214,8 +222,8 @@ async function makePlan(
 async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise<void> {
   const { flags, io } = ctl;
   const { deletion, deletions } = plan;
-  // Without a target, undo picks the latest deletion. If an earlier deletion is at least as large, the user may have meant that
-  // one instead, so --yes is not enough.
+  // `deletion` is set if undo has picked the latest deletion itself. If an earlier deletion is at least as large, the user may
+  // have meant that one instead, so --yes is not enough.
   const isEquallyLarge = (other: ShownDeletion): boolean =>
     other.revision !== deletion?.revision && other.count === deletion?.count;
   const alternative = plan.largerDeletion ?? deletions.find(isEquallyLarge);
@@ -251,18 +259,19 @@ async function write(
     return revision;
   });
   for await (const steps of spool.batches()) {
-    const unwritten = new Map(steps.map((step) => [step.key, step]));
+    // A step stays in this map, and is saved to the file, if it gets no outcome or the store has no room for its value.
+    const stepsToSave = new Map(steps.map((step) => [step.key, step]));
     const onOutcome = ({ key }: Step, outcome: Outcome): void => {
       tally.add(outcome, key);
       progress.count();
-      const isLeftOver = outcome === "tooLarge" || outcome === "noSpace";
-      if (!isLeftOver) unwritten.delete(key);
+      const doesNotFit = outcome === "tooLarge" || outcome === "noSpace";
+      if (!doesNotFit) stepsToSave.delete(key);
     };
     const options = { client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] };
     // After a failure, nothing more is written, but the loop goes on to save the remaining values.
     if (failures.length === 0)
       await writeSteps(options, steps).catch((thrown: unknown) => failures.push(thrown));
-    await leftovers.add([...unwritten.values()]);
+    await leftovers.add([...stepsToSave.values()]);
   }
   progress[Symbol.dispose]();
   const result = { outcomes: tally.groups, revisionBefore, savedFile: leftovers.path };
