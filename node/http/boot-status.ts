@@ -75,19 +75,20 @@ export class BootStatus {
     return this.#phase;
   }
 
-  /** One sentence for the administrator; empty if there is no problem. */
+  /**
+   * One sentence for the administrator; empty if there is no problem. While no member runs, this is the reason that was last set.
+   * For a running member, it is the first of these that applies:
+   * 1. The member must not serve its data.
+   * 2. It has no leader, perhaps because its peers reject it or because of DNS.
+   * 3. It is impaired.
+   */
   get reason(): string {
     const member = this.#member;
-    if (member?.admission.problem != null) return member.admission.problem;
     if (member === null) return this.#reason;
-    if (member.leader() !== NO_MEMBER) {
-      const { impairment } = member.health;
-      return impairment === null ? this.#reason : describeImpairment(impairment);
-    }
-    const refusal = member.links.refusal();
-    return refusal === ""
-      ? `there is no leader${dnsProblemOf(member)}`
-      : `its peers refuse this member: ${refusal}`;
+    if (member.admission.problem != null) return member.admission.problem;
+    if (member.leader() === NO_MEMBER) return explainMissingLeader(member);
+    const { impairment } = member.health;
+    return impairment === null ? this.#reason : describeImpairment(impairment);
   }
 
   /** Sets the phase and the reason. Returns true if either has changed. */
@@ -112,8 +113,8 @@ export class BootStatus {
   }
 
   /**
-   * Keeps the member's last state for the report, with the `reason` why the member stopped. Call this before the member stops. It
-   * is unrelated to the freeze of a cluster in a switch.
+   * Call this before the member stops. Copies its identity and progress, which the report shows from then on, together with the
+   * `reason` for the stop.
    */
   keepLastState(reason: string): void {
     if (this.#member === null) return;
@@ -135,7 +136,8 @@ export class BootStatus {
       commit: this.#commit,
       memberId: identity?.memberId.toString(16) ?? null,
       clusterId: identity?.clusterId.toString(16) ?? null,
-      // The number that increases with each recovery. `identity.incarnation` is an unrelated value.
+      // The report's incarnation is the number that increases with each recovery. It is not `identity.incarnation`, which tells
+      // apart clusters that were created with the same flags.
       incarnation: identity?.fenceIncarnation ?? null,
       usedNonce: identity?.usedNonce ?? null,
       ...(member === null ? this.#progress : progressOf(member)),
@@ -148,6 +150,13 @@ export class BootStatus {
       ...(member === null ? {} : { memory: memoryOf(member), needs: member.neededFormats() }),
     };
   }
+}
+
+function explainMissingLeader(member: LiveMember): string {
+  const refusal = member.links.refusal();
+  return refusal === ""
+    ? `there is no leader${dnsProblemOf(member)}`
+    : `its peers refuse this member: ${refusal}`;
 }
 
 /** Returns a clause that names a peer whose host name does not resolve, to append to a reason; "" if all names resolve. */

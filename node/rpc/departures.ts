@@ -2,6 +2,14 @@
  * Asks clients to reconnect, and ends their streams, while this member can neither serve their calls well nor forward them. A
  * load balancer that checks `/ready` steers only new connections, and a gRPC client keeps its connection until it gets a GOAWAY.
  *
+ * The member asks while `states.calls`, which says what it does with its clients' calls, is one of these:
+ * - "steer": it still serves calls, but slowly.
+ * - "reject": it rejects the calls that need a quorum.
+ * - "withhold": it rejects all calls.
+ *
+ * It asks in two ways. `onCall` sends a GOAWAY on the connection of a new call. `tick` ends open watches and streams of lease
+ * renewals, which a GOAWAY alone would leave running.
+ *
  * The member cannot see whether there is a balancer, or when the balancer has dropped it. So the member keeps asking, at
  * intervals that grow the longer it has been asking.
  */
@@ -26,16 +34,10 @@ const GOAWAYS_PER_SECOND = 200;
  */
 const SETTLING_HEARTBEATS = 1.5;
 /** After this many election timeouts without service, a watch is ended even if its client may lose its place, as at a restart. */
-const HOPELESS_ELECTIONS = 10;
+const FORCED_END_ELECTIONS = 10;
 /** With this minimum age, even a new connection gets a GOAWAY. */
 const ANY_AGE_MS = 0;
 
-/**
- * The member asks while `states.calls` is one of these:
- * - "steer": it still serves calls, but slowly.
- * - "reject": it rejects the calls that need a quorum.
- * - "withhold": it rejects all calls.
- */
 export class Departures {
   /** The number of streams that were ended. */
   endedCount = 0;
@@ -108,38 +110,40 @@ export class Departures {
   #endStreams(nowMs: number, askingSinceMs: number): void {
     const dueIfQueuedByMs = nowMs - this.#allowedStayMs(nowMs, askingSinceMs);
     const { config, states } = this.#context;
-    const isHopeless =
-      states.calls !== "steer" && nowMs - askingSinceMs > HOPELESS_ELECTIONS * config.electionMs;
+    const mayLosePlace =
+      states.calls !== "steer" && nowMs - askingSinceMs > FORCED_END_ELECTIONS * config.electionMs;
     for (const [stream, queuedAtMs] of this.#streams) {
       if (queuedAtMs > dueIfQueuedByMs || this.#goawaysLeft <= 0) return;
       const { call } = stream;
       this.#streams.delete(stream);
       if (call.ended) continue;
-      const isFirstTime = queuedAtMs < askingSinceMs;
+      const predatesAsking = queuedAtMs < askingSinceMs;
       // `prepareToResume` sends what the client needs to resume, and returns false if the client could still lose its place.
-      const endsNow = this.#mayEnd(call, isFirstTime) && (stream.prepareToResume() || isHopeless);
-      if (!endsNow) {
-        // Move the stream to the end of the queue, to try again later.
-        this.#streams.set(stream, nowMs);
-        continue;
-      }
-      this.endedCount++;
-      // The GOAWAY comes first, so that the client opens the next stream on a new connection.
-      this.#askToReconnect(call, ANY_AGE_MS);
-      // Only Quorate's client library sends a consent to be redirected. It gets the status OK, and opens the stream again. It
-      // uses grpc-js, which after an error would drop the messages that it has not delivered yet, such as the progress
-      // notification that tells a watch where to resume.
-      if (redirectConsentOf(call) !== null) call.end(Status.ok, "");
-      else call.end(Status.unavailable, states.reason);
+      const endsNow =
+        this.#mayEnd(call, predatesAsking) && (stream.prepareToResume() || mayLosePlace);
+      if (endsNow) this.#endStream(call);
+      // Otherwise the stream goes to the end of the queue, for another try later.
+      else this.#streams.set(stream, nowMs);
     }
+  }
+
+  #endStream(call: ServerCall): void {
+    this.endedCount++;
+    // The GOAWAY comes first, so that the client opens the next stream on a new connection.
+    this.#askToReconnect(call, ANY_AGE_MS);
+    // Only Quorate's client library sends the header with which a client consents to be redirected. That library gets the status
+    // OK, and opens the stream again. It uses grpc-js, which after an error would drop the messages that it has not delivered
+    // yet, such as the progress notification that tells a watch where to resume.
+    if (redirectConsentOf(call) !== null) call.end(Status.ok, "");
+    else call.end(Status.unavailable, this.#context.states.reason);
   }
 
   /**
    * Whether the stream may be ended. A member that still serves, however slowly, ends a stream only if its client would lose
-   * nothing by having to come back to this member. `isFirstTime` is true if the stream is older than the member's asking, so that
-   * its client has not been sent away yet.
+   * nothing by having to come back to this member. `predatesAsking` is true if the stream was queued before the member began to
+   * ask. A later stream may belong to a client that was sent away and has come back.
    */
-  #mayEnd(call: ServerCall, isFirstTime: boolean): boolean {
+  #mayEnd(call: ServerCall, predatesAsking: boolean): boolean {
     if (this.#context.states.calls !== "steer") return true;
     // Only Quorate's client library, which sends its consent, and etcd's Go client are known to open a stream again.
     const hasConsent = redirectConsentOf(call) !== null;
@@ -148,7 +152,7 @@ export class Departures {
     if (this.#repeats.hasOtherEndpoints(call)) return true;
     // With a token, the client has to log in again, which this member may be unable to answer in time.
     if (call.path === Watch.watch.path) return hasConsent || !hasToken(call);
-    // Any other stream renews leases. Ending it loses the answers that are on their way, so it is ended only once.
-    return isFirstTime && !hasToken(call);
+    // Any other stream renews leases. Ending it loses the answers that are on their way, so its client is sent away only once.
+    return predatesAsking && !hasToken(call);
   }
 }

@@ -9,6 +9,9 @@
  * There are two store formats. In format 1, LevelDB holds all records whole. In format 2, large records are kept in value files,
  * and LevelDB holds only a short summary of each. A conversion moves the stored records from one format to the other.
  *
+ * So there are two layers. `Records` is LevelDB alone, and `Backend` adds the value files (`Values`) on top of it. Most of their
+ * methods are the same, and are declared in `CommonMethods`. A view of either layer shows the records as of one moment.
+ *
  * Here, to commit means to write a batch to the store, and has nothing to do with Raft. Only a flush makes a batch durable.
  */
 
@@ -86,28 +89,32 @@ export interface Values {
   readMany(reads: readonly ValueRead[]): Promise<void>;
 }
 
-export interface Backend extends Store<BackendView> {
-  /** Sets what happens when a write to a value file finds the disk full. The write is repeated if `wait` resolves with true. */
+export interface Backend extends CommonMethods<BackendView> {
+  /**
+   * Registers `wait`, which is called when a write to a value file finds the disk full. The write is repeated if `wait` resolves
+   * with true.
+   */
   onDiskFull?(wait: () => Promise<boolean>): void;
   readonly values: Values;
   /**
    * Frees the space of deleted records in value files where that is worth it, and converts records as `values.usesValueFiles`
    * says. A file that cannot be read is skipped for a while, and its error is thrown after the other files are done.
    *
-   * `pause` is awaited before each step. During a conversion back to format 1, one step copies a file's records to LevelDB, and
-   * the next deletes the file. So each call of `pause` must then wait until the views that were opened before it are closed.
+   * `pause` is awaited before each step. During a conversion back to format 1, it must wait until the views that were opened
+   * before it are closed. That conversion overwrites the summaries in LevelDB with whole records. It cannot finish until LevelDB
+   * has dropped the summaries, and LevelDB keeps whatever an open view can see.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }
 
 /** The storage engine below a `Backend`, which is LevelDB. It knows nothing of value files. */
-export interface Records extends Store<RecordsView> {
+export interface Records extends CommonMethods<RecordsView> {
   /** Whether the engine may flush on its own, before the next call of `flush`, if it gets this batch. */
   mayFlushAfter(operations: readonly BackendOperation[]): boolean;
 }
 
 /** What a `Backend` and the storage engine below it have in common. */
-interface Store<View> {
+interface CommonMethods<View> {
   /**
    * Returns a record's value, or undefined if it is absent. Blocks the event loop, so it is only for opening the store and for
    * callers that cannot wait.
@@ -150,9 +157,11 @@ interface Store<View> {
   scan(bucket: Bucket, visit: RecordVisitor, from?: Uint8Array): Promise<void>;
   /**
    * Reads the store's files while they are in use, and compares every checksum in them. Yields the size of each part after it was
-   * checked, so that the caller sets the speed. `pause` must wait long enough for any write in progress to end. Throws
-   * "corruption" with the name of the file. If a value file is damaged but all its live records are intact, the damage goes to
-   * `onHarmless` instead, and the next `tidy` replaces the file.
+   * checked, so that the caller sets the speed. A file that LevelDB is appending to can look damaged, so it is read again after
+   * `pause`, which must wait long enough for a write in progress to end.
+   *
+   * Throws "corruption" with the name of the file. If a value file is damaged but all its live records are intact, the damage
+   * goes to `onHarmless` instead, and the next `tidy` replaces the file.
    */
   verify(
     pause: () => Promise<void>,

@@ -1,9 +1,9 @@
 /**
- * Stores backups in a bucket of S3 or of a compatible object store such as Ceph or MinIO. The SDK is loaded when the first bucket
- * is opened.
+ * Stores backups in a bucket of Amazon S3 or of a compatible server such as Ceph or MinIO. The driver in this file only makes the
+ * requests, and `BucketStore` adds deadlines and retries. The SDK is loaded when the first bucket is opened.
  *
- * By default the SDK adds checksums that several compatible stores reject. Uploads cannot go without a checksum, because buckets
- * with Object Lock require one. So they carry an MD5, which all stores know, unless the settings say otherwise. Backups are
+ * By default the SDK adds checksums that several compatible servers reject. Uploads cannot go without a checksum, because buckets
+ * with Object Lock require one. So they carry an MD5, which all servers know, unless the settings say otherwise. Backups are
  * verified with their own SHA-256.
  */
 import type * as S3 from "@aws-sdk/client-s3";
@@ -63,7 +63,7 @@ export interface S3Credentials {
   readonly sessionToken: string | null;
 }
 
-/** Other stores ignore the region, but signatures require one. */
+/** Servers other than Amazon's ignore the region, but signatures require one. */
 const DEFAULT_REGION = "us-east-1";
 /** The names under which an object's metadata records the backup that owns the object, and the `put` call that wrote it. */
 const OWNER_METADATA = "quorate-backup";
@@ -113,7 +113,7 @@ function configOf(settings: S3Settings): S3.S3ClientConfig {
     responseChecksumValidation: checksums,
     // "Expect: 100-continue" would use connections of the SDK's own agent, which does not know `ca`.
     expectContinueHeader: false,
-    maxAttempts: 1,
+    maxAttempts: 1, // `BucketStore` does the retries.
     requestHandler: {
       httpsAgent: new HttpsAgent({ ...agent, ...(ca === null ? {} : { ca }) }),
       httpAgent: new HttpAgent(agent),
@@ -141,7 +141,8 @@ class S3Driver implements StoreDriver {
     this.#client = new sdk.S3Client(configOf(settings));
     this.#settings = settings;
     // The body is sent as a stream of small slices, so that the idle timeout sees the progress of a slow upload. It becomes a
-    // stream only after signing. Otherwise the SDK would leave it unsigned, or send it in an encoding that not every store knows.
+    // stream only in the step "deserialize", which a request passes after it is signed. If it were a stream from the start, the
+    // SDK would leave it unsigned, or send it in an encoding that not every server knows.
     this.#client.middlewareStack.add(
       (next) => (args) => {
         const request = args.request as { body?: unknown };
@@ -173,8 +174,9 @@ class S3Driver implements StoreDriver {
   }
 
   /**
-   * Lists one page. A store that knows only version 1 of ListObjects answers version 2 without a continuation token. The listing
-   * then continues with version 1, after the last key.
+   * Lists one page. A listing begins with version 2 of ListObjects, and continues with the server's tokens. A server that knows
+   * only version 1 answers too, but sends no token. The driver then makes its own token from the last key of the page. For such a
+   * token, it uses version 1 and passes that key as `Marker`.
    */
   async list({ prefix, token, objectsMax }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
     const { ListObjectsCommand, ListObjectsV2Command } = this.#sdk;
@@ -183,7 +185,6 @@ class S3Driver implements StoreDriver {
       Prefix: prefix || undefined,
       MaxKeys: objectsMax,
     };
-    // `Marker` is the key after which version 1 continues; null if version 2 is used.
     const Marker =
       token?.startsWith(OWN_TOKEN_PREFIX) === true ? token.slice(OWN_TOKEN_PREFIX.length) : null;
     const page: S3.ListObjectsV2Output =
@@ -247,8 +248,10 @@ class S3Driver implements StoreDriver {
           await this.#client.send(whole, { abortSignal });
           return;
         }
-        // When `finish` is retried, the last part may be uploaded already.
-        if (last.bytes.length > 0 && Parts.length === last.index) await add(last, abortSignal);
+        // The last part is empty if the object's size is a multiple of the part size. It is uploaded already if an earlier call
+        // of `finish` has failed only in the request below.
+        const isLastPartMissing = last.bytes.length > 0 && Parts.length === last.index;
+        if (isLastPartMissing) await add(last, abortSignal);
         const complete = new this.#sdk.CompleteMultipartUploadCommand({
           Bucket,
           Key,
@@ -257,7 +260,7 @@ class S3Driver implements StoreDriver {
         });
         await this.#client.send(complete, { abortSignal });
       },
-      // The upload is aborted, because the store would charge for its abandoned parts forever.
+      // The upload is aborted, because the provider would charge for its abandoned parts forever.
       discard: async (abortSignal) => {
         if (UploadId !== undefined) await this.#abortUploads(Key, abortSignal, UploadId);
       },
@@ -285,7 +288,7 @@ class S3Driver implements StoreDriver {
   }
 
   /**
-   * Aborts the upload `uploadId`, or all unfinished uploads of this object. Errors are ignored: some stores do not list uploads,
+   * Aborts the upload `uploadId`, or all unfinished uploads of this object. Errors are ignored: some servers do not list uploads,
    * or do not permit it.
    */
   async #abortUploads(Key: string, abortSignal: AbortSignal, uploadId?: string): Promise<void> {
@@ -310,7 +313,7 @@ class S3Driver implements StoreDriver {
     await this.#abortUploads(Key, abortSignal);
     const command = new this.#sdk.DeleteObjectCommand({ Bucket: this.#settings.bucket, Key });
     await this.#client.send(command, { abortSignal }).catch((thrown: unknown) => {
-      // Amazon reports success for a key that does not exist, but some other stores report an error.
+      // Amazon reports success for a key that does not exist, but some other servers report an error.
       if (!(thrown instanceof Error && thrown.name === "NoSuchKey")) throw thrown;
     });
   }

@@ -4,6 +4,8 @@
  *
  * A request's "head" is its parsed headers, and `head.method` is the gRPC method that it calls. "Held" bytes are the memory of
  * requests that have not arrived completely, which is limited both for the connection and for the server.
+ *
+ * A client usually sends the same headers again and again. So the last head is kept, and requests that repeat it share it.
  */
 import type { PeerCertificate } from "node:tls";
 import { NumberMap } from "../base/number-map.ts";
@@ -82,7 +84,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   readonly #decoder: HpackDecoder;
   readonly #streams: NumberMap<Stream> = new NumberMap();
   readonly #closedStreams: ClosedStreams = new ClosedStreams();
-  /** The headers of the last request: the next one usually repeats them. Null if they are too large to keep. */
+  /** The head that the next request may share. Null before the first request, and if the last head was too large to keep. */
   #lastHead: RequestHead | null = null;
   #heldBytes = 0;
   /** Number of handlers that still run although the client has canceled their call. */
@@ -157,13 +159,18 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   hold(stream: Stream, bytes: number): boolean {
     // A stream's end returns all its memory. Memory that its consumer returns afterward must not be counted twice.
     const change = Math.max(bytes, -stream.heldBytes);
-    if (!this.onHeaderMemoryChange(change)) return false;
+    if (!this.#countHeldBytes(change)) return false;
     stream.heldBytes += change;
     return true;
   }
 
   /** Like `hold`, for bytes that belong to no stream yet, such as those of an unfinished header block. */
   onHeaderMemoryChange(bytes: number): boolean {
+    return this.#countHeldBytes(bytes);
+  }
+
+  /** Changes the totals of the connection and of the server. Returns false, and changes neither, if one would pass its limit. */
+  #countHeldBytes(bytes: number): boolean {
     const { counters } = this.engine;
     const fits =
       this.#heldBytes + bytes <= ASSEMBLY_BYTES_MAX &&
@@ -226,6 +233,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     throw new ConnectionError(ErrorCode.protocolError, "a stream id below an earlier one");
   }
 
+  /** Handles the headers of a new stream, which are in the decoder. Rejects the request, or opens the stream and serves it. */
   #onRequest(streamId: number, endStream: boolean): void {
     this.lastStreamId = streamId;
     if (streamId > this.acceptedStreamIdMax) return;
@@ -241,14 +249,11 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       this.#rejectLargeHeaders(stream, isGrpcHeaderList(names, values, count));
       return;
     }
-    // A request that repeats the previous headers shares their head, so only a new head counts as held bytes.
-    let head = this.#lastHead;
-    let fitsInMemory = true;
-    if (head === null || !repeatsHead(head, names, values, count)) {
-      head = buildHead(this.engine.options.router, decoder);
-      this.#lastHead = decoder.listBytes <= HEAD_KEPT_BYTES_MAX ? head : null;
-      fitsInMemory = this.hold(stream, decoder.listBytes);
-    }
+    const lastHead = this.#lastHead;
+    const sharesLastHead = lastHead !== null && repeatsHead(lastHead, names, values, count);
+    const head = sharesLastHead ? lastHead : this.#buildNewHead();
+    // A shared head takes no further memory, so only a new one counts as held bytes.
+    const fitsInMemory = sharesLastHead || this.hold(stream, decoder.listBytes);
     stream.contentLength = head.contentLength;
     // A stream whose priority depends on the stream itself is a protocol error too.
     const isMalformed = head.malformed !== null || this.block.selfDependent;
@@ -259,12 +264,17 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       return;
     }
     this.#open(stream);
-    const isHeadKept = head === this.#lastHead;
-    const isGrpcMethod = head.method !== null;
-    if (isHeadKept && isGrpcMethod) this.#voteForUsualHead(head);
+    this.#voteForUsualHead(head);
     // A shared head has the grpc-timeout of an earlier request, so this request's value comes from the decoder.
     const timeout = head.timeoutAt < 0 ? undefined : values[head.timeoutAt];
     this.#serve(stream, head, timeout);
+  }
+
+  /** Builds a head from the headers in the decoder, and keeps it for the next request unless it is too large. */
+  #buildNewHead(): RequestHead {
+    const head = buildHead(this.engine.options.router, this.#decoder);
+    this.#lastHead = this.#decoder.listBytes <= HEAD_KEPT_BYTES_MAX ? head : null;
+    return head;
   }
 
   /** Rejects a request whose headers exceed the limit. A gRPC call is reset, and any other request gets the HTTP status 431. */
@@ -278,8 +288,10 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     stream.writeHeaders(HEADERS_TOO_LARGE, endsReply);
   }
 
-  /** Counts a call in the vote for `usualHead`. */
+  /** Counts the newest request in the vote for `usualHead`, if it calls a gRPC method and its head is small enough to keep. */
   #voteForUsualHead(head: RequestHead): void {
+    const isTooLargeToKeep = head !== this.#lastHead;
+    if (isTooLargeToKeep || head.method === null) return;
     if (this.#usualVotes === 0 || head.method === this.usualHead?.method) {
       this.usualHead = head;
       if (this.#usualVotes < USUAL_VOTES_MAX) this.#usualVotes++;
@@ -387,15 +399,10 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   /** Handles DATA for a stream that is not open. It is no error if the server has ignored or reset that stream. */
   #onLateData(streamId: number): void {
-    if (streamId === 0 || streamId > this.lastStreamId) {
-      if (streamId > this.acceptedStreamIdMax) return;
+    if (streamId > this.acceptedStreamIdMax) return;
+    if (streamId === 0 || streamId > this.lastStreamId)
       throw new ConnectionError(ErrorCode.protocolError, "DATA on a stream that is not open");
-    }
-    if (
-      streamId > this.acceptedStreamIdMax ||
-      this.#closedStreams.find(streamId) === Closing.resetByUs
-    )
-      return;
+    if (this.#closedStreams.find(streamId) === Closing.resetByUs) return;
     this.rejectStream(streamId, ErrorCode.streamClosed);
   }
 
@@ -404,7 +411,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     if (streamId === 0 || (stream === undefined && streamId > this.lastStreamId)) {
       throw new ConnectionError(ErrorCode.protocolError, "RST_STREAM on an idle stream");
     }
-    // Only a reset before the reply counts as abuse. Once the reply has begun, a reset is how clients end a streaming call.
+    // A reset counts toward the limits on abuse if its stream is closed already, or has no reply yet. Once the reply has begun, a
+    // reset is how clients end a streaming call.
     if (stream === undefined || !stream.headersSent) {
       this.#abuse.note(stream === undefined ? Abuse.unknown : Abuse.reset, this.engine.clock.now());
     }

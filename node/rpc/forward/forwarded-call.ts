@@ -27,7 +27,10 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   /** What the peer has sent about the call: its method, its client, and where a moved stream continues. */
   readonly head: ForwardHead;
   context: unknown = null;
-  /** Set by a stream that can move. Stops serving the stream, and returns its position. */
+  /**
+   * Called when the peer wants its stream back. Stops serving the stream, and returns the position from which it continues, or
+   * null if it has none. A stream that can move replaces this default.
+   */
   handOver: () => StreamPosition | null = () => null;
   /** Whether the service has replied, or has begun to. */
   isAnswered = false;
@@ -72,8 +75,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   }
 
   /**
-   * Always false for a unary call. All clients of the peer share one connection, and a read must not wait for the streams of
-   * another client, which may never receive them.
+   * Always false for a unary call. The calls of all the peer's clients share one connection to this member. One client that stops
+   * reading its watch can keep that connection's queue full, and the reads of the other clients must not wait for it.
    */
   get hasBackpressure(): boolean {
     return !this.#isUnary && this.#carrier.hasBackpressure;
@@ -153,15 +156,16 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     if (!this.ended) this.#carrier.send(encodeForwardResponse(forwardResponse(fields)));
   }
 
-  async #sendParts(size: number, source: ReplySource): Promise<void> {
-    for (let at = 0; at < size;) {
+  async #sendParts(totalBytes: number, source: ReplySource): Promise<void> {
+    for (let sentBytes = 0; sentBytes < totalBytes;) {
       if (this.queuedBytes > QUEUED_BYTES_MAX) await this.#drained();
+      // There is no part if the call has ended, or if the source gives the reply up for lack of resources.
       const part = this.ended ? null : await source.next();
       if (part === null) {
         source.onDropped();
         return this.end(Status.resourceExhausted, "the reply was given up");
       }
-      at += part.length;
+      sentBytes += part.length;
       this.#respond({ part });
       source.onSent(part);
     }

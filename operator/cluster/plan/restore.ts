@@ -1,7 +1,9 @@
 /**
- * Restores a snapshot into a new cluster, or into a running one. A Job writes the snapshot to the disk of the first member while
- * no member runs. The first member starts with that data, and the others join it. The old data is not deleted before the Job has
- * succeeded, and running members stop only after another Job has verified the snapshot. DESIGN.md has the stages.
+ * Plans the restore of a snapshot into a new cluster, or "in place" into an existing one. DESIGN.md has the stages. In short:
+ *
+ * 1. If members run, a Job verifies the snapshot. Only then does `journal.size`, the number of pods, go to 0.
+ * 2. A restore Job writes the snapshot to the disk of the first member. No old data is deleted before that has succeeded.
+ * 3. The claims of the other members are deleted. The first member starts with the restored data, and the others join it.
  */
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../api/gen/types.ts";
 import { isSameJson } from "../../base/json.ts";
@@ -54,13 +56,13 @@ export function initialDataSource(cluster: QuorateCluster): DataSource | null {
   return bootstrap === undefined ? null : withArchiveDefaults(bootstrap.restoreFrom, cluster, null);
 }
 
-/** Returns the operation that replaces the data of an existing cluster. `claimUids` are the claims that it deletes at its end. */
+/** Returns the operation that replaces the data of an existing cluster. */
 export function restoreInPlace(
   { observed, journal, slots, spec }: ClusterView,
   source: DataSource,
 ): OperationStart {
   const first = podName(observed.cluster.metadata.name, 0);
-  // The first member's claim receives the restored data. The other members get new claims, and join it.
+  // The claims to delete once the data is restored. The first member's claim is not among them, because it receives that data.
   const claimUids = slots.flatMap(({ name, claim }) =>
     name === first || claim === null ? [] : [claim.metadata.uid ?? ""],
   );
@@ -75,6 +77,7 @@ export function restoreInPlace(
     // A hibernating cluster has no pods, and `wakeSize` is its size before hibernation.
     size: size === 0 ? (wakeSize ?? spec.replicas) : size,
     claimUids,
+    // Later steps fill in where the snapshot was found, the result of its check, and the result of the restore Job.
     origin: null,
     verdict: null,
     restored: null,
@@ -119,10 +122,12 @@ export function describeRestoreProgress(
  */
 export function planRestoreStep(view: ClusterView, operation: Operation<"Restore">): Action {
   if (operation.restored !== null) return planRestoredStart(view, operation, operation.restored);
-  // Only a file is checked first, because only a file can be missing or damaged. A followed cluster is not a file.
-  const isFile = operation.source.followed === undefined;
-  if (isFile && isBeforeStop(view.journal, operation)) return planSnapshotCheck(view, operation);
-  return view.journal.size > 0 ? stopMembers(view, operation) : planRestoreJob(view, operation);
+  // Stored data is checked first, because it can be missing or damaged. A copy of a running cluster has no file to check.
+  const isStoredData = operation.source.followed === undefined;
+  if (isStoredData && isBeforeStop(view.journal, operation))
+    return planSnapshotCheck(view, operation);
+  const areMembersRunning = view.journal.size > 0;
+  return areMembersRunning ? stopMembers(view, operation) : planRestoreJob(view, operation);
 }
 
 /**
@@ -134,6 +139,21 @@ function planRestoredStart(
   operation: Operation<"Restore">,
   restored: NonNullable<Operation<"Restore">["restored"]>,
 ): Action {
+  const claimDeletion = planOldClaimDeletion(view, operation);
+  if (claimDeletion !== null) return claimDeletion;
+  if (view.journal.size < operation.size)
+    return proceed(view, operation, { step: "StartSeed" }, { size: operation.size });
+  const first = slotOf(view, firstMemberOf(view));
+  if (first === null || !first.isHealthy) {
+    const why = first === null ? "it has no pod" : describePod(view, first);
+    return wait("AwaitSeed", `${firstMemberOf(view)} does not serve the restored data yet: ${why}`);
+  }
+  const result = `restored cluster ${restored.clusterId} at revision ${restored.revision}`;
+  return planRestoreEnd(view, operation, result);
+}
+
+/** Deletes the next old claim, or waits for its deletion. Returns null if no claim is left to wait for. */
+function planOldClaimDeletion(view: ClusterView, operation: Operation<"Restore">): Action | null {
   for (const { claim, pod } of view.slots) {
     if (claim === null || !operation.claimUids.includes(claim.metadata.uid ?? "")) continue;
     // A deleted pod that does not go away, usually because its machine is off, keeps its claim. The restore does not wait for it.
@@ -144,15 +164,7 @@ function planRestoredStart(
     const { name, uid = "" } = claim.metadata;
     return { kind: "deleteClaim", name, uid, vacated: null };
   }
-  if (view.journal.size < operation.size)
-    return proceed(view, operation, { step: "StartSeed" }, { size: operation.size });
-  const first = slotOf(view, firstMemberOf(view));
-  if (first === null || !first.isHealthy) {
-    const why = first === null ? "it has no pod" : describePod(view, first);
-    return wait("AwaitSeed", `${firstMemberOf(view)} does not serve the restored data yet: ${why}`);
-  }
-  const result = `restored cluster ${restored.clusterId} at revision ${restored.revision}`;
-  return planRestoreEnd(view, operation, result);
+  return null;
 }
 
 /**

@@ -6,6 +6,9 @@
  * - Its record in the journal, which has the task's UID, its creation time (`at`), and, once it has ended, its `phase`.
  * - A copy of that record on the volume claims, in case the journal is lost.
  * - An annotation on the task, which says that the operator has accepted it. A restored copy of the task has it too.
+ *
+ * For a new task, `planTaskRecords` first writes the record. Then `mayBegin` lets the task run, and `planTaskTraces` writes the
+ * other two traces. A replay gets no record with its own UID, and `findReplayFailure` fails it.
  */
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -129,9 +132,10 @@ function cameWithCluster(
   );
   const reportTimes = [...conditionTimes, ...journal.history.map(({ finishedAt }) => finishedAt)];
   // Kubernetes keeps creation times in whole seconds, so the task may have been created up to a second later than it says.
-  const isBetween = (time: number): boolean => time >= clusterCreated && time < taskCreated + 1_000;
-  const wasReportedBefore = reportTimes.map(Date.parse).some(isBetween);
-  return taskCreated < clusterCreated + ARRIVAL_MS && !wasReportedBefore;
+  const isBetweenCreations = (time: number): boolean =>
+    time >= clusterCreated && time < taskCreated + 1_000;
+  const hadReportToReactTo = reportTimes.map(Date.parse).some(isBetweenCreations);
+  return taskCreated < clusterCreated + ARRIVAL_MS && !hadReportToReactTo;
 }
 
 /** Returns the value of `ACCEPTED_ANNOTATION` for this task. */
@@ -169,8 +173,12 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
 }
 
 /**
- * Records the tasks that exist now. If a task's name and action have a record already, only a new request replaces it. Otherwise
- * the task is recorded if it has ended, has begun, or is certainly new.
+ * Records the tasks that exist now:
+ *
+ * - If a task's name and action have a record already, the task replaces it only if the user has deliberately asked for the same
+ *   action again (`task-repeats.ts`).
+ * - Otherwise, a task that has ended is recorded with its outcome.
+ * - Any other task is recorded if it has begun or is certainly new. One that may be a replay gets no record, and so cannot begin.
  */
 function recordExistingTasks(view: ClusterView, records: Map<string, TaskRecord>): void {
   const { observed, journal } = view;
@@ -184,14 +192,12 @@ function recordExistingTasks(view: ClusterView, records: Map<string, TaskRecord>
       const isNewRequest =
         !isOver(task) && whyMayHaveRun(view, task) === null && isAskedAgain(view, task, earlier);
       if (isNewRequest) records.set(key, { uid, at });
-    } else if (isOver(task))
-      mergeRecord(records, key, {
-        uid,
-        at,
-        phase: task.status?.phase === "Complete" ? "Complete" : "Failed",
-      });
-    else if (begunUids.has(uid) || whyMayHaveRun(view, task) === null)
+    } else if (isOver(task)) {
+      const phase = task.status?.phase === "Complete" ? "Complete" : "Failed";
+      mergeRecord(records, key, { uid, at, phase });
+    } else if (begunUids.has(uid) || whyMayHaveRun(view, task) === null) {
       mergeRecord(records, key, { uid, at });
+    }
   }
 }
 

@@ -3,7 +3,8 @@
  * archiver's problems, its lag, and the times that can be restored.
  *
  * A span is a period that can be restored without a gap. It is timed if a restore can select a time in it, and not only a
- * revision. The status shows only timed spans.
+ * revision. The status shows only timed spans. The times come from marks, which are stored with the log and say by when an entry
+ * was committed. An untimed mark has only a revision that can be relied on.
  *
  * The lag is measured with pings. The archiver regularly asks a member for the cluster's last index. Once the log is stored up to
  * that index, the ping is covered: the archive has everything that was written before it. The lag is the age of the last covered
@@ -67,23 +68,27 @@ export class ArchiveState {
   readonly #time: Pick<Time, "now" | "wall">;
   readonly #startedMs: number;
   readonly #problems = new Map<Work, TransferFailure>();
-  #spans: readonly Span[] = [];
+  #timedSpans: readonly Span[] = [];
   /** The pings that are not covered yet, the oldest first. */
   #uncoveredPings: PingAnswer[] = [];
   /** The last ping whose entries are all stored. */
   #lastCoveredPing: PingAnswer | null = null;
-  /** The wall time of the last stored mark (a timestamp in the log); 0 if none is known. */
+  /** The wall time of the last stored mark that is timed; 0 if none is known. */
   #lastMarkUnixMs = 0;
-  /** Whether the entries being stored now continue the last span. False while the archive waits for a new snapshot. */
+  /** Whether the entries being stored now continue the last timed span. False while the archive waits for a new snapshot. */
   #isLastSpanCurrent = true;
   readonly progress: Progress;
   /** The last log entry that is stored. */
   index = 0;
+  /** The last revision that is stored; 0 until it is known. */
   revision = 0;
   provedAtMs: number | null = null;
   uploadedBytes = 0;
   failures = 0;
-  /** How often the cluster had dropped entries before the archiver could read them. */
+  /**
+   * How often the cluster had dropped entries before this process could read them. This is a counter for the metrics. The `gaps`
+   * in the status are computed from the spans instead.
+   */
   gaps = 0;
 
   constructor(time: Pick<Time, "now" | "wall">) {
@@ -105,12 +110,12 @@ export class ArchiveState {
 
   /** Whether what is stored now can be restored by its time. */
   get isRestorable(): boolean {
-    return this.#isLastSpanCurrent && this.#spans.length > 0;
+    return this.#isLastSpanCurrent && this.#timedSpans.length > 0;
   }
 
-  /** Sets the spans. `isCurrent` says that the last span reaches the entries being stored now. */
+  /** Receives all spans, timed or not. `isCurrent` says that the last of them reaches the entries being stored now. */
   onSpans(spans: readonly Span[], isCurrent: boolean): void {
-    this.#spans = spans.filter(({ isTimed }) => isTimed);
+    this.#timedSpans = spans.filter(({ isTimed }) => isTimed);
     const last = spans.at(-1);
     this.#isLastSpanCurrent = isCurrent && last?.isTimed === true;
     if (last === undefined || !isCurrent) return;
@@ -137,7 +142,7 @@ export class ArchiveState {
     this.#lastCoveredPing = null;
   }
 
-  /** Records that everything up to the entry `index` is stored. `mark` is the last stored timestamp, with its revision. */
+  /** Records that everything up to the entry `index` is stored. `mark` is the last stored mark. */
   onStored(index: number, mark: Omit<Mark, "index"> | null): void {
     this.index = Math.max(this.index, index);
     if (mark !== null) {
@@ -147,9 +152,8 @@ export class ArchiveState {
     this.#coverPings();
   }
 
-  /** Records the answer to a ping. */
-  onPingAnswer(seen: PingAnswer): void {
-    if (this.#uncoveredPings.length < UNCOVERED_PINGS_MAX) this.#uncoveredPings.push(seen);
+  onPingAnswer(answer: PingAnswer): void {
+    if (this.#uncoveredPings.length < UNCOVERED_PINGS_MAX) this.#uncoveredPings.push(answer);
     this.#coverPings();
   }
 
@@ -169,10 +173,11 @@ export class ArchiveState {
   }
 
   status(): ArchiveStatus {
-    const first = this.#spans[0];
+    const first = this.#timedSpans[0];
     const { lagSeconds, provedAtMs } = this;
     const [problem = null] = this.#problems.values();
-    const lastSpanEndMs = this.#spans.at(-1)?.toMs ?? 0;
+    const lastSpanEndMs = this.#timedSpans.at(-1)?.toMs ?? 0;
+    // A current span has grown since `onSpans`: up to the last stored mark, and beyond it while nothing was written.
     const toMs = this.#isLastSpanCurrent
       ? Math.max(lastSpanEndMs, this.#lastMarkUnixMs, this.idleUnixMs ?? 0)
       : lastSpanEndMs;
@@ -182,7 +187,7 @@ export class ArchiveState {
       revision: this.revision,
       index: this.index,
       lagSeconds: Math.round(lagSeconds * 10) / 10,
-      gaps: gapsBetween(this.#spans),
+      gaps: gapsBetween(this.#timedSpans),
       provedAt: provedAtMs === null ? null : timeText(provedAtMs),
       problem: problem === null ? null : { reason: problem.reason, message: problem.message },
     };
