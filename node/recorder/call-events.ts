@@ -3,6 +3,7 @@
  *
  * Calls are counted in memory, and the counts are added to episodes once a second. An episode is one event for something that
  * lasts or repeats. Calls with the same subject share an episode. The subject is the cause, or the cause and the caller.
+ * The cause of a failed call is the name of its error. That of a slow call is the phase that took most of its time.
  */
 import { API_ERRORS, codeOfStatus, isServerError, STATUS_NAMES } from "../../src/api/api-errors.ts";
 import type { EventCauses } from "../../src/api/event-kinds.ts";
@@ -104,27 +105,38 @@ export class CallEvents {
   constructor(context: RecorderContext, listeners: Listeners) {
     this.#context = context;
     this.#listeners = listeners;
-    listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {
-      // An impaired member rejects calls with this text to make the client repeat them, so they have not failed yet.
-      if (text === REDIRECTED) return;
-      // A survey is a diagnostic call, such as HashKV, whose time grows with the store. A diagnosis must not cause warnings.
-      if (isDiagnosticMethod(call.path) && status === Status.deadlineExceeded) return;
-      const isUnary = kind === "unary";
-      const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
-      // A cancellation or a deadline is the normal end of a stream.
-      if (hasGivenUp && !isUnary) return;
-      if (hasGivenUp && WAITING_METHODS.has(call.path))
-        return this.#countFailure(call, GAVE_UP, elapsedMs);
-      const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
-      this.#failedCallCount++;
-      this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
-    };
+    listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) =>
+      this.#onFailed(call, kind === "unary", status, text, elapsedMs);
     listeners.slow.onCounted = (call, phase, elapsedMs) => {
-      // The cause of a slow call is the phase that took most of its time. All callers share the episode.
+      // All callers share the episode of a phase.
       const subject = phase;
       if (!WAITING_METHODS.has(call.path))
         this.#count(this.#slowBySubject, subject, phase, elapsedMs, () => this.#callerOf(call));
     };
+  }
+
+  /** Counts a call that has ended with an error, unless that end is expected. */
+  #onFailed(
+    call: ServerCall,
+    isUnary: boolean,
+    status: Status,
+    text: string,
+    elapsedMs: number,
+  ): void {
+    // An impaired member rejects calls with this text to make the client repeat them, so they have not failed yet.
+    if (text === REDIRECTED) return;
+    // A diagnostic call, such as HashKV, may time out just because the store is large. A diagnosis must not cause warnings.
+    if (isDiagnosticMethod(call.path) && status === Status.deadlineExceeded) return;
+    const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
+    // A cancellation or a deadline is the normal end of a stream.
+    if (hasGivenUp && !isUnary) return;
+    // Giving up on a lock or an election gets an episode, but does not add to `#failedCallCount`.
+    if (hasGivenUp && WAITING_METHODS.has(call.path))
+      return this.#countFailure(call, GAVE_UP, elapsedMs);
+    const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
+    this.#failedCallCount++;
+    // The lifetime of a stream is not a latency, so it counts as 0.
+    this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
   }
 
   /** Counts a request that has failed within a stream, such as a watch of a compacted revision. */
@@ -139,11 +151,12 @@ export class CallEvents {
     this.#lastTickMs += elapsedMs;
     this.flush();
     for (const callers of this.#failingCallers.values())
-      for (const [caller, atMs] of callers)
-        if (this.#lastTickMs - atMs >= QUIET_MS) callers.delete(caller);
+      for (const [subject, lastFailureMs] of callers)
+        if (this.#lastTickMs - lastFailureMs >= QUIET_MS) callers.delete(subject);
     this.#noteRejected("limit", clients.counters.connectionsRefused);
     this.#noteFailedTls("clientTls", tls.client);
     this.#noteFailedTls("peerTls", tls.peer);
+    // Rates are computed over at least a second, so that an early tick does not inflate them.
     this.#noteHeavy(clients.takeTraffic(), Math.max(elapsedMs, 1000));
   }
 
@@ -270,12 +283,15 @@ export class CallEvents {
       this.#context.events.episode({ kind: "rejectedConnections", cause }).count += count;
   }
 
-  /** Records the callers with the most traffic. A weight of 1 is the rate of `HEAVY_CALLS` or of `HEAVY_BYTES`. */
+  /**
+   * Records the callers with the most traffic. A weight is a rate as a multiple of `HEAVY_CALLS` or of `HEAVY_BYTES`, whichever
+   * is more, so a caller is heavy from a weight of 1. For example, 1,000 small calls in a second have a weight of 2.
+   */
   #noteHeavy(traffic: readonly ConnectionTraffic[], elapsedMs: number): void {
     const weightOf = ({ calls, bytes }: Pick<CallerLoad, "calls" | "bytes">): number =>
       (Math.max(calls / HEAVY_CALLS, bytes / HEAVY_BYTES) * 1000) / elapsedMs;
-    const all = sumTraffic(traffic);
-    if (weightOf(all) < 1) return;
+    const allTraffic = sumTraffic(traffic);
+    if (weightOf(allTraffic) < 1) return;
     const heavy = [...Map.groupBy(traffic, ({ remoteAddress }) => withoutPort(remoteAddress))]
       // Hosts with little traffic are ruled out first, because finding a user takes a hash or a signature check.
       .filter(([, connections]) => weightOf(sumTraffic(connections)) >= 1)
@@ -287,8 +303,11 @@ export class CallEvents {
       const episode = this.#context.events.episode(fields, elapsedMs);
       episode.count += calls;
       episode.bytes += bytes;
+      // The caller's share of all traffic is measured in calls or in bytes, whichever has decided its weight.
       const isByCalls = calls / HEAVY_CALLS >= bytes / HEAVY_BYTES;
-      const percent = isByCalls ? percentOf(calls, all.calls) : percentOf(bytes, all.bytes);
+      const percent = isByCalls
+        ? percentOf(calls, allTraffic.calls)
+        : percentOf(bytes, allTraffic.bytes);
       episode.percent = Math.max(episode.percent, percent);
     }
   }

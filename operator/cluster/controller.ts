@@ -36,7 +36,7 @@ const OWNED: readonly Resource[] = [
   JOB,
 ];
 
-/** The number of concurrent reconciles. They spend most of their time waiting for members. */
+/** The number of concurrent reconciles, regardless of `--workers`. They spend most of their time waiting for members. */
 const WORKERS = 8;
 
 /** Watched objects only say which cluster to reconcile, so only their metadata is kept. */
@@ -54,11 +54,13 @@ function sourceByClusterLabel(resource: Resource): Source {
   };
 }
 
+/** Returns the key (`namespace/name`) of the cluster to reconcile when a task or a backup changes. */
 const keyOfClusterRef: Source["keysOf"] = (object) => {
   const { metadata, spec } = object as QuorateBackup | QuorateTask;
   return metadata.namespace === undefined ? [] : [`${metadata.namespace}/${spec.clusterRef.name}`];
 };
 
+/** `restores` gives a reconcile its access to the code in `operator/backup`, for example to restore a cluster. */
 export function clusterController(restores: BackupPorts): ControllerDefinition {
   return {
     name: "clusters",
@@ -71,6 +73,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
       ...OWNED.map(sourceByClusterLabel),
     ],
     build: ({ api, config, logger, recorder, gauges, time, version }) => {
+      // The clients with which the operator connects to members, one for each cluster.
       const admins = new MemberAdminPool();
       const reconciler: ClusterReconciler = {
         kube: api,
@@ -117,6 +120,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
 export function describeAction(action: Action): Record<string, unknown> {
   switch (action.kind) {
     case "journal": {
+      // `revision` counts the writes of the journal.
       const { operation, revision } = action.document;
       const step = operation === null ? {} : { operation: operation.type, step: operation.step };
       return { action: action.kind, revision, ...step };

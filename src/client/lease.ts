@@ -1,4 +1,9 @@
-/** Leases. When a lease ends, all keys that are attached to it are deleted. */
+/**
+ * The leases of the client library. When a lease ends, all keys that are attached to it are deleted. A lease is renewed in one of
+ * two ways:
+ * - `keep` and `hold` return a `KeptLease`, which `KeepAlive` renews in the background.
+ * - `renew` and `keepAliveOnce` renew a lease once, over a stream that they open for this purpose.
+ */
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { LeaseKeepAliveResponse } from "../api/gen/lease.ts";
 import { Lease as LeaseService } from "../api/gen/methods.ts";
@@ -141,8 +146,8 @@ export class Leases {
   /** Creates a lease that ends after `ttl` seconds unless it is renewed. */
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
     check("ttl", ttl, SECONDS);
-    // Unknown options are rejected, with one exception: `grant(lease.ttl, lease)` grants an earlier lease again, and so passes a
-    // `ttl` field with the same value.
+    // An earlier lease may serve as the options, to grant its id again: `grant(lease.ttl, lease)`. So the unknown option `ttl` is
+    // accepted if it equals the argument. Any other unknown option is rejected.
     const rejectsUnknown = (name: string, value: unknown): boolean =>
       name !== "ttl" || value !== ttl;
     check("options", options, object(KEEP_FIELDS, rejectsUnknown));
@@ -175,6 +180,7 @@ export class Leases {
   hold(lease: GrantedLease, options: Pick<KeepOptions, "onLost"> = {}): KeptLease {
     check("lease", lease, GRANTED_LEASE);
     check("options", options, HOLD_OPTIONS);
+    // The caller may have chosen the id, so its revocation is not repeatable: see `keep`.
     const revokeKind: CallKind = "write";
     return this.#hold(lease, performance.now(), options, revokeKind);
   }
@@ -190,11 +196,11 @@ export class Leases {
     check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
     let rejections = 0;
-    // Called each time a member rejects the token. Returns whether the client may log in once more.
-    const mayLogIn = (): boolean => ++rejections <= REJECTIONS_MAX;
+    // Counts that a member has rejected the token. Returns whether the client may log in once more.
+    const onTokenRejected = (): boolean => ++rejections <= REJECTIONS_MAX;
     for (;;) {
       deadline.check(null);
-      const response = await this.#renewOnce(id, deadline.leftMs, options, mayLogIn);
+      const response = await this.#renewOnNewStream(id, deadline.leftMs, options, onTokenRejected);
       if (response !== null) return response;
       await deadline.wait(RENEW_AGAIN_MS);
     }
@@ -242,14 +248,14 @@ export class Leases {
   }
 
   /**
-   * Renews the lease over a new stream, and returns the response. Returns null if the stream broke and another one should be
-   * tried.
+   * Makes one attempt of `renew`, and returns the response. Returns null if the stream broke, if its token must be replaced, or
+   * if no response came before the deadline or an abort.
    */
-  async #renewOnce(
+  async #renewOnNewStream(
     id: bigint,
     leftMs: number,
     options: CallOptions,
-    mayLogIn: () => boolean,
+    onTokenRejected: () => boolean,
   ): Promise<LeaseKeepAliveResponse | null> {
     const firstResponse = deferred<Renewal>();
     const deadline = this.#calls.deadline({ ...options, timeoutMs: leftMs });
@@ -273,7 +279,7 @@ export class Leases {
     } finally {
       stream.cancel();
     }
-    return readRenewal(response, (error) => stream.maybeDiscardToken(error) && mayLogIn());
+    return readRenewal(response, (error) => stream.maybeDiscardToken(error) && onTokenRejected());
   }
 }
 
@@ -284,17 +290,18 @@ const RENEW_AGAIN_MS = 50;
 type Renewal = LeaseKeepAliveResponse | ClientError | null;
 
 /**
- * Returns the response, or null if the renewal should be tried on another stream. Throws if that would not help. `isLoginDue`
- * tells whether the error is a rejected token that a new login can replace.
+ * Returns the response, or null if the renewal should be tried on another stream. Throws if that would not help. If the error
+ * is a rejected token, `maybeReplaceToken` discards that token, and returns true if another login is allowed.
  */
 function readRenewal(
   response: Renewal,
-  isLoginDue: (error: ClientError) => boolean,
+  maybeReplaceToken: (error: ClientError) => boolean,
 ): LeaseKeepAliveResponse | null {
   if (response instanceof ClientError) {
-    if (isStreamRetryable(response.code) || isLoginDue(response)) return null;
+    if (isStreamRetryable(response.code) || maybeReplaceToken(response)) return null;
     throw response;
   }
+  // A member answers for an unknown lease with a time to live of 0, not with an error.
   if (response !== null && response.ttl <= 0)
     throw new ClientError("notFound", API_ERRORS.leaseNotFound.text);
   return response;

@@ -10,8 +10,8 @@
  * The free space is [`#head`, `#freeEnd`), and the ring has one of two layouts:
  *
  * ```
- * | newer records | free | older records | unused |     `#freeEnd` is the offset of the oldest record
- * | unused | records, oldest first | free         |     `#freeEnd` is the end of the ring
+ * wrapped:   | newer records | free | older records | unused |     `#freeEnd` is the offset of the oldest record
+ * straight:  | unused | records, oldest first | free         |     `#freeEnd` is the end of the ring
  * ```
  */
 import { assert, assertDefined } from "../base/assert.ts";
@@ -23,7 +23,7 @@ const OVERHEAD_BYTES = 96;
 /** Copies for callers are allocated from slabs of this size. */
 const COPY_SLAB_BYTES = 128 * 1024;
 
-/** The leaf of the index that refers to an entry from the slot of the entry's key. */
+/** A leaf of the index of keys. It has a slot for each of its keys, and the slot refers to that key's entry. */
 export interface RecordPlace {
   /** Removes an evicted entry from its slot. */
   onEvicted(entry: CachedRecord): void;
@@ -43,7 +43,7 @@ export class CachedRecord {
   live = true;
   /** The next newer entry. */
   next: CachedRecord | null = null;
-  /** Null until a slot refers to the entry. */
+  /** The leaf with the slot that refers to this entry. Null until there is one. */
   place: RecordPlace | null = null;
   /** Whether its bytes in the ring were freed for other records. */
   areBytesFreed = false;
@@ -176,10 +176,10 @@ export class ValueCache {
 
   /** Evicts entries until there is room for `size` bytes at `#head` and for one more entry. */
   #makeRoom(size: number): void {
-    while (this.#allEntries >= this.#entriesMax) this.#evictOrRenewOldest();
+    while (this.#allEntries >= this.#entriesMax) this.#evictOrMoveOldest();
     while (this.#freeEnd - this.#head < size) {
-      // The free space ends either at the oldest entry or at the end of the ring.
-      if (this.#freeEnd < this.#ringBytes) this.#evictOrRenewOldest();
+      // In the wrapped layout, the oldest entry limits the free space. In the straight layout, the end of the ring does.
+      if (this.#freeEnd < this.#ringBytes) this.#evictOrMoveOldest();
       else this.#wrapAround();
     }
   }
@@ -190,27 +190,17 @@ export class ValueCache {
     this.#freeEnd = this.#oldest === null ? this.#ringBytes : this.#oldest.at;
   }
 
-  /**
-   * Evicts the oldest entry or, if the entry was used, copies it to `#head`. If the entry was next to the free space, the free
-   * space grows by its size.
-   */
-  #evictOrRenewOldest(): void {
+  /** Evicts the oldest entry. If it has a second chance, moves it to `#head` instead, where it becomes the newest. */
+  #evictOrMoveOldest(): void {
     const entry = this.#oldest;
     assert(entry !== null, "an empty cache has room");
-    const { at, size, next } = entry;
+    const { at, size } = entry;
     const hasSecondChance = entry.live && entry.used;
-    // A copy can lack room only in the second layout. In the first, it can overlap the bytes that the entry itself frees.
-    const copyPassesRingEnd = at < this.#head && this.#ringBytes - this.#head < size;
-    if (hasSecondChance && copyPassesRingEnd) this.#wrapAround();
-    // If the entry directly follows the free space, that space now extends to the next entry, or to the end of the ring if the
-    // next entry is at its beginning. Otherwise the free space already reaches the end of the ring, and cannot grow.
-    if (at >= this.#freeEnd)
-      this.#freeEnd = next === null || next.at < at ? this.#ringBytes : next.at;
-    this.#oldest = next;
-    if (next === null) this.#newest = null;
-    entry.next = null;
-    this.#bytes -= size + OVERHEAD_BYTES;
-    this.#allEntries--;
+    // The move can lack room only in the straight layout. In the wrapped one, it can use the bytes that the entry itself frees.
+    const isStraight = at < this.#head;
+    const lacksRoomToMove = isStraight && this.#ringBytes - this.#head < size;
+    if (hasSecondChance && lacksRoomToMove) this.#wrapAround();
+    this.#unlinkOldest(entry);
     if (hasSecondChance) {
       entry.used = false;
       this.#ring?.copyWithin(this.#head, at, at + size);
@@ -221,5 +211,20 @@ export class ValueCache {
     if (!entry.live) return;
     this.remove(entry);
     this.#onEvicted(entry);
+  }
+
+  /** Takes the oldest entry out of the list. In the wrapped layout, its bytes become part of the free space. */
+  #unlinkOldest(entry: CachedRecord): void {
+    const { at, size, next } = entry;
+    const isWrapped = at >= this.#freeEnd;
+    if (isWrapped) {
+      // The free space now extends to the next entry. If that is not one of the "older records", the layout becomes straight.
+      this.#freeEnd = next === null || next.at < at ? this.#ringBytes : next.at;
+    }
+    this.#oldest = next;
+    if (next === null) this.#newest = null;
+    entry.next = null;
+    this.#bytes -= size + OVERHEAD_BYTES;
+    this.#allEntries--;
   }
 }

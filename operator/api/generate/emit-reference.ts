@@ -130,11 +130,11 @@ interface ReasonRow {
 }
 
 function clusterConditions(): string[] {
-  const own = Object.entries(CLUSTER_CONDITIONS).flatMap(([type, { reasons }]) =>
+  const rowsOfOneCondition = Object.entries(CLUSTER_CONDITIONS).flatMap(([type, { reasons }]) =>
     reasonRows(reasons, `\`${type}\``),
   );
   const rows = [
-    ...own,
+    ...rowsOfOneCondition,
     ...reasonRows(WAIT_REASONS, "`Ready`, `Reconciling`"),
     ...reasonRows(STALLED_REASONS, "`Ready`, `Stalled`"),
   ];
@@ -223,8 +223,8 @@ function reasonTable(rows: readonly ReasonRow[]): string[] {
     `| ${[...head, "meaning", "what to do"].join(" | ")} |`,
     `|${" --- |".repeat(head.length + 2)}`,
     ...rows.map(({ reason, conditions, means, remedy }) => {
-      const first = hasConditions ? [`\`${reason}\``, conditions] : [`\`${reason}\``];
-      return `| ${[...first, escape(means), escape(remedy)].join(" | ")} |`;
+      const leadingCells = hasConditions ? [`\`${reason}\``, conditions] : [`\`${reason}\``];
+      return `| ${[...leadingCells, escape(means), escape(remedy)].join(" | ")} |`;
     }),
     "",
   ];
@@ -290,13 +290,18 @@ function integerType(minimum: number | undefined, maximum: number | undefined): 
 
 /**
  * Returns the cell for a field's default. `value` is a default that the API server stores, and `implied` is one that only the
- * operator uses. The cell is empty if `value` is an object, because the object's fields show their own defaults.
+ * operator uses.
+ *
+ * | default | cell |
+ * | --- | --- |
+ * | an implied string | empty: the operator may choose another value, and the field's description says how |
+ * | an implied object that selects an alternative, such as `{ operatorCA: {} }` | the name of that alternative |
+ * | a stored object | empty: the object's fields show their own defaults |
+ * | any other stored value | that value |
  */
 function defaultOf({ kind, required, value, implied }: Node): string {
   if (required === true) return "required";
-  // The operator may choose another value than an implied string. The field's description says how.
   if (typeof implied === "string") return "";
-  // An implied object such as `{ operatorCA: {} }` selects one of several alternatives. The cell names that alternative.
   const [alternative] = Object.keys((implied ?? {}) as object);
   if (alternative !== undefined) return `\`${alternative}\` *(implied)*`;
   if (value === undefined || kind === "object") return "";
@@ -326,14 +331,14 @@ function validationsOf(node: Node, path: string): Validation[] {
 
 /** Returns one list item for each distinct message, with all fields that it applies to. */
 function validationList(all: readonly Validation[]): string[] {
-  const paths = new Map<string, string[]>();
+  const pathsByMessage = new Map<string, string[]>();
   for (const { path, message } of all) {
-    const known = paths.get(message);
-    if (known === undefined) paths.set(message, [path]);
+    const known = pathsByMessage.get(message);
+    if (known === undefined) pathsByMessage.set(message, [path]);
     else known.push(path);
   }
-  return [...paths].map(([message, at]) => {
-    const names = at.map((path) => `\`${path}\``).join(", ");
+  return [...pathsByMessage].map(([message, paths]) => {
+    const names = paths.map((path) => `\`${path}\``).join(", ");
     return `- ${names}: ${escape(message)}`;
   });
 }

@@ -23,7 +23,16 @@ import type { ClusterView } from "./cluster-view.ts";
 /** One of a member's two listeners. */
 export type Side = "client" | "peer";
 
-/** A certificate that the operator writes into a Secret. */
+/**
+ * A certificate that the operator writes into a Secret. For example, if a user supplies the certificate of the members' client
+ * listener in the Secret `my-tls`, and leaves the rest to the operator:
+ *
+ * | certificate for | `side` | `isServer` | `from` | `trusts` |
+ * | --- | --- | --- | --- | --- |
+ * | the client listener | client | true | my-tls | my-tls |
+ * | the peer listener | peer | true | null | null |
+ * | applications, and the operator | client | false | null | my-tls |
+ */
 export interface ManagedCertificate {
   readonly secret: string;
   /** Common name of the subject, which is a user name for members; null if it has none. */
@@ -63,6 +72,7 @@ export function managedCertificatesOf(
   const names = clusterNames(name);
   const domain = journal.pinned.clusterDomain;
   const services = [names.clientService, names.peerService];
+  // Each pod has a DNS name below the peer Service, which the wildcard covers.
   const memberNames = services
     .flatMap((service) => [`${service}.${namespace}.svc`, `${service}.${namespace}.svc.${domain}`])
     .flatMap((host) => (host.startsWith(names.peerService) ? [host, `*.${host}`] : [host]));
@@ -75,7 +85,7 @@ export function managedCertificatesOf(
   const peerSource = sourceOf(name, "peer", spec.tls?.peer.issuer);
   const caFrom = spec.tls?.client.issuer.certManager?.caSecretRef?.name ?? null;
   const peerCaFrom = spec.tls?.peer.issuer.certManager?.caSecretRef?.name ?? null;
-  const asClient = {
+  const clientCertificateFields = {
     from: null,
     trusts: serverSource,
     caFrom,
@@ -103,8 +113,13 @@ export function managedCertificatesOf(
       side: "peer",
       isServer: true,
     },
-    { secret: names.clientTls, commonName: null, names: [`${name}.client`], ...asClient },
-    { secret: names.operatorTls, commonName: "root", names: [], ...asClient },
+    {
+      secret: names.clientTls,
+      commonName: null,
+      names: [`${name}.client`],
+      ...clientCertificateFields,
+    },
+    { secret: names.operatorTls, commonName: "root", names: [], ...clientCertificateFields },
   ];
 }
 
@@ -187,27 +202,30 @@ export function textOf(secret: Secret | undefined, key: string): string | null {
  */
 export function bundleOf(observed: ObservedState, leaf: ManagedCertificate): string | null {
   const { secrets } = observed;
-  const own = operatorCas(observed);
-  if (own.length === 0) return null;
+  const ownCas = operatorCas(observed);
+  if (ownCas.length === 0) return null;
   const supplied = suppliedCa(observed, leaf);
   const earlier = isNewestInUse(observed, leaf) ? null : textOf(secrets.get(leaf.secret), "ca.crt");
   const others = [supplied, earlier].flatMap((part) => splitBundle(part ?? ""));
-  return [...new Set([...own, ...others])].join("");
+  return [...new Set([...ownCas, ...others])].join("");
 }
 
 /**
- * Returns the CAs of the certificate that a user or cert-manager supplies, or null if none is known. A public CA is included for
- * clients, but not for members, which would then accept anyone with a public certificate.
+ * Returns the CAs to trust for the certificate that a user or cert-manager supplies, or null if none is known. They come from
+ * `ca.crt` in the supplied Secrets. If a public CA has signed the certificate, the result depends on the holder of `leaf`:
+ * - A member does not trust public CAs, because it would then accept anyone with a public certificate.
+ * - A client trusts that public CA too, because it must verify the members.
  */
 export function suppliedCa({ secrets }: ObservedState, leaf: ManagedCertificate): string | null {
   if (leaf.trusts === null) return null;
-  const given = [leaf.trusts, leaf.caFrom].flatMap((name) =>
+  const givenCas = [leaf.trusts, leaf.caFrom].flatMap((name) =>
     splitBundle(textOf(secrets.get(name ?? ""), "ca.crt") ?? ""),
   );
-  const publicSigner = publicSignerOf(textOf(secrets.get(leaf.trusts), "tls.crt") ?? "", given);
-  if (publicSigner === null) return joinBundle(given);
-  if (leaf.isServer) return joinBundle(given.filter((pem) => publicCaOf(pem, given) === null));
-  return joinBundle([...given, publicSigner]);
+  const publicSigner = publicSignerOf(textOf(secrets.get(leaf.trusts), "tls.crt") ?? "", givenCas);
+  if (publicSigner === null) return joinBundle(givenCas);
+  if (leaf.isServer)
+    return joinBundle(givenCas.filter((pem) => publicCaOf(pem, givenCas) === null));
+  return joinBundle([...givenCas, publicSigner]);
 }
 
 function joinBundle(certificates: readonly string[]): string | null {
@@ -219,11 +237,14 @@ function joinBundle(certificates: readonly string[]): string | null {
  * CAs, as in `tls.crt`.
  */
 function publicSignerOf(chain: string, others: readonly string[]): string | null {
-  const [certificate, ...between] = splitBundle(chain);
-  return certificate === undefined ? null : publicCaOf(certificate, [...between, ...others]);
+  const [certificate, ...intermediates] = splitBundle(chain);
+  return certificate === undefined ? null : publicCaOf(certificate, [...intermediates, ...others]);
 }
 
-/** Certificates of the operator's CA, the signing one first. Empty if it does not exist yet. */
+/**
+ * Returns the certificates of the operator's CA: first the one that signs, and during a rotation also the next or the previous
+ * one. Empty if the CA does not exist yet.
+ */
 function operatorCas({ cluster, secrets }: ObservedState): string[] {
   const authority = secrets.get(clusterNames(cluster.metadata.name).authority);
   const keys = ["tls.crt", "next.crt", "previous.crt"];
@@ -245,8 +266,8 @@ function reportedTls({ members }: ObservedState, side: Side): TlsInUse[] {
 function isAnySilent({ pods, members, now }: ObservedState): boolean {
   return [...pods.values()].some((pod) => {
     if (isTerminating(pod) || members.get(pod.metadata.name)?.boot.known === true) return false;
-    const since = unreadySince(pod);
-    return since === null || now - since < STALE_MOUNT_MS;
+    const unreadySinceMs = unreadySince(pod);
+    return unreadySinceMs === null || now - unreadySinceMs < STALE_MOUNT_MS;
   });
 }
 
@@ -293,7 +314,7 @@ export function pairOf(observed: ObservedState, leaf: ManagedCertificate): Pair 
   const held = readPair(observed.secrets.get(leaf.secret));
   if (leaf.from === null) return canKeepSignedCertificate(observed, leaf) ? held : null;
   const given = observed.secrets.get(leaf.from);
-  // Keep the pair that the Secret holds until the CA of the supplied (`given`) pair is known to all members.
+  // `held` is the pair in use, and `given` is the Secret with the supplied one. `isKnown` says that all members trust its CA.
   const isKnown = isTrustedByAll(observed, leaf.side, suppliedCa(observed, leaf));
   return held !== null && !isKnown ? held : readPair(given);
 }
@@ -315,9 +336,10 @@ function isTrustedByAll(observed: ObservedState, side: Side, authorities: string
 }
 
 /**
- * Whether the certificate in the leaf's Secret has the right names, is not due for renewal, and was signed by the operator's
- * current CA. That CA cannot replace the certificate while its key is lost or members do not trust it yet. In that time, any
- * signer in the Secret's own bundle is accepted.
+ * Whether the certificate in the leaf's Secret has the right names, is not due for renewal, and has an acceptable signer.
+ *
+ * Normally, that signer is the operator's current CA. But if this CA's key is lost, or if members do not trust it yet, it cannot
+ * sign a usable replacement. Until it can, any CA in the bundle of the leaf's Secret is acceptable too.
  */
 function canKeepSignedCertificate(observed: ObservedState, leaf: ManagedCertificate): boolean {
   const { cluster, secrets, now } = observed;
@@ -349,8 +371,8 @@ export function isSignedBy(certificate: X509Certificate, pem: string | null): bo
 }
 
 /**
- * Finds the CA's certificate in the trust bundles, after the CA's Secret was deleted. Returns null if the CA has not signed
- * anything yet.
+ * Recovers the CA's certificate after the CA's Secret was deleted. It is the CA in a leaf's bundle that has signed that leaf.
+ * Returns null if there is none, as when the CA has not signed anything yet.
  */
 export function lostCa({ cluster, secrets }: ObservedState): string | null {
   const { clientTls, operatorTls, serverTls, peerTls } = clusterNames(cluster.metadata.name);
