@@ -6,6 +6,8 @@
  * The process reports one of these phases: AwaitingTicket (the disk is empty, and no ticket can be used), Starting, Running, or
  * Fenced (the disk has data, but the member must not serve it). A ticket can also force a new cluster, in which this member is
  * the only one and keeps its data.
+ *
+ * A pod or disk that was copied from another namespace must not join the cluster there. Such a copy may only force a new cluster.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -76,10 +78,10 @@ export class Boot {
   }
 
   /**
-   * Waits, without a time limit, until the boot file allows a member on this disk, and then calls `open`. Tries again after
-   * errors that may be temporary, and rejects with any other error of `open`.
+   * Waits, without a time limit, until the boot file allows a member on this disk, and then calls `openMember`. Tries again after
+   * errors that may be temporary, and rejects with any other error of `openMember`.
    */
-  async open<T>(open: (start: BootStart) => Promise<T>): Promise<T> {
+  async open<T>(openMember: (start: BootStart) => Promise<T>): Promise<T> {
     for (;;) {
       const start = await this.#prepareStart();
       let pauseMs = POLL_MS;
@@ -88,7 +90,7 @@ export class Boot {
         this.#options.status.set("Starting", "opening the log and the store");
         this.#startPolling();
         try {
-          return await open(start);
+          return await openMember(start);
         } catch (error) {
           this.close();
           this.#onOpenFailure(error);
@@ -104,7 +106,7 @@ export class Boot {
    * `stop` first transfers leadership.
    */
   run(member: LiveMember, stop: (graceful: boolean) => Promise<void>): void {
-    // A copy from another namespace runs only after it has forced a new cluster, and then no longer counts as a copy.
+    // If this was a copy from another namespace, it has now forced a new cluster, and so is no longer a copy.
     this.#options.status.copyOf = null;
     this.#options.status.run(member);
     this.#stopRunningMember = stop;
@@ -147,7 +149,7 @@ export class Boot {
         this.#forceNonce = nonce;
         return { bootstrap: null, force: { nonce, fenceIncarnation: incarnation } };
       }
-      default:
+      default: // "bootstrap" or "join"
         return await this.#prepareNewMember(decision);
     }
   }
@@ -214,7 +216,10 @@ export class Boot {
     }
   }
 
-  /** Stops the member or restarts the process if the current phase no longer fits the decision. */
+  /**
+   * Acts if the current phase no longer fits the decision. A member that was stopped is never opened again in the same process.
+   * Instead, the process restarts, and `open` then follows the boot file.
+   */
   async #enforceDecision(decision: BootDecision): Promise<void> {
     const { status } = this.#options;
     switch (status.phase) {
@@ -245,7 +250,7 @@ export class Boot {
   async #stopMember(phase: "Fenced" | "Starting", reason: string, graceful = false): Promise<void> {
     const { status, probes, logger } = this.#options;
     logger.warn({ phase, reason }, "member is no longer serving");
-    // Make the status keep the member's last state, to show it after the member has stopped. The next line sets the reason.
+    // The status goes on showing the member's identity and progress after the stop. The next line sets the reason.
     status.keepLastState("");
     status.set(phase, reason);
     probes.use(null); // the boot status answers the probes again
@@ -261,7 +266,7 @@ export class Boot {
     onEnd("the boot file has changed");
   }
 
-  /** Handles a failed attempt to open the member. Rethrows `error` unless a later attempt may succeed. */
+  /** Handles a failed attempt to open the member. Returns if `open` should go on waiting, and otherwise rethrows `error`. */
   #onOpenFailure(error: unknown): void {
     const failure = QuorateError.from(error);
     if (error instanceof ForceNewError) {
@@ -270,6 +275,7 @@ export class Boot {
       return;
     }
     if (failure.message.startsWith(REMOVED_REFUSAL)) {
+      // The cluster has removed this member. The next decision finds that on the disk, and reports the phase Fenced.
       this.#dataDir.markRemoved(failure.message);
       return;
     }

@@ -5,6 +5,8 @@
  * - Each request gets its own count (`node/rpc/usage.ts`).
  * - The periodic count covers all keys. It serves the metrics, and the requests whose own count would take too long. `UsageFile`
  *   keeps the last one, and some earlier ones as samples that show how each group has grown.
+ *
+ * A count works in short slices, between which the member serves requests.
  */
 import {
   type UsageCount,
@@ -162,18 +164,12 @@ export class Usage {
 
   /** Starts the periodic count if the pause since the last one is over. `reads` is the number of reads so far. */
   #maybeCountAll(store: Store, nowMs: number, reads: number): void {
-    const { machine, config } = this.#context;
-    const { atMs, workMs, recordBytes, createdBytes } = this.#lastCountRun;
+    const { config } = this.#context;
+    const { atMs, workMs } = this.#lastCountRun;
+    // The expected work of the next count. The last one tells too little if there was none yet, or if the store has grown.
     const costMs = Math.max(workMs, store.keyCount * KEY_MS);
-    const changedBytes = Math.max(
-      Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes),
-      // New keys may have taken the place of deleted ones.
-      store.counts.createdBytes - createdBytes,
-    );
-    const isMisleading = changedBytes >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
-    const idleStart = this.#activity.at(-1 - IDLE_SECONDS);
-    const isIdle =
-      idleStart?.revision === store.revision && reads - idleStart.reads < IDLE_READS_MAX;
+    const isMisleading = this.#isLastCountMisleading(store);
+    const isIdle = this.#isIdle(store, reads);
     const isNearlyFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
     const isHurried = this.#isWantedSoon || (isMisleading && (isIdle || isNearlyFull));
     const usualPauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
@@ -181,6 +177,22 @@ export class Usage {
       ? Math.min(usualPauseMs, workMs * HURRIED_PAUSE_FACTOR)
       : usualPauseMs;
     if (nowMs - atMs >= pauseMs) void this.#countAll(isMisleading);
+  }
+
+  /** Whether the store has changed much since the last periodic count began. See `CHANGED_SHARE`. */
+  #isLastCountMisleading(store: Store): boolean {
+    const { recordBytes, createdBytes } = this.#lastCountRun;
+    const changedBytes = Math.max(
+      Math.abs(this.#context.machine.buffer.totals(Bucket.keys).bytes - recordBytes),
+      // New keys may have taken the place of deleted ones.
+      store.counts.createdBytes - createdBytes,
+    );
+    return changedBytes >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
+  }
+
+  #isIdle(store: Store, reads: number): boolean {
+    const secondsAgo = this.#activity.at(-1 - IDLE_SECONDS);
+    return secondsAgo?.revision === store.revision && reads - secondsAgo.reads < IDLE_READS_MAX;
   }
 
   async stop(): Promise<void> {
@@ -229,14 +241,18 @@ export class Usage {
     return { ...last, total, rows, largest };
   }
 
-  /** Returns `count`, a count under `prefix`, with each group's size in the `earlier` count as `earlierBytes`; -1 if unknown. */
+  /**
+   * Adds the growth to `count`, a count of the keys under `prefix`. Each row, and the total, gets its size in the periodic count
+   * `earlier` as `earlierBytes`. That is:
+   * - The size of the same group in `earlier`, if that count has a row for it.
+   * - 0 if the group is regarded as new, because its `Floor` shows that it had at most a tenth of its present size.
+   * - `UNKNOWN_BYTES` otherwise.
+   */
   compare(count: UsageCount, prefix: Key, earlier: UsageCount | null): UsageCount {
     const earlierSizes = new Map(earlier?.rows.map((row) => [idOf(row), bytesOf(row)]));
     const floors = floorsOf(earlier);
     const withEarlier = (row: UsageGroup): UsageGroup => {
       if (earlier === null) return { ...row, earlierBytes: UNKNOWN_BYTES };
-      // If the earlier count has no row for the group, only its floor is known. The group is regarded as new, with an earlier
-      // size of 0, if that floor is at most a tenth of its present size.
       const isNew = floors.some(
         ({ grouping, floorBytes }) => floorBytes <= bytesOf(row) / 10 && isRowOf(grouping, row),
       );
@@ -247,7 +263,7 @@ export class Usage {
     const isComparable = (row: UsageGroup): boolean =>
       row.kind !== UsageKind.keysOfNamespace ||
       isRowOf({ prefix, by: UsageGrouping.namespace, depth: 1 }, row);
-    // The total is first compared like a row named `prefix`. If `#totalIn` finds the earlier total, that takes precedence.
+    // The earlier total is what `#totalIn` finds. If it finds nothing, the total is compared like a row named `prefix`.
     const earlierTotal = earlier && this.#totalIn(earlier, prefix);
     const total = count.total && withEarlier({ ...count.total, name: fromKey(prefix) });
     return {

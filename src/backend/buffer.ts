@@ -10,6 +10,13 @@
  *
  * Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md). The buffer also keeps the totals of each
  * bucket: the number, size, and digest of its records. A bucket is all records of one kind, such as keys or leases.
+ *
+ * Callers pass a bucket, a key, and a payload. The store holds them as a record (see record.ts):
+ *
+ * ```
+ * record key = bucket (1 byte) | key
+ * value      = payload | CRC (4 bytes)
+ * ```
  */
 import { assert, assertDefined, verify } from "../base/assert.ts";
 import { toKey } from "../base/bytes.ts";
@@ -77,6 +84,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   /** The number of the last seal that is committed. It equals `#lastSeal` if nothing waits for a commit. */
   #committedSeal = 0;
   readonly #runSoon: RunSoon;
+  /** Whether `#scheduleCommit` has arranged a call of `#onCommitDue`. */
   #isCommitScheduled = false;
   /** The error of the commit or flush that has failed. Once it is set, no further batch is committed. */
   #fatalError: unknown = null;
@@ -224,7 +232,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
       () => bucket !== Bucket.keys || (this.#currentValue(recordKey) ?? null) === null,
       "a revision is put once",
     );
-    // In the other buckets, a put may replace a record, which must then leave the totals.
+    // In the other buckets, a put may replace a record, which is then subtracted (-1) from the totals.
     if (bucket !== Bucket.keys) {
       const old = this.#contributionOf(recordKey);
       if (old !== undefined) totals.apply(-1, keyHash, old.crc, old.size);
@@ -307,6 +315,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   async drain(): Promise<void> {
     if (this.#fatalError !== null) throw this.#fatalError;
     if (this.#committedSeal === this.#lastSeal) return;
+    // Commit without waiting for `runSoon`.
     queueMicrotask(this.#onCommitDue);
     await this.#drainWaiters.wait(this.#lastSeal);
   }
@@ -397,8 +406,10 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   /**
-   * Schedules the next commit. A small batch is delayed with `runSoon`, because each commit has a fixed cost in a thread and in
-   * LevelDB. A large batch, or one that a caller waits for, is committed after the current turn of the event loop.
+   * Schedules the next commit, unless one is in progress: `#onBatchCommitted` then calls this again. The commit begins:
+   * - In a microtask, if a closed batch waits. `seal` closes a batch when it is full.
+   * - In a microtask, if none is scheduled yet, and the filling batch is large (though not full) or a caller waits for it.
+   * - Otherwise with `runSoon`, so that more writes can join. Each commit has a fixed cost in a thread and in LevelDB.
    */
   #scheduleCommit(): void {
     if (this.#committing) return;

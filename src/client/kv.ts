@@ -1,4 +1,7 @@
-/** Keys and values. */
+/**
+ * The client library's calls of etcd's KV service: reads, writes, transactions, and compaction. A row is one key with its value
+ * and revisions. Besides Range, a server may support RangeStream, which sends a large range in several messages.
+ */
 import type { RangeRequest, RangeResponse } from "../api/gen/kv.ts";
 import { KV } from "../api/gen/methods.ts";
 import { type Bytes, type KeyRange, RANGE, keyAfter, toWireRange } from "./bytes.ts";
@@ -127,7 +130,7 @@ export class Kv {
    * Reads a range in pages, sorted by key, at one revision. Fails with a CompactedError if that revision gets compacted.
    *
    * The first page is read with a Range request. If several pages remain, they are read with one RangeStream call if the server
-   * supports it, and otherwise with one Range request each.
+   * supports it, and otherwise with one Range request each. If a stream breaks, the reading continues after the last full page.
    */
   async *pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<Page, void, undefined> {
     check("range", range, RANGE);
@@ -135,23 +138,25 @@ export class Kv {
     const { rangeEnd: end } = toWireRange(range);
     const limit = options.pageSize ?? PAGE_SIZE;
     let revision = options.revision ?? 0;
-    let next: KeyRange = range;
+    let unread: KeyRange = range;
     let brokenStreams = 0;
     for (;;) {
-      const page = await this.range(next, { ...options, limit, revision });
+      const page = await this.range(unread, { ...options, limit, revision });
+      // Unless the caller has chosen a revision, the first page decides it for all others.
       if (revision <= 0) revision = page.revision;
       yield { rows: page.rows, revision };
       const last = page.rows.at(-1);
       if (!page.more || last === undefined) return;
-      next = { from: keyAfter(last.key), end };
-      // Read the next page with a Range request if it is the last one, or if streams are unsupported or keep breaking.
+      unread = { from: keyAfter(last.key), end };
       const rowsLeft = page.count - page.rows.length;
+      // A single page is not worth a stream.
       if (rowsLeft <= limit) continue;
-      if (!this.#streams.isKnown || brokenStreams >= BROKEN_STREAMS_MAX) continue;
+      const isStreamSupported = this.#streams.isKnown;
+      if (!isStreamSupported || brokenStreams >= BROKEN_STREAMS_MAX) continue;
       try {
-        for await (const rows of this.#streamPages(next, limit, { ...options, revision })) {
+        for await (const rows of this.#streamPages(unread, limit, { ...options, revision })) {
           yield { rows, revision };
-          next = { from: keyAfter((rows.at(-1) as KeyValue).key), end };
+          unread = { from: keyAfter((rows.at(-1) as KeyValue).key), end };
         }
         return;
       } catch {
@@ -180,8 +185,8 @@ export class Kv {
   }
 
   /**
-   * Sends a Range request and returns the whole response. Uses a stream for a large range, which needs less memory on the
-   * server.
+   * Like `range`, but takes and returns the messages of etcd's protocol. If the range may be large, it is read with a stream,
+   * which needs less memory on the server. The result is the whole response in either case.
    */
   async answer(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
     check("request", request, RANGE_REQUEST);

@@ -4,7 +4,8 @@
  * recently used values, and the changes that have not reached the backend yet are in memory.
  *
  * A position is a point in the history: a main revision, and a sub revision within it. A reader pins its position to keep a
- * compaction from removing the records that it needs.
+ * compaction from removing the records that it needs. The head is the position of the newest change. During a write, it is ahead
+ * of the store's `revision`, which counts only completed writes.
  */
 import type { Backend, ValueRead } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -76,27 +77,26 @@ export class Store implements History {
    */
   static async open(options: StoreOptions): Promise<Store> {
     const { backend, buffer, scheduler, checkpoint = null } = options;
+    // The revisions of the last compaction that was scheduled, and of the last one that has finished.
     const progress = readProgress(buffer);
     const newIndex = (): TreeIndex => new TreeIndex(options.cacheBytesMax ?? CACHE_BYTES_MAX);
     let index = newIndex();
-    let loaded: (Rebuilt & { readonly header: CheckpointHeader | null }) | null =
+    const fromCheckpoint =
       checkpoint === null
         ? null
         : await loadCheckpoint(checkpoint, { backend, buffer, index }, progress);
-    const loadedCheckpoint = loaded === null ? null : loaded.header;
-    if (loaded === null) {
-      // There is no checkpoint, or it was unusable and may have left the index partly filled.
-      index = newIndex();
-      const rebuilt = await rebuildIndex(backend, index, buffer.totals(Bucket.keys));
-      loaded = { ...rebuilt, header: null };
-    }
+    const loadedCheckpoint = fromCheckpoint === null ? null : fromCheckpoint.header;
+    // An unusable checkpoint may have left the index partly filled.
+    if (fromCheckpoint === null) index = newIndex();
+    const loaded: Rebuilt =
+      fromCheckpoint ?? (await rebuildIndex(backend, index, buffer.totals(Bucket.keys)));
     const core = new Core(backend, buffer, scheduler, index, options.onFatal);
     // The store's revision is normally that of its newest record, `loaded.main`. But if that was a deletion, a compaction may
     // have removed it, and only the compaction's revision still tells how far the store had come.
     const main = Math.max(FIRST_REVISION, loaded.main, progress.scheduled, progress.finished);
     core.revision = main as Revision;
     core.headMain = main;
-    // The head is the position of the newest change. Without a record at `main`, it is the end of that revision (`SUB_MAX`).
+    // Without a record at `main`, the head is the end of that revision (`SUB_MAX`).
     core.headSub = loaded.main === main ? loaded.sub : SUB_MAX;
     core.compactRevision = Math.max(progress.scheduled, progress.finished);
     return new Store(core, progress, { leases: loaded.leases, loadedCheckpoint }, options);
@@ -241,11 +241,12 @@ export class Store implements History {
 
   /** Keeps `position` readable until the pin is released, even if it is compacted meanwhile. */
   pin(position: Position): Pin {
-    // `floor` is the oldest revision whose final state the reader needs. At the end of revision 7 (`SUB_MAX`), that is 7. Partway
-    // through 7 it is 6, because the reader still sees the versions that the rest of 7 replaces.
-    const floor = position.sub === SUB_MAX ? position.main : position.main - 1;
+    // The oldest revision whose final state the reader needs. At the end of revision 7 (`SUB_MAX`), that is 7. Partway through 7
+    // it is 6, because the reader still sees the versions that the rest of 7 replaces.
+    const oldestNeeded = position.sub === SUB_MAX ? position.main : position.main - 1;
+    // A position in the newest revision is always allowed, for example the head (7, 0) after a compaction at 7.
     assert(
-      floor >= this.#core.compactRevision || position.main >= this.#core.revision,
+      oldestNeeded >= this.#core.compactRevision || position.main >= this.#core.revision,
       "a pinned position is not compacted yet",
     );
     return this.#core.pins.pin(position.main, position.sub);

@@ -5,6 +5,13 @@
  *
  * A surge member on a new volume joins first, and proves that the new settings work. Until then (`awaitsProof`), the
  * StatefulSet's claim template keeps the earlier settings. Messages call the surge member the "additional member".
+ *
+ * `planVolumeMove` begins the move, which adds the surge member, and later begins each replacement. `planVolumeMoveEnd` ends it.
+ * An "obstacle" is something that may pass, such as an unhealthy member. The move waits for that for ten minutes (`STEP_MS`),
+ * while any other problem fails it at once.
+ *
+ * A slot is one ordinal of the StatefulSet, with its pod, claim, and member. `journal.size` is the number of pods that the
+ * StatefulSet is scaled to, including the surge member's.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -41,7 +48,6 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
   const { journal, observed } = view;
   if (journal.volumeMove !== undefined) return planNextMember(view);
   const move = { task: task.metadata.uid ?? "", startedAt: new Date(observed.now).toISOString() };
-  // An obstacle, such as an unhealthy member, may pass, so the task waits for a while. The checks after that fail it at once.
   const obstacle = obstacleOf(view);
   if (obstacle === null && onOutdatedVolumes(view).length === 0)
     return end(view, move, "Done", NOTHING_OUTDATED);
@@ -49,8 +55,9 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
     return isIdleTooLong(view, task.metadata.creationTimestamp)
       ? end(view, move, "Failed", `nothing was changed, because ${obstacle}`)
       : null;
-  const blocker = excessDataText(view) ?? retainedClaimText(view);
-  if (blocker !== null) return end(view, move, "Failed", `nothing was changed, because ${blocker}`);
+  const failure = excessDataText(view) ?? retainedClaimText(view);
+  if (failure !== null) return end(view, move, "Failed", `nothing was changed, because ${failure}`);
+  // The move begins. The journal gets the surge member, and the StorageClass that the members are leaving.
   const formerClass = onOutdatedVolumes(view)[0]?.claim?.spec?.storageClassName ?? "";
   return write(view, { ...withSurge(view, { formerClass }), volumeMove: move });
 }
@@ -111,6 +118,7 @@ export function describeVolumeMove(view: ClusterView): string {
     : `members that are still on outdated volumes: ${outdated}`;
 }
 
+/** Begins to replace the next member on an outdated volume, or waits. */
 function planNextMember(view: ClusterView): Action {
   const obstacle = obstacleOf(view);
   // The lowest rank goes first. That is an impaired member (-1), because it may be the reason for the move. A healthy leader (1)
@@ -129,7 +137,9 @@ function obstacleOf(view: ClusterView): string | null {
   if ((observed.cluster.metadata.generation ?? 0) > journal.accepted.generation)
     return "the newest spec is not accepted yet";
   if (size === 0) return "the cluster is hibernating";
-  if (volumeMove === undefined && (surge !== undefined || size !== spec.replicas))
+  const hasBegun = volumeMove !== undefined;
+  // Once the move has begun, the surge member is its own, and `failureOf` checks the number of members.
+  if (!hasBegun && (surge !== undefined || size !== spec.replicas))
     return "the number of members is changing";
   const unhealthy = slots.find(({ ordinal, isHealthy }) => ordinal < size && !isHealthy);
   if (unhealthy !== undefined)
@@ -143,7 +153,6 @@ function obstacleOf(view: ClusterView): string | null {
   // Until the claim template has the new settings, the next member would get the old kind of volume again.
   const hasNewTemplate =
     !awaitsProof(view) && observed.statefulSet !== null && !isTemplateOutdated(view);
-  const hasBegun = volumeMove !== undefined;
   return hasBegun && !hasNewTemplate ? "the StatefulSet does not have the new settings yet" : null;
 }
 
@@ -213,6 +222,7 @@ function retainedClaimText({ journal, observed, slots }: ClusterView): string | 
   return `the retained claim ${name} has the name that the claim of the additional member needs: ${REMEDIES.deleteClaimBeforeMove()}`;
 }
 
+/** The slot of the surge member; null if there is none, or if the journal has already scaled it away. */
 function surgeSlotOf(view: ClusterView): MemberSlot | null {
   return view.slots.find((slot) => isSurge(view, slot) && slot.ordinal < view.journal.size) ?? null;
 }
