@@ -153,6 +153,7 @@ async function openAndServe(
   if (boot === null) status.run(member);
   else {
     boot.run(member, stop);
+    // The operator builds restored data beside that of a stopped member. Now that the member runs, nothing will use such data.
     void deleteCanceledRestores(config.dataDir, options.logger);
   }
   return {
@@ -177,7 +178,10 @@ function openBoot(
     : new Boot({ ...parts, config, directory: bootDir, logger, onEnd });
 }
 
-/** Without an operator, the flags determine how the member starts. The null fields are those that only an operator supplies. */
+/**
+ * Without an operator, the flags determine how the member starts. `force` is set only for --force-new-cluster. `bootstrap`,
+ * `nonce`, and `fenceIncarnation` are null, because only an operator supplies them.
+ */
 function bootStartFromFlags({ forceNewCluster }: Config): BootStart {
   return {
     bootstrap: null,
@@ -231,7 +235,7 @@ async function startServing(
   parts: { member: Member; tls: MemberTls; status: BootStatus; probes: ProbeServer },
 ): Promise<(graceful: boolean) => Promise<void>> {
   const { config, logger } = options;
-  const { member, tls, probes } = parts;
+  const { member, tls, status, probes } = parts;
   const watchdog = new StreamWatchdog();
   const slow = new SlowRequests({
     logger,
@@ -243,18 +247,11 @@ async function startServing(
   const stalls = new Stalls(member);
   const diagnostics = await openDiagnostics(member);
   const listenerParts = { ...parts, options, stalls, watchdog, slow, health, diagnostics };
-  const { clients, httpOnly, probeRoutes, observer, router } = buildListeners(
-    listenerParts,
-    async (calls, server) => {
-      // Loaded at the first scrape, to keep the start short.
-      const { buildMetrics } = await import("./metrics/build.ts");
-      return buildMetrics({ member, calls, clients: server, tls, slow });
-    },
-  );
+  const { clients, httpOnly, probeRoutes, calls, router } = buildListeners(listenerParts);
   const peers = buildPeerServer(options, member, router);
   member.recorder.attach({
     clients,
-    calls: observer,
+    calls,
     slow,
     tls,
     userOf: (caller) => nameOfCaller(member, caller),
@@ -262,6 +259,8 @@ async function startServing(
     stuck: () => stalls.reason,
     connectionsMax: clientLimits(config).connectionsMax,
   });
+
+  // Peers come first, because the member compares its data with theirs before it serves clients.
   requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer, config);
   await member.integrity.checkAtStart();
@@ -270,15 +269,11 @@ async function startServing(
   await listenAll(clients, "listen-client-urls", listenClientUrls, tls.client, config);
   await listenAll(httpOnly, "listen-client-http-urls", listenClientHttpUrls, tls.client, config);
   probes.use(probeRoutes);
-  const endPolls = member.heartbeats.every(config.electionMs, () => {
-    // The watchdog ends the streams that require a leader once there has been none for a while. A member that forwards its calls
-    // to a peer (its stand-in) can serve them without knowing a leader.
-    watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
-    slow.tick();
-    stalls.poll();
-  });
+
+  const endPolls = startPolls(member, { watchdog, slow, stalls });
   const endReclaiming = reclaimMemory(member);
   void announceWhenReady(options, member, health);
+
   return async (graceful) => {
     endPolls();
     endReclaiming();
@@ -290,16 +285,32 @@ async function startServing(
     }
     const drainMs = graceful ? DRAIN_MS : 0;
     await Promise.all([clients.drain(drainMs), member.forwarder.drain(drainMs), httpOnly.close()]);
-    parts.status.keepLastState("the process ends");
+    // From here on, the probes are answered from `status` again, as they were before the member ran.
+    status.keepLastState("the process ends");
     probes.use(null);
     await Promise.all([member.stop(), diagnostics.spans?.close()]);
     await peers.close();
   };
 }
 
-function buildPeerServer(options: ServeOptions, member: Member, clients: Router): GrpcServer {
+/** Runs these three checks once in each election timeout. Returns a function that ends the polling. */
+function startPolls(
+  member: Member,
+  { watchdog, slow, stalls }: Pick<ClientListenerParts, "watchdog" | "slow" | "stalls">,
+): () => void {
+  return member.heartbeats.every(member.config.electionMs, () => {
+    // The watchdog ends the streams that require a leader once there has been none for a while. A member that forwards its calls
+    // to a peer (its stand-in) can serve them without knowing a leader.
+    watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
+    slow.tick();
+    stalls.poll();
+  });
+}
+
+/** `clientRouter` serves the calls of clients that a peer forwards to this member. */
+function buildPeerServer(options: ServeOptions, member: Member, clientRouter: Router): GrpcServer {
   return new GrpcServer({
-    router: buildPeerRouter(member, member.snapshots.inbox, member.integrity, clients),
+    router: buildPeerRouter(member, member.snapshots.inbox, member.integrity, clientRouter),
     http: null,
     limits: {
       ...defaultLimits,
@@ -320,28 +331,28 @@ interface ClientListeners {
   readonly httpOnly: GrpcServer;
   /** Health checks and metrics, without the HTTP API and profiles. */
   readonly probeRoutes: HttpHandler;
-  readonly observer: CallStats;
+  readonly calls: CallStats;
   readonly router: Router;
+}
+
+interface ClientListenerParts {
+  readonly options: ServeOptions;
+  readonly member: Member;
+  readonly tls: MemberTls;
+  readonly status: BootStatus;
+  readonly stalls: Stalls;
+  readonly watchdog: StreamWatchdog;
+  readonly slow: SlowRequests;
+  readonly health: HealthService;
+  readonly diagnostics: Diagnostics;
 }
 
 /**
  * The servers for clients: one for gRPC, which also serves HTTP unless --listen-client-http-urls is set, and one for
  * HTTP only.
  */
-function buildListeners(
-  parts: {
-    readonly options: ServeOptions;
-    readonly member: Member;
-    readonly status: BootStatus;
-    readonly stalls: Stalls;
-    readonly watchdog: StreamWatchdog;
-    readonly slow: SlowRequests;
-    readonly health: HealthService;
-    readonly diagnostics: Diagnostics;
-  },
-  loadMetrics: (calls: CallStats, clients: GrpcServer) => Promise<Registry>,
-): ClientListeners {
-  const { options, member, status, stalls, watchdog, slow, health, diagnostics } = parts;
+function buildListeners(parts: ClientListenerParts): ClientListeners {
+  const { options, member, tls, status, stalls, watchdog, slow, health, diagnostics } = parts;
   const { config } = options;
   const onError = errorHandler(options);
   const limits = clientLimits(config);
@@ -355,6 +366,7 @@ function buildListeners(
     },
     (path, status, ms, call) => slow.onSlow(path, status, ms, call),
   );
+  // The observer counts each call, and also traces it if tracing is on.
   const observer = diagnostics.spans?.around(calls) ?? calls;
   const authenticatesByCertificate = (): boolean =>
     config.clientCertAuth && config.gateway && member.machine.auth.enabled;
@@ -367,8 +379,13 @@ function buildListeners(
   const gatewayStreams = config.gateway
     ? buildHttpStreams(access, gateway, limits.messageBytesMax)
     : null;
+  // The metrics are loaded at the first scrape, to keep the start short.
+  const loadMetrics = async (): Promise<Registry> => {
+    const { buildMetrics } = await import("./metrics/build.ts");
+    return buildMetrics({ member, calls, clients, tls, slow });
+  };
   let registry: Promise<Registry> | null = null;
-  const scrape = (): Promise<Registry> => (registry ??= loadMetrics(calls, clients));
+  const scrape = (): Promise<Registry> => (registry ??= loadMetrics());
   const http = buildHttp(member, status, stalls, access, scrape);
   const httpWithProfiles = diagnostics.profiles?.around(http, access) ?? http;
   const clientUrlsServeHttp = config.listenClientHttpUrls.length === 0;
@@ -395,7 +412,7 @@ function buildListeners(
     streams: gatewayStreams,
     manyClients: true,
   });
-  return { clients, httpOnly, probeRoutes: http, observer: calls, router };
+  return { clients, httpOnly, probeRoutes: http, calls, router };
 }
 
 function warnOfFewDescriptors({ config, logger }: ServeOptions): void {

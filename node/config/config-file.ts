@@ -2,8 +2,9 @@
  * Reads `--config-file`, a YAML file whose keys are flag names. As in etcd, some flags are nested in sections, such as
  * `client-transport-security`.
  *
- * The file is first flattened into entries, one for each key with a value. An entry that sets no flag is "unread". It causes only
- * a warning, unless it looks like a security setting that the user relies on.
+ * The file is first flattened into entries, one for each key with a value. An entry is unread, and sets no flag, if its key is
+ * unknown, or if etcd would skip it: a later entry repeats its key, or it is not in the first YAML document. An unread entry
+ * causes only a warning, unless it looks like a security setting that the user relies on.
  *
  * A template is a section with a YAML anchor (`&name`) that other sections reuse. Its own name need not be one that etcd knows.
  */
@@ -22,7 +23,7 @@ const requireHere = createRequire(import.meta.url);
 export interface FileSettings {
   /** The values by flag name. A name may be the former name of a flag. */
   readonly values: ReadonlyMap<string, string>;
-  /** File and line of each value, by flag name, for error messages. */
+  /** File and line of each value. The keys are the current names of the flags, because error messages use those. */
   readonly places: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
   /**
@@ -135,26 +136,27 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
   if (olderKeyAdvice !== undefined)
     return `${place}: ${path} is a key of an older etcd, and is ignored${olderKeyAdvice}`;
   const meantFlag = findFlag(path) ?? guessFlag(path.slice(0, PATH_LENGTH_MAX));
-  const problem =
-    skipReason === null
-      ? `unknown key ${path}: did you mean ${suggestKey(meantFlag, path)}?`
-      : `${path}, which ${skipReason}`;
+  const isUnknownKey = skipReason === null;
+  const problem = isUnknownKey
+    ? `unknown key ${path}: did you mean ${suggestKey(meantFlag, path)}?`
+    : `${path}, which ${skipReason}`;
   // The keys of a template are checked where the template is reused, so they are harmless here. That does not hold if the
   // template's name looks like a misspelled section of etcd.
-  const isHarmlessTemplate = entry.isTemplate && skipReason === null && !resemblesSection(path);
+  const isHarmlessTemplate = entry.isTemplate && isUnknownKey && !resemblesSection(path);
   const weakensSecurity =
     !isHarmlessTemplate &&
     isAboutSecurity(path, meantFlag) &&
     !isSafeToIgnore(entry, meantFlag, values);
-  if (weakensSecurity)
-    throw new QuorateError(
-      "configuration",
-      `${place}: ${skipReason === null ? problem : `${path} ${skipReason}: move it, or remove it`}`,
-    );
-  return `${place}: ignoring ${problem}`;
+  if (!weakensSecurity) return `${place}: ignoring ${problem}`;
+  const reason = isUnknownKey ? problem : `${path} ${skipReason}: move it, or remove it`;
+  throw new QuorateError("configuration", `${place}: ${reason}`);
 }
 
-/** Returns whether ignoring the entry is harmless, because the member is as protected as if the entry had set `flag`. */
+/**
+ * Returns whether an unread entry that was meant to set the security flag `flag` can be ignored. `values` has the flags that the
+ * other entries set. For example, a misspelled `client-cert-auht: true` is harmless if the file also sets `client-cert-auth` or
+ * `trusted-ca-file`. Without those, the member would accept clients that the user wants to keep out.
+ */
 function isSafeToIgnore(
   { path, value, skipReason }: Entry,
   flag: string,
@@ -163,11 +165,12 @@ function isSafeToIgnore(
   // YAML reads `{key:value}` and `{key=value}` as one key without a value, so such an entry only seems to be empty.
   if (/[:=]/.test(path)) return false;
   // A repeated key is harmless if the later entry leaves the flag turned on.
-  const isReplaced = skipReason !== null && skipReason !== IN_SECOND_DOCUMENT;
+  const isRepeatedLater = skipReason !== null && skipReason !== IN_SECOND_DOCUMENT;
   const isTurnedOn = !["", "false"].includes(values.get(flag) ?? "");
-  if (isReplaced && isTurnedOn) return true;
-  // An empty value asks for nothing. A list with nested items cannot be compared with the flag's value.
+  if (isRepeatedLater && isTurnedOn) return true;
+  // An empty value asks for nothing.
   if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
+  // A list with nested items cannot be compared with the flag's value.
   if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
   const wanted = toFlagValue(flag, value, "", []) ?? "";
   const actual = values.get(flag) ?? FLAG_NAMES.get(flag)?.default ?? "";
@@ -387,11 +390,11 @@ function toFlagValue(
   if (text === null || value.type !== "PLAIN") return text;
   const kind = FLAG_NAMES.get(flag)?.kind;
   if (kind === "boolean") return YAML_BOOLEANS.get(text.toLowerCase()) ?? text;
-  // YAML may write a whole number as 1e9 or 10.0.
+  // YAML may write a whole number as 1e9 or 10.0, which `parseInteger` rejects. Such a number is passed on as plain digits.
   const number = parseInteger(text) ?? Number(text);
   if (!Number.isSafeInteger(number) || (kind !== "duration" && kind !== "integer")) return text;
   if (kind === "integer") return parseInteger(text) === null ? String(number) : text;
-  // etcd reads a duration without a unit as nanoseconds. Less than a millisecond was probably meant as seconds.
+  // The flag is a duration. etcd reads one without a unit as nanoseconds. Less than a millisecond was probably meant as seconds.
   if (number > 0 && number < MS_NANOSECONDS) {
     warnings.push(`${where}: ${text} is in nanoseconds, as with etcd: write ${text}s for seconds`);
   }

@@ -1,9 +1,11 @@
 /**
  * Tracks the holder of each lease, which is the client that uses it, and explains why a lease has ended. Commands such as
- * `quorate ctl lease history` show the result. Members tell each other about their own clients with `LeaseNewsExchange`.
+ * `quorate ctl lease history` show the result. Holders are not replicated. Instead, members tell each other about their own
+ * clients in messages called news (lease-news.ts).
  *
  * Every lease ends with a log entry that revokes it, even if it has expired. Only the member that proposed the entry explains the
- * end, because that member is the leader or knows the client that asked. A replayed entry is not explained again.
+ * end. For an expiry, that member is the leader. For a client's revocation, it is the member that the client has called, which
+ * knows the client's address. A replayed entry is not explained again.
  */
 import type { ClientInfo, LeaseInfo, LeaseNews } from "../../src/api/gen/holders.ts";
 import { lockNameOf } from "../../src/api/lease-ends.ts";
@@ -41,7 +43,9 @@ export interface HoldersContext extends Replica {
 }
 
 export class LeaseHolders {
+  /** The leases that have ended recently, with the reasons. */
   readonly ended: EndedLeases;
+  /** The periods in which this member or a peer could not renew leases, for which the cluster may be blamed. */
   readonly outages: LeaseOutages;
   readonly #context: HoldersContext;
   readonly #news: LeaseNewsExchange;
@@ -92,16 +96,15 @@ export class LeaseHolders {
   }
 
   /**
-   * Called when a renewal cannot be answered at once, for example because it must go to the leader. Notes that the client wants
-   * to keep the lease, even if the renewal then fails.
+   * Called when a renewal cannot be answered at once, for example because it must go to the leader. Sets `wasRenewalTried` on the
+   * lease's holder. If the renewal then fails and the lease expires, it is not reported as one that was never renewed.
    */
   onRenewalAttempted(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
     if (lease === undefined) return;
     const holder = holderOf(lease);
-    // Only the first attempt of a known holder needs the note.
     if (holder === null || holder.wasRenewalTried) return;
-    // This call is the note: it replaces the lease's holder with one that is marked as having tried to renew.
+    // Leases that were never renewed may share a holder. So this lease gets a copy of its own, in which `wasRenewalTried` is set.
     ensureOwnHolder(lease, connection, user);
     this.#news.queueLease(lease);
   }
@@ -139,15 +142,19 @@ export class LeaseHolders {
   /** Explains and records the end of a lease, if this member proposed the entry. Called before the entry revokes the lease. */
   onRevoking(id: bigint, origin: Origin, request: RequestId): void {
     const { machine, requestIds } = this.#context;
+    const isProposedHere = requestIds.hasIssued(request);
     // While this cluster follows another one, its leases end because they have ended there.
-    if (!requestIds.hasIssued(request) || machine.following.isActive) return;
+    if (!isProposedHere || machine.following.isActive) return;
+
     const revokerKey = `${id} ${origin.user}`;
     const revoker = this.#revokers.get(revokerKey);
     this.#revokers.delete(revokerKey);
     const lease = machine.lessor.find(id);
     if (lease === undefined) return;
+
     const info = leaseInfoOf(lease, NO_TIME_LEFT);
     const holder = holderOf(lease);
+    // A lease that holds or waits for a lock was meant to be renewed, even if no renewal has arrived.
     const isInLockQueue = info.keys.some((key) => lockNameOf(toKey(key), id) !== null);
     // `own` marks an entry that a member proposed for itself, not for a client. It revokes a lease that way only on expiry.
     const isExpired = origin.own;
@@ -159,12 +166,14 @@ export class LeaseHolders {
       nowMs: performance.now(),
     };
     const { reason, blame } = judgeEnding(circumstances, this.outages);
+
     const end = {
       lease: info,
       unixMs: Date.now(),
       reason,
       // The revision after the entry, which makes a new revision only if it deletes keys.
       revision: machine.store.revision + (lease.keyCount > 0 ? 1 : 0),
+      // If the entry names no user, the name in the client's certificate is shown.
       revoker: isExpired
         ? null
         : clientInfoOf(revoker ?? UNKNOWN_CLIENT, origin.user || (revoker?.name ?? "")),

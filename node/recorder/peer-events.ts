@@ -12,7 +12,7 @@ import type { Link } from "../peer/link.ts";
 import { isAboutCertificate } from "../tls/certificate-checks.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
-import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";
+import { type EventRecord, type NewEvent, REASON_LENGTH_MAX } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
 const SLOW_ROUND_TRIP_MS = 20;
@@ -22,10 +22,7 @@ const SLOW_ROUND_TRIP_MS = 20;
 const PROBES_IN_A_ROW = 3;
 /** A peer that has never answered is recorded only after this many probes, because members do not start at the same moment. */
 const FIRST_PROBES = 5;
-/**
- * An episode keeps its reason until this many probes in a row have failed without one. A single attempt can lack the reason
- * because it timed out, or went to another URL of the peer.
- */
+/** This many failed probes in a row without a reason get an episode of their own. See `#recordUnreachable`. */
 const REASON_PROBES = 10;
 
 export class PeerEvents {
@@ -51,6 +48,7 @@ export class PeerEvents {
   vitals(): PeerVitals[] {
     const { lastIndex, progress } = this.#context.raftStatus();
     return this.#links().map((link) => {
+      // Only the leader has `progress`, so the other members report no lag.
       const match = progress.find(({ id }) => id === link.peer)?.match ?? lastIndex;
       return { ...this.#peerOf(link).vitals(), lagEntries: lastIndex - match };
     });
@@ -133,15 +131,21 @@ class Peer {
     this.#slowInARow = 0;
     const causeIfUnanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
     const cause = refusal === "" ? causeIfUnanswered : "rejecting";
-    // The peer rejects this member with `refusal`, or a certificate was rejected while connecting.
+    // `refusal` is the text with which the peer rejects this member. Without one, only a rejected certificate gives a reason.
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
-    const fields = { kind: "peerUnreachable", cause, peer, reason } as const;
-    // Extends the current episode, or begins one that is dated back to the last answer.
+    this.#recordUnreachable({ kind: "peerUnreachable", cause, peer, reason }, reason);
+  }
+
+  /**
+   * Adds a failed probe to the current episode, or begins an episode that is dated back to the last answer.
+   *
+   * An episode shows one reason for its whole duration. A few probes without a reason do not change that reason, because an
+   * attempt may time out, or go to another URL of the peer. After `REASON_PROBES` such probes in a row, the episode is split:
+   * - If it shows a reason, such as an expired certificate, and this probe again has none, that reason no longer applies.
+   * - If it shows none, and this probe has one, that reason does not explain the time before.
+   */
+  #recordUnreachable(fields: NewEvent, reason: string): void {
     let episode = this.unreachable.holds(fields, performance.now() - this.#lastAnswerMs);
-    // An episode shows one reason for its whole duration, so a long time without a reason gets its own episode. After
-    // `REASON_PROBES` failures in a row without a reason, a new episode begins in two cases:
-    // - The current episode has a reason, but this probe again has none.
-    // - The current episode has no reason, but this probe has one.
     const hasReason = reason !== "";
     const episodeHasReason = episode.reason !== "";
     if (this.#missedWithoutReason >= REASON_PROBES && hasReason !== episodeHasReason) {

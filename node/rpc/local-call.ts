@@ -121,20 +121,28 @@ export function toCallError(status: Status, text: string): QuorateError {
 }
 
 /**
- * Both ends of one call. The method sees a `UnaryCall` or a `StreamCall`, and the caller sees a `LocalStream`. The method ends
- * the call with a reply or with `end`, and the caller ends it with `cancel`. All of these go through `#close`.
+ * Both ends of one call:
+ * - The method sees a `UnaryCall` or a `StreamCall`, as it does for a call from the network (src/grpc/service.ts). What it sends
+ *   goes to the listener. It ends the call with a reply or with `end`.
+ * - The caller sees a `LocalStream`, which has `write`, `halfClose`, `consumed`, and `cancel`. It ends the call with `cancel`.
+ *
+ * Every end goes through `#close`. There is no socket, so the bytes that count as queued are those that the listener has not
+ * consumed yet. A method that waits for its queue to drain therefore waits for the listener.
  */
 class LocalCall implements UnaryCall, StreamCall, LocalStream {
   context: unknown = null;
   messages: MessageCounts | null = null;
   ended = false;
   readonly path: string;
+  /** Asks the client to use a new connection. Present only if the `Caller` offers it. */
   readonly reconnect?: (ageMsMin: number) => boolean;
   readonly #options: LocalCallsOptions;
   readonly #caller: Caller;
+  /** Null if the router has no method at `path`. */
   readonly #method: Method | null;
   readonly #listener: LocalListener;
   readonly #startMs: number = performance.now();
+  /** The method's receiver for what the caller writes. Null unless this is an open stream. */
   #receiver: StreamReceiver | null = null;
   /** The bytes that the listener has received, but not yet reported as consumed. */
   #unconsumedBytes = 0;
@@ -182,7 +190,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     return this.#caller.header(name);
   }
 
-  /** `request` is null for a stream. */
+  /** Runs the method. `request` is null for a stream, whose requests come through `write`. */
   start(request: Uint8Array | null): void {
     const method = this.#method;
     if (method === null) {
@@ -241,6 +249,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
       }
       const next = this.ended ? null : source.next();
       const part = next instanceof Promise ? await next : next;
+      // The call has ended meanwhile, or the source has given the reply up for lack of resources.
       if (part === null) {
         source.onDropped();
         this.end(Status.resourceExhausted, "the reply was given up");

@@ -1,7 +1,10 @@
 /**
  * Checks periodically that the snapshots of a schedule's backups still exist, and writes the result into the status of each
- * backup. The operator looks up VolumeSnapshots itself. For files, it starts a Job that checks a batch of backups in one
- * QuorateBackupStore or claim. A file is identified by its key, which is its path there.
+ * backup. Each check covers a batch of backups that are kept in the same place:
+ *
+ * - VolumeSnapshots are looked up by the operator itself, within one reconcile of the schedule.
+ * - Files in a QuorateBackupStore or a claim are looked up by a Job. One reconcile creates the Job, and a later one records its
+ *   result and deletes it. A file is identified by its key, which is its path in the store or claim.
  */
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { timeText } from "../../src/base/time-text.ts";
@@ -40,7 +43,10 @@ interface Check extends BackupContext {
   readonly schedule: QuorateBackupSchedule;
 }
 
-/** Takes the next step of a check, if one is due. Resolves to whether a check is in progress. */
+/**
+ * Continues the check whose Job exists, or else begins a check if one is due. Resolves to false if there was nothing to do. True
+ * makes the caller reconcile again soon, either for the Job's result or because another batch may be due.
+ */
 export async function checkKeptSnapshots(
   context: BackupContext,
   schedule: QuorateBackupSchedule,
@@ -51,22 +57,23 @@ export async function checkKeptSnapshots(
     (each) => each.status?.phase === "Complete" && !isTerminating(each),
   );
   const name = existsJobName(schedule.metadata.name);
-  const existing = await readJob(context.kube, { ...refOf(schedule), name });
-  if (existing !== null && isOwned(existing.job, schedule)) {
-    await collectJobResult(check, existing, completed);
+  const existingJob = await readJob(context.kube, { ...refOf(schedule), name });
+  if (existingJob !== null && isOwned(existingJob.job, schedule)) {
+    await collectJobResult(check, existingJob, completed);
     return true;
   }
   const batch = dueBatch(completed, context.wall());
   const [first] = batch;
   if (first === undefined) return false;
-  if (first.spec.destination.volumeSnapshot !== undefined) {
+  const areVolumeSnapshots = first.spec.destination.volumeSnapshot !== undefined;
+  if (areVolumeSnapshots) {
     for (const backup of batch) {
       const snapshot = await context.kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, refOf(backup));
       await recordFinding(check, [backup], { missing: isGone(snapshot, backup) });
     }
     return true;
   }
-  const isNameFree = existing === null;
+  const isNameFree = existingJob === null;
   const finding = isNameFree
     ? await startJob(check, first, batch)
     : { error: `the Job ${name} belongs to another owner: delete it` };
@@ -97,7 +104,7 @@ function dueBatch(completed: readonly QuorateBackup[], now: number): QuorateBack
 
 /**
  * Creates the Job that checks `batch`. `backup` is any backup of the batch, and tells where the files are. Resolves to null if
- * the Job was created, and otherwise to the finding for the whole batch.
+ * the Job was created. If it cannot be, resolves to the finding for the whole batch.
  */
 async function startJob(
   { kube, image, schedule }: Check,
@@ -149,12 +156,10 @@ async function collectJobResult(
   const checked = completed.filter((backup) => keys.includes(storedKey(backup)));
   if (outcome.kind === "failed") await recordFinding(check, checked, { error: outcome.message });
   if (outcome.kind === "succeeded")
-    for (const backup of checked)
-      await recordFinding(
-        check,
-        [backup],
-        findingIn(outcome.result, keys.indexOf(storedKey(backup))),
-      );
+    for (const backup of checked) {
+      const position = keys.indexOf(storedKey(backup));
+      await recordFinding(check, [backup], findingIn(outcome.result, position));
+    }
   const preconditions = { uid: job.metadata.uid ?? "" };
   await kube.delete(JOB, refOf(job), { preconditions, propagation: "Background" });
 }

@@ -1,7 +1,8 @@
 /**
- * Runs one reconcile of one cluster: observe, plan, act, and write the status. An action that keeps failing is a setback
- * (`model/setbacks.ts`). It is set aside, which means that the plan continues without it, and it is retried when there is nothing
- * else to do.
+ * Runs one reconcile of one cluster: observe, plan, act, and write the status.
+ *
+ * An action that Kubernetes rejects, that keeps failing, or that has no lasting effect is a setback (`model/setbacks.ts`). It is
+ * set aside, which means that the plan continues without it, and it is retried when there is nothing else to do.
  */
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
@@ -62,17 +63,21 @@ export async function reconcileCluster(
   reconciler.setbacks.set(key, setbacks);
   const unhealthyTimes = reconciler.unhealthyTimes.get(key) ?? new UnhealthyTimes();
   reconciler.unhealthyTimes.set(key, unhealthyTimes);
+
   const { observed: withoutUnhealthyTimes, admin } = await observe(reconciler, cluster);
   const observed = unhealthyTimes.addTo(withoutUnhealthyTimes);
   reconciler.gauges.cluster(ref, backupsOf(observed));
+
   const { planned, action, mustAct, retryAt } = chooseAction(observed, setbacks);
   reconciler.onAction?.(ref, action);
   const failure = mustAct ? await perform(reconciler, { observed, admin }, setbacks, action) : null;
   // The status comes last, so that it can include what Kubernetes has refused, and so that a failed write of it blocks no action.
   await reportStatus(reconciler, observed, planned, setbacks.all);
   if (failure !== null) throw failure.thrown;
+
   const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
   const untilRetryMs = retryAt - observed.now;
+  // A reconcile takes only one action, so after an action the next reconcile follows at once.
   const afterMs = mustAct ? 0 : Math.min(pauseMs, untilRetryMs);
   return { afterMs, lookout: alarmLookout(admin, observed) };
 }
@@ -88,7 +93,13 @@ interface Choice {
   readonly retryAt: number;
 }
 
-/** Plans the next action, within the cluster's disruption budget and without the actions that are set aside. */
+/**
+ * Plans the next action, within the cluster's disruption budget and without the actions that are set aside.
+ *
+ * `begin` and `end` enclose the plan, so that `setbacks` can forget the actions that are no longer needed. In between, the plan
+ * passes the actions that it proposes through `admit`. That removes the parts that are set aside, and returns a wait if no part
+ * is left.
+ */
 function chooseAction(observed: ObservedState, setbacks: Setbacks): Choice {
   setbacks.begin(observed);
   const planned = planWithinBudget(observed, (proposed) => setbacks.admit(observed, proposed));
@@ -128,7 +139,8 @@ async function perform(
 }
 
 function failureOf(action: Action, thrown: unknown): Failure {
-  // If a frozen cluster cannot begin to follow, the action is set aside at once, and the status shows the error as a wait.
+  // A failure with a `wait` sets its action aside at once, and the status shows that wait. This is wanted when a frozen cluster
+  // cannot begin to follow the other cluster yet.
   if (action.kind === "beginFollowing" && thrown instanceof Error)
     return {
       thrown,

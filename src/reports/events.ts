@@ -5,6 +5,7 @@
 import {
   type ClientShare,
   diskVitals,
+  type EventsRequest,
   type EventsResponse,
   type MemberEvent,
   memberVitals,
@@ -24,6 +25,16 @@ const BEHIND_MS_MAX = 1_000;
 
 type NameOf = (id: bigint) => string;
 
+interface TimedAnswers {
+  readonly answers: readonly {
+    readonly member: ReachedMember;
+    readonly response: EventsResponse;
+    /** This machine's time before and after the call. The member's own time lies between them if the two clocks agree. */
+    readonly clock: Pick<ShownVitals, "askedUnixMs" | "answeredUnixMs">;
+  }[];
+  readonly gaps: readonly string[];
+}
+
 export async function readEvents(
   client: Client,
   { sinceUnixMs = 0, limit = 0, kinds = [], vitalsOnly = false }: EventsOptions = {},
@@ -32,26 +43,13 @@ export async function readEvents(
   const { reached, unreached } = survey ?? (await surveyMembers(client));
   const names = new Map([...reached, ...unreached].map(({ id, label }) => [id, label]));
   const nameOf: NameOf = (id) => names.get(id) ?? shownId(id);
-  // Each member is asked and timed separately, so that a slow member does not blur the clock readings of the others.
-  const askTimed = async (members: Survey, fromUnixMs: number) => {
-    const request = { sinceUnixMs: Math.max(0, Math.floor(fromUnixMs)), limit, kinds, vitalsOnly };
-    const askedUnixMs = Date.now();
-    const { answers, gaps } = await askEach(client, members, Events.list, request, "events");
-    const clock = { askedUnixMs, answeredUnixMs: Date.now() };
-    return { answers: answers.map(({ member, response }) => ({ member, response, clock })), gaps };
-  };
-  const askOne = async (member: ReachedMember) => {
-    const one = { reached: [member], unreached: [] };
-    const result = await askTimed(one, sinceUnixMs);
-    const [{ clock, response } = {}] = result.answers;
-    // A member filters by its own clock. If that clock is behind, the member has left out events, so it is asked again.
-    const behindMs = clock && response?.vitals ? clock.askedUnixMs - response.vitals.unixMs : 0;
-    const mayLackEvents = sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
-    return mayLackEvents ? await askTimed(one, sinceUnixMs - behindMs) : result;
-  };
-  // This sends no request. It only produces the gaps about the members that were not reached.
-  const unreachedResult = askTimed({ reached: [], unreached }, 0);
-  const results = await Promise.all([unreachedResult, ...reached.map(askOne)]);
+  const request: EventsRequest = { sinceUnixMs, limit, kinds, vitalsOnly };
+  const results = await Promise.all([
+    // This sends nothing. It only produces a gap for each member that was not reached.
+    askTimed(client, { reached: [], unreached }, request),
+    // Each member is timed separately. One time for all would be that of the slowest, and say little about the others' clocks.
+    ...reached.map((member) => askMember(client, member, request)),
+  ]);
   const answers = results.flatMap((result) => result.answers);
   const gaps = results.flatMap((result) => result.gaps);
   if (!vitalsOnly && answers.some(({ response }) => response.isRedacted))
@@ -72,17 +70,50 @@ export async function readEvents(
   };
 }
 
+/**
+ * Asks one member for its events. The member selects them by its own clock. If that clock is five minutes behind, the member
+ * leaves out the first five minutes of the requested period, so it is asked again with a start that is that much earlier.
+ */
+async function askMember(
+  client: Client,
+  member: ReachedMember,
+  request: EventsRequest,
+): Promise<TimedAnswers> {
+  const onlyThisMember = { reached: [member], unreached: [] };
+  const result = await askTimed(client, onlyThisMember, request);
+  const [answer] = result.answers;
+  const vitals = answer?.response.vitals;
+  const behindMs = answer && vitals ? answer.clock.askedUnixMs - vitals.unixMs : 0;
+  const mayLackEvents = request.sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
+  if (!mayLackEvents) return result;
+  const sinceUnixMs = request.sinceUnixMs - behindMs;
+  return await askTimed(client, onlyThisMember, { ...request, sinceUnixMs });
+}
+
+/** Sends the request to the reached members of the survey, and notes this machine's time before and after. */
+async function askTimed(
+  client: Client,
+  members: Survey,
+  wanted: EventsRequest,
+): Promise<TimedAnswers> {
+  const request = { ...wanted, sinceUnixMs: Math.max(0, Math.floor(wanted.sinceUnixMs)) };
+  const askedUnixMs = Date.now();
+  const { answers, gaps } = await askEach(client, members, Events.list, request, "events");
+  const clock = { askedUnixMs, answeredUnixMs: Date.now() };
+  return { answers: answers.map(({ member, response }) => ({ member, response, clock })), gaps };
+}
+
 function shownEvents(
   { id, label }: ReachedMember,
   { events, vitals }: EventsResponse,
   nameOf: NameOf,
 ): ShownEvent[] {
   return events.map((event) => {
-    const facts = { ...factsOf(event, nameOf), member: label, memberId: idText(id) };
+    const fields = { ...shownFields(event, nameOf), member: label, memberId: idText(id) };
     return {
-      ...facts,
-      severity: severityOf(facts, vitals?.electionMs ?? 0),
-      text: eventText(facts),
+      ...fields,
+      severity: severityOf(fields, vitals?.electionMs ?? 0),
+      text: eventText(fields),
     };
   });
 }
@@ -91,7 +122,7 @@ function shownEvents(
  * Returns the fields of an event in the form that is shown: IDs become names or text, and strings are made safe for a terminal.
  * `detail` is left out, because members never send it.
  */
-function factsOf(
+function shownFields(
   event: MemberEvent,
   nameOf: NameOf,
 ): Omit<ShownEvent, "member" | "memberId" | "severity" | "text"> {
