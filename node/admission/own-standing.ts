@@ -2,10 +2,13 @@
  * Builds this member's standing, which is what it reports about itself in each handshake. Peers use the standing to detect that
  * the member has forgotten data, because it runs on an empty disk or on an older copy.
  *
- * The standing has the member's runs (the lifetimes of its process) and the history of its log (the terms that wrote the log,
- * each with a random ID that its leader chose). It also says whether the member is suspended. A suspended member does not count
- * toward a majority, so its vote matters only if all voters agree. The suspension ends, and the member is reinstated, once it has
- * applied an entry that the leader names.
+ * The standing has:
+ * - The member's runs, which are the lifetimes of its process. A run is settled if what peers saw in it no longer counts against
+ *   the member.
+ * - The history of its log: the terms that wrote the log, each with a random ID that its leader chose (history.ts).
+ * - The history of the last leader that it has followed, which may reach further than its own log. Only this one is on disk.
+ * - Whether it is suspended. A suspended member does not count toward a majority, so its vote matters only if all voters agree.
+ *   The suspension ends, and the member is reinstated, once it has applied an entry that the leader names.
  */
 import { isDeepStrictEqual } from "node:util";
 import { SUSPENDED } from "../../src/api/boot.ts";
@@ -30,6 +33,7 @@ export class OwnStanding {
   readonly #recollection: Recollection;
   /** Tells this process from other leaders of the same term. A process leads a term at most once, so one ID serves for all. */
   readonly #leadershipId = randomId();
+  /** The history of this member's own log. */
   #history: History;
   /** The last leader that `update` saw. Its history is still needed, since its entries may have arrived after that update. */
   #lastLeader: bigint = NO_MEMBER;
@@ -38,8 +42,7 @@ export class OwnStanding {
   /** A random ID of the current suspension, or 0 without one. It lets the member ignore reports about an earlier suspension. */
   #suspensionId = 0n;
   /**
-   * The runs in which peers have seen data that this member has forgotten. These runs stop counting against the member when it is
-   * reinstated.
+   * The runs in which peers have seen data that this member has forgotten. These runs are settled when the member is reinstated.
    */
   readonly #forgottenRuns = new Set<bigint>();
   /** Once this entry is applied, the suspension ends. */
@@ -52,6 +55,7 @@ export class OwnStanding {
     this.#recollection = recollection;
     this.#history = onDisk.seen.history;
     this.#durableTerm = onDisk.term;
+    // A suspension outlasts a restart.
     if (recollection.isSuspended) this.suspend(null);
   }
 
@@ -98,11 +102,19 @@ export class OwnStanding {
    */
   update(historyOf: (peer: bigint) => History): void {
     const status = this.#context.raftStatus();
-    const { role, leader, term, commit, membership } = status;
+    const { leader, term, commit } = status;
     this.#extendHistory(status, historyOf);
     if (leader === NO_MEMBER) return;
     const hasCommittedInTerm = this.#context.loop.termAt(commit) === term;
     this.#hasServed ||= hasCommittedInTerm && !this.isSuspended;
+    this.#maybeSaveLeaderHistory(status, hasCommittedInTerm, historyOf);
+  }
+
+  #maybeSaveLeaderHistory(
+    { role, leader, term, membership }: RaftStatus,
+    hasCommittedInTerm: boolean,
+    historyOf: (peer: bigint) => History,
+  ): void {
     // Two IDs for one term look like two diverged logs. A sole voter could cause that by itself: if it crashes before its term is
     // on disk, it leads the same term again with a new ID. So it saves the history only once it has committed in the term, which
     // shows that the term is on disk. Without learners it saves nothing, since it has no peers.
@@ -127,6 +139,8 @@ export class OwnStanding {
     const reachesEndOfLog = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
     // If the last ID is unknown (0), the history is rebuilt anyway, because a peer may have sent the real ID by now.
     if (reachesEndOfLog && last.id !== 0n) return;
+    // The log shows which terms wrote it, but not their IDs. Those come from the history so far, and from the current and the
+    // previous leader. `buildHistory` also corrects `start` from the log.
     const ownLeadership = [{ term, start: lastIndex, id: this.#leadershipId }];
     const log = { lastIndex, termAt: (index: number) => loop.termAt(index as Index) };
     const history = buildHistory(log, [

@@ -2,8 +2,12 @@
  * Finds the state of this member and of its peers (`src/api/member-states.ts`). A member that is impaired or behind forwards the
  * calls of its clients to a ready peer, its stand-in, which is also chosen here.
  *
- * A member may have missed entries after a start, an impairment, a pause of its process, or a time without a leader. It has
- * caught up once a linearizable read succeeds, because such a read waits until everything committed is applied.
+ * A member becomes behind, and recovers, in these steps:
+ * 1. It may have missed entries after a start, an impairment, a pause of its process, or a time without a leader. So it must
+ *    catch up with a linearizable read, which waits until everything committed is applied.
+ * 2. Unless it forwards calls already, it gets one election timeout for that, counted from the end of the trouble. After that, it
+ *    is behind, provided that it does not lead and some peer is ready.
+ * 3. Once the read succeeds without an impairment, the member has caught up, and needs no stand-in.
  */
 import { describeImpairment } from "../../src/api/impairments.ts";
 import { type CallHandling, MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
@@ -151,10 +155,14 @@ export class StateKeeper implements States {
     // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
     this.#isBehind =
       nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#context.isLeader();
+    // A ready peer cannot stand in if it is disconnected, or if its release cannot serve forwarded calls.
     this.#standIn = this.#nearest(ready.filter((peer) => health.takesCalls(peer)));
   }
 
-  /** Notes that this member may have missed entries, and sets the deadline for catching up. */
+  /**
+   * Notes that this member may have missed entries, and sets the deadline for catching up. Called at each heartbeat while the
+   * trouble lasts, so the deadline keeps moving.
+   */
   #requireCatchUp(nowMs: number): void {
     const { config, health } = this.#context;
     this.#mustCatchUp = true;
@@ -200,10 +208,12 @@ export class StateKeeper implements States {
     this.#pendingRead = read;
     loop.linearize({
       onReadable: () => {
+        // After a start, the gate holds calls until the member has applied as much as it had before. This read proves that.
         if (!this.#isFirstReadDone) restartGate.onLinearized();
         this.#isFirstReadDone = true;
         this.#firstRead.resolve();
-        if (this.#pendingRead !== read) return;
+        const isDiscarded = this.#pendingRead !== read;
+        if (isDiscarded) return;
         this.#pendingRead = null;
         if (health.impairment !== null) return;
         this.#mustCatchUp = false;

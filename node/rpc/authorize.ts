@@ -1,11 +1,18 @@
 /**
  * Checks the permission of a call before the service handles it. A principal is the authenticated user of a call.
  *
- * Each method declares a `check`. With "none", any call passes. With "token", a call needs no user, but a token that it sends
- * must be valid. "user" needs any user, and "root" needs the role root. A function checks the permissions for a given request.
+ * Each method declares a `check`:
+ * - "none": any call passes.
+ * - "token": a request needs no user, but a token that it sends must be valid.
+ * - "user": any user passes.
+ * - "root": the user needs the role root.
+ * - A function checks the user's permissions for a given request.
  *
  * A token is ahead if it is newer than the entries that this member has applied, for example because another member has just
  * issued it. This member can check such a token only after it has caught up, which `linearize` waits for.
+ *
+ * A stream is checked when it opens, before any request. Unless its check is "none", it needs a user while authentication is on,
+ * and a `GuardedStream` checks it again when users or roles change. If its token is ahead, a `WaitingStream` delays the opening.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
@@ -31,7 +38,10 @@ type AccessResult =
   | { readonly kind: "allowed"; readonly principal: Principal | null }
   | { readonly kind: "denied" | "invalid"; readonly error: ApiError };
 
-/** The result while authentication is off here, although the call's token shows that it is on in the cluster. */
+/**
+ * The result while authentication is off here, although the call's token shows that it is on in the cluster. Like any first
+ * denial, it only makes this member catch up and check again, so the client never gets this error.
+ */
 const AUTH_NOT_APPLIED: AccessResult = { kind: "denied", error: API_ERRORS.userEmpty };
 
 /** The receiver of a stream that was denied. */
@@ -78,6 +88,7 @@ export class Guard<Request> {
 
   /**
    * Returns why `principal` may not make the call, or null. `request` is null for a stream, which is checked before any request.
+   * A check that needs a request therefore denies a stream.
    */
   permissionError(principal: Principal, request: Request | null): ApiError | null {
     const { authorizer } = this.#context.machine;
@@ -106,22 +117,30 @@ export class Guard<Request> {
     else if (context.leader() === NO_MEMBER && !isTokenAhead(context, call)) {
       // Without a leader, this member cannot know whether it is behind. Do not deny the call, which other members may permit.
       fail(call, API_ERRORS.noLeader);
-    } else {
-      // The received bytes are only borrowed, and would not outlast the wait.
-      const messageCopy = copyBytes(message);
-      linearize(context)
-        .then(() => {
-          if (!context.machine.auth.enabled) {
-            run(context, call, messageCopy, null);
-            return;
-          }
-          const afterCatchUp = this.#checkAccess(call, messageCopy);
-          if (afterCatchUp.kind === "allowed")
-            run(context, call, messageCopy, afterCatchUp.principal);
-          else fail(call, afterCatchUp.error);
-        })
-        .catch((error: unknown) => failWith(call, error));
-    }
+    } else this.#catchUpAndRunIfPermitted(call, message, run);
+  }
+
+  /** Checks the call again once this member has applied all committed entries. A denial is final then. */
+  #catchUpAndRunIfPermitted<Call extends ServerCall>(
+    call: Call,
+    message: Uint8Array,
+    run: Unary<Call>,
+  ): void {
+    const context = this.#context;
+    // The received bytes are only borrowed, and would not outlast the wait.
+    const messageCopy = copyBytes(message);
+    linearize(context)
+      .then(() => {
+        if (!context.machine.auth.enabled) {
+          run(context, call, messageCopy, null);
+          return;
+        }
+        const afterCatchUp = this.#checkAccess(call, messageCopy);
+        if (afterCatchUp.kind === "allowed")
+          run(context, call, messageCopy, afterCatchUp.principal);
+        else fail(call, afterCatchUp.error);
+      })
+      .catch((error: unknown) => failWith(call, error));
   }
 
   /** Checks against the users and roles that this member has applied. Decodes the message at most once, and only if needed. */

@@ -3,8 +3,14 @@
  * operations of the chosen branches run in order and see the changes of earlier ones. All preconditions are checked before the
  * first change, so that a transaction is applied completely or not at all.
  *
- * The in-memory key index has a `Version` for each version of a key, with its revisions. The value and the lease are only in the
- * version's record, which may be on the disk. A transaction that needs records loads them before it changes anything.
+ * A `Version` is one state of a key in the in-memory key index. It has the key's revisions, and the count of its puts, which etcd
+ * also calls `version`. The value and the lease are only in the version's record, which may be on the disk.
+ *
+ * A caller takes a transaction through these steps of an `Executor`. Only the last one changes the store:
+ * 1. `branch` evaluates the compares. If they may need records, `loadBranch` does so instead.
+ * 2. `check` finds the errors that the chosen operations would cause.
+ * 3. `loadKeptContent` loads the records for the puts that keep a key's value or lease, if there are any.
+ * 4. `run` executes the operations. A read-only transaction that bypasses the log uses `read` instead.
  *
  * A position in the history is `main`, a revision, and `sub`, a change within it; `SUB_MAX` is the end of the revision.
  *
@@ -125,10 +131,10 @@ export class Executor {
    * says whether the rules of etcd 3.6 or 3.7 apply.
    */
   check(branch: Branch, rules: Rules, revision: number = this.#store.revision): ApiError | null {
-    let nested = 0;
+    let nestedAt = 0;
     for (const { request } of branch.ops) {
-      const error = this.#checkOp(request, branch.nested[nested], rules, revision);
-      if (request?.kind === "requestTxn") nested++;
+      const error = this.#checkOp(request, branch.nested[nestedAt], rules, revision);
+      if (request?.kind === "requestTxn") nestedAt++;
       if (error !== null) return error;
     }
     return null;
@@ -216,7 +222,8 @@ export class Executor {
    */
   *run(txn: WriteTxn, branch: Branch, isClientWaiting: boolean): Generator<undefined, TxnReply> {
     const responses: OpReply[] = [];
-    let nested = 0;
+    let nestedAt = 0;
+    // `counts` is for the metrics. A range is counted only on the member that reads its rows.
     if (branch.ops.length > 1) this.#store.counts.txns++;
     for (const { request } of branch.ops) {
       if (request === null) continue; // validation rejects it
@@ -237,7 +244,7 @@ export class Executor {
           responses.push(yield* this.deleteRange(txn, request.value, isClientWaiting));
           break;
         case "requestTxn": {
-          const inner = branch.nested[nested++];
+          const inner = branch.nested[nestedAt++];
           if (inner !== undefined) responses.push(yield* this.run(txn, inner, isClientWaiting));
           break;
         }
@@ -266,9 +273,10 @@ export class Executor {
     return { kind: "txn", revision, succeeded: branch.succeeded, responses };
   }
 
+  /** `nestedBranch` is used only if the operation is a transaction, and is then its chosen branch. */
   #checkOp(
     request: RequestOp["request"],
-    nested: Branch | undefined,
+    nestedBranch: Branch | undefined,
     rules: Rules,
     revision: number,
   ): ApiError | null {
@@ -278,7 +286,7 @@ export class Executor {
       case "requestPut":
         return this.checkPut(request.value);
       case "requestTxn":
-        return nested === undefined ? null : this.check(nested, rules, revision);
+        return nestedBranch === undefined ? null : this.check(nestedBranch, rules, revision);
       case "requestDeleteRange":
         return null;
       default:
@@ -287,7 +295,10 @@ export class Executor {
     }
   }
 
-  /** Returns whether a compare holds for its key, or for all keys of its range. Without `at`, it sees the newest state. */
+  /**
+   * Returns whether a compare holds for its key, or for all keys of its range. A range without keys is compared like a key that
+   * does not exist. Without `at`, the compare sees the newest state.
+   */
   #holds(compare: Compare, at: Position | null): boolean {
     const key = toKey(compare.key);
     const end = toRangeEnd(compare.rangeEnd);
@@ -296,14 +307,14 @@ export class Executor {
         compare,
         at === null ? this.#store.current(key) : this.#store.versionAt(key, at),
       );
-    let found = false;
+    let hasKeys = false;
     let holds = true;
     this.#store.forEachAt(key, end, at ?? this.currentPosition(), (version) => {
-      found = true;
+      hasKeys = true;
       holds = this.#holdsFor(compare, version);
       return holds;
     });
-    return found ? holds : this.#holdsFor(compare, null);
+    return hasKeys ? holds : this.#holdsFor(compare, null);
   }
 
   /**

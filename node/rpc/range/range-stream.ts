@@ -1,7 +1,13 @@
 /**
  * KV.RangeStream: sends the rows (key-value pairs) of a range in messages of growing size, and reads further rows while the
- * client receives them. Rows that were read ahead take memory, and keep a compaction from deleting their revision. If the client
- * pauses, the stream therefore releases those rows. The remaining rows may then be compacted, as in etcd.
+ * client receives them (read-ahead.ts). All rows are read at one revision. As in etcd, the stream fails if that revision is
+ * compacted before the last message.
+ *
+ * Rows that were read ahead take memory, and keep a compaction from deleting their records. If the client pauses, the stream
+ * therefore releases those rows, and reads them again when the client continues.
+ *
+ * `context.responses` is the response budget, the memory that all large reads share. A stream reports to it how many bytes it has
+ * read ahead and queued. As that memory gets scarce, the stream reads less ahead and sends smaller messages.
  */
 import { toError, type ApiError } from "../../../src/api/api-errors.ts";
 import { encodeRangeStreamHead } from "../../../src/api/fast-encoders.ts";
@@ -100,14 +106,15 @@ export class RangeStream implements RequestStream {
     const { responses, machine } = this.#context;
     const reader = new ReadAhead(
       query,
-      (page, rows) => this.#read(page, rows),
+      (partOfRange, rows) => this.#read(partOfRange, rows),
       (bytes) => (responses.aheadBytes += bytes),
     );
     this.#reader = reader;
     let sentRows = 0;
     for (let rowsMax = FIRST_MESSAGE_ROWS; ;) {
       // The revision is checked before each message, so that a compaction ends the stream as in etcd. Rows that were read ahead
-      // stay readable after a compaction, so taking them would not reveal it.
+      // stay readable after a compaction, so taking them would not reveal it. Before the first read, `reader.revision` is 0,
+      // which stands for the newest revision.
       const readRevision = query.revision > 0 ? query.revision : reader.revision;
       const revisionError = machine.store.revisionError(readRevision);
       const batch = revisionError ?? (await reader.take(rowsMax, responses.nextAheadBytes()));
@@ -162,18 +169,20 @@ export class RangeStream implements RequestStream {
     this.#reportQueuedBytes(this.#call.queuedBytes);
   }
 
+  /** Sends the last message, the only one with the header and the count, and ends the call. */
   #finish(batch: Batch, revision: number, count: number): void {
-    const { parts, bytes, keyAfterLimit: rest } = batch;
-    const end = { header: this.#context.header(revision), more: rest !== null, count };
+    const { parts, bytes, keyAfterLimit } = batch;
+    const end = { header: this.#context.header(revision), more: keyAfterLimit !== null, count };
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, end)), ...parts]);
     this.#call.onSent(() => freeBatch(batch));
     this.#call.end(Status.ok, "");
   }
 
   /**
-   * Returns the number of rows for the next message, from the `rows` and `bytes` of the last one. As in etcd, the number doubles
-   * or halves until a message has between half and twice the maximum request size. While much is queued for slow clients, the
-   * response budget allows fewer bytes than that, and the number shrinks in proportion.
+   * Returns the number of rows for the next message, from the `rows` and `bytes` of the last one.
+   * - As in etcd, the number doubles or halves until a message has between half and twice the maximum request size.
+   * - While much is queued for slow clients, the response budget allows less than that size. For example, if 100 rows took 1 MB
+   *   and 200 kB are allowed, the next message has 20 rows.
    */
   #nextRowCount(rows: number, bytes: number): number {
     const targetBytes = this.#context.config.maxRequestBytes;

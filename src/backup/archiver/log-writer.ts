@@ -6,6 +6,10 @@
  * Entries have no timestamps, so a restore to a point in time relies on marks. A mark says that an entry was the cluster's last
  * one at a certain time. Members send marks in the stream of entries, and a mark may arrive after its entry. `Timeline` decides
  * which marks are stored in the segments. While the cluster is idle, marks are stored in a tail, a segment without entries.
+ *
+ * The writer therefore tracks entries and marks separately, both as they arrive and as they are stored. For example:
+ * - Entries have arrived up to 120, and are stored up to 100. So `nextIndex` is 121, and `storedIndex` is 100.
+ * - Marks have arrived up to 110, and are stored up to 90. So `unmarkedIndex` is 111, and `markedIndex` is 90.
  */
 import { randomBytes } from "node:crypto";
 import type { LogBatch } from "../../client/client.ts";
@@ -26,7 +30,10 @@ import { PLACEHOLDER_MS, Timeline } from "./timeline.ts";
 
 /** A segment is closed at this size, so that archiver and restore need little memory. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
-/** `Timeline.onMissed` takes a time at which entries without a mark existed. This value means that no such time is known. */
+/**
+ * `Timeline.onMissed` notes that some entries get no mark of their own, and takes a time at which they already existed. This
+ * value means that no such time is known.
+ */
 const UNKNOWN_MS = 0;
 /** A `SegmentBuilder` raises the times of marks to a lower bound. This bound raises none. */
 const NO_LOWER_BOUND_MS = 0;
@@ -127,9 +134,11 @@ export class LogWriter {
       }
       this.#builder.add(Math.max(firstIndex, this.nextIndex), added, null);
     }
+    // The batch has no mark, or repeats one that has arrived before.
     if (mark === null || mark.index <= (this.#timeline.last?.index ?? 0)) return;
     // A segment can hold marks only for its own entries and for the entry before them. The mark of an older entry is dropped, and
-    // the timeline learns only its time, if that time is reliable.
+    // the timeline learns only its time, if that time is reliable. With `isLate`, the member says that it is not, because the
+    // entries may be much older than the mark.
     const indexBeforeSegment = this.#builder.lastIndex - this.#builder.entryCount;
     if (mark.index >= indexBeforeSegment)
       this.#addMarks(this.#timeline.accept(mark, isConfirmed, this.#options.time.now()));
@@ -155,10 +164,10 @@ export class LogWriter {
     const { time } = this.#options;
     const first = this.#builder.lastIndex - this.#builder.entryCount + 1;
     const segment = this.#builder.build();
-    this.#upload = this.#store(first, segment).finally(() => {
+    this.#upload = this.#uploadSegment(first, segment).finally(() => {
       this.#upload = null;
     });
-    this.#upload.catch(() => {}); // thrown by `settle`
+    this.#upload.catch(() => {}); // `awaitUpload` throws the error.
     const isLastMarkInFuture = this.#timeline.isLastMarkInFuture(time.now());
     if (isLastMarkInFuture) this.#restartTimeline(segment.last);
   }
@@ -190,7 +199,10 @@ export class LogWriter {
     await this.awaitUpload();
   }
 
-  /** Whether the mark of the last stored entry arrived after its segment was stored, and no entry has followed to carry it. */
+  /**
+   * Whether the mark of the last stored entry arrived after its segment was stored, and no entry has followed. Only a tail can
+   * then store the mark. This is unrelated to a mark's `isLate`.
+   */
   get hasLateMark(): boolean {
     return this.#isIdle && this.#markedIndex < this.#lastStored.index;
   }
@@ -232,11 +244,12 @@ export class LogWriter {
     if (last !== null && isEmpty) this.#addMarks([last]);
   }
 
+  /** Adds marks, without entries, to the segment that is being collected. */
   #addMarks(marks: readonly Mark[]): void {
     for (const mark of marks) this.#builder.add(this.nextIndex, [], mark);
   }
 
-  async #store(first: number, segment: BuiltSegment): Promise<void> {
+  async #uploadSegment(first: number, segment: BuiltSegment): Promise<void> {
     const { archive, folder, clocks, signal, retry, onStored, onBreak } = this.#options;
     const { last } = segment;
     const key = segmentKey(folder, { first, last: last.index });

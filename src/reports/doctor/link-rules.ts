@@ -6,7 +6,7 @@
  * The rules work on spells. A spell is a period in which one member, the observer, had trouble with one peer. It has one of two
  * sources:
  * - An episode, which is an event with a duration that the observer has recorded. Such a spell is "dated".
- * - The present state of the link. Such a spell is "undated", because its start is unknown.
+ * - The present state of the link. Such a spell is "undated", because its start is unknown. `ongoingPeriod` marks it so.
  *
  * A member whose `vitals` are null runs etcd or an older release, and records no events. A fault whose `severity` is null is
  * minor: it is reported only if it explains something else, such as an election.
@@ -81,7 +81,7 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
     .map((event) => ({ ...event, ...periodOf(event, evidence) }));
   const tlsFailuresNear = indexByTime(tlsFailures, (failure) => failure);
 
-  const unreachable = cutSpells(evidence).filter(isPeerAMember);
+  const unreachable = unreachableSpells(evidence).filter(isPeerAMember);
   const unexplained = new Set(
     unreachable.filter((spell) => !faultsNear(spell).some((fault) => explainsCut(fault, spell))),
   );
@@ -95,8 +95,8 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
       isPeerAMember(spell) && !faultsNear(spell).some((fault) => explainsDelay(fault, spell)),
   );
   return [
-    ...cuts.map((cut) => partition(cut, tlsFailuresNear, evidence)),
-    ...splitIntoSeries(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
+    ...cuts.map((cut) => faultOfCut(cut, tlsFailuresNear, evidence)),
+    ...splitIntoSeries(slow, RECONNECT_MS).map((series) => faultOfSlowLinks(series, evidence)),
   ];
 }
 
@@ -111,6 +111,7 @@ function explainsCut(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
   const hasProcessEnded = PROCESS_END_KINDS.has(fault.kind);
   if (!hasProcessEnded && (fault.worstMs ?? 0) < CUT_MS) return false;
+  // A member that is down explains every spell except those that ended before it went down.
   if (fault.kind === "down") return spell.isOngoing || spell.untilMs > fault.fromMs;
 
   // A restart explains refused connections for however long the member took to open its port.
@@ -145,7 +146,8 @@ function recordedSpells(evidence: Evidence, kind: string): (Spell & { readonly c
     });
 }
 
-function cutSpells(evidence: Evidence): Spell[] {
+/** Returns the spells in which a link was down. */
+function unreachableSpells(evidence: Evidence): Spell[] {
   // etcd and older releases have no vitals and record no events, so the present state of their links is used instead.
   const present = evidence.members.flatMap(({ name: observer, readings, vitals }) =>
     (vitals === null ? (readings?.links ?? []) : [])
@@ -161,6 +163,7 @@ function cutSpells(evidence: Evidence): Spell[] {
   return [...recordedSpells(evidence, "peerUnreachable"), ...present];
 }
 
+/** Returns the spells in which a link was slow. */
 function slowSpells(evidence: Evidence): Spell[] {
   // A round trip includes the event loops of both members, which on a loaded machine are always late.
   const loopMs = (member: string): number =>
@@ -193,9 +196,12 @@ function slowSpells(evidence: Evidence): Spell[] {
 }
 
 /**
- * Returns the fault for a cut. It is a problem only while the cut lasts and some members have no path to each other (`isSplit`).
+ * Returns the fault for a cut. It is a "partition", unless the cut may have been a restart of a peer. Its severity is:
+ * - Minor, if the cut is known to be shorter than `CUT_MS`.
+ * - Otherwise a problem, while the cut lasts and some members have no path to each other (`isSplit`).
+ * - Otherwise a warning.
  */
-function partition(
+function faultOfCut(
   cut: Cut,
   tlsFailures: NearbySearch<ShownEvent & Period>,
   evidence: Evidence,
@@ -209,12 +215,13 @@ function partition(
   const fault = { ...period, severity, weight: lastedMs } as const;
 
   // A peer that records no events and was unreachable for a while may have been restarted. It is reported as having been down.
-  const peer = unrecordedPeer(spells, evidence);
+  const peer = peerWithoutEvents(spells, evidence);
   if (peer !== null && !period.isOngoing) {
     const cause = `${list(spells.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
     const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
     return { ...fault, ...advice, kind: "down", member: peer, cause };
   }
+
   const ends = endsOf(spells);
   const was = period.isOngoing ? "has been" : "was";
   const what =
@@ -233,6 +240,7 @@ function partition(
     ends: member === null ? ends : [],
     cause: [what, ...new Set(records.map(({ text }) => text))].join("\n"),
     remedy: [...remedies].join(" "),
+    // `related` keeps the report from also saying that it has found nothing wrong with the certificates.
     ...(remedies.has(CERTIFICATE.remedy) ? { related: "certificate" } : {}),
   };
 }
@@ -251,12 +259,15 @@ function linkRecords(cut: Cut): CutRecord[] {
       reason && cause !== "rejecting" ? CERTIFICATE : (knownCause ?? LINK_CAUSES.silent);
     return { text: `${observer} to ${peer}: ${what}${reason ? `: ${reason}` : ""}`, remedy };
   };
-  return [...Map.groupBy(cut.spells, (spell) => recordOf(spell).text).values()]
+  // Consecutive spells with the same text form a series, which becomes one record with their whole duration.
+  const spellsByText = Map.groupBy(cut.spells, (spell) => recordOf(spell).text);
+  return [...spellsByText.values()]
     .flatMap((alike) => splitIntoSeries(alike, SPELL_GAP_MS))
-    .flatMap((run) => {
-      const { isUndated, ...period } = datedPeriod(run);
-      if (run[0] === undefined || !overlaps(period, cut, 0)) return [];
-      const { text, remedy } = recordOf(run[0]);
+    .flatMap((series) => {
+      const { isUndated, ...period } = datedPeriod(series);
+      // A cut also has spells from before and after it, if its links were down for longer.
+      if (series[0] === undefined || !overlaps(period, cut, 0)) return [];
+      const { text, remedy } = recordOf(series[0]);
       return { text: isUndated ? text : text + durationSuffix(period, cut), remedy };
     })
     .toSorted((a, b) => a.text.localeCompare(b.text));
@@ -281,9 +292,9 @@ function endsOf(spells: readonly Spell[]): string[] {
  * Returns the peer that all spells are about, if that peer records no events that could tell a restart from a cut. Returns null
  * otherwise.
  */
-function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | null {
+function peerWithoutEvents(spells: readonly Spell[], { members }: Evidence): string | null {
   const found = members.find(
-    ({ name, vitals }) => vitals === null && run.every(({ peer }) => peer === name),
+    ({ name, vitals }) => vitals === null && spells.every(({ peer }) => peer === name),
   );
   return found?.name ?? null;
 }
@@ -292,15 +303,15 @@ function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | 
  * Returns one fault for slow links at about the same time. It blames a member only if several links are slow, and all of them end
  * at that member.
  */
-function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
+function faultOfSlowLinks(series: readonly Spell[], evidence: Evidence): Fault {
   // Links that have recovered say nothing about which member is to blame for the links that are still slow.
-  const lasting = run.filter(({ isOngoing }) => isOngoing);
-  const spells = lasting.length > 0 ? lasting : run;
+  const lasting = series.filter(({ isOngoing }) => isOngoing);
+  const spells = lasting.length > 0 ? lasting : series;
   const ends = endsOf(spells);
   // The members that are an end of every slow link: two for a single link, one if the links meet there, or else none.
   const common = ends.filter((end) => spells.every((spell) => endsOf([spell]).includes(end)));
   const tripMs = Math.max(...spells.map((spell) => spell.tripMs));
-  const period = datedPeriod(run);
+  const period = datedPeriod(series);
   const fault = { ...period, kind: "slowNetwork", weight: tripMs } as const;
   const takes = `${period.isOngoing ? "takes" : "took"} ${span(tripMs)}`;
   const [member] = common;
