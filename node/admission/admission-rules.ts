@@ -54,7 +54,10 @@ interface Accusation {
   readonly self: bigint;
   /** This process has been part of a quorum that commits. */
   readonly hasServed: boolean;
-  /** The peer has already recorded the current run, so its sighting of another run is newer than this disk. */
+  /**
+   * The peer has reported a sighting of this member's current run before. If `seen` names another run, that run therefore came
+   * after this one, and is newer than this disk.
+   */
   readonly knowsThisRun: boolean;
 }
 
@@ -91,7 +94,7 @@ export interface AdmissionStep {
 }
 
 const SUSPEND: AdmissionEffect = { kind: "suspend", seen: null };
-const REPORT: AdmissionEffect = { kind: "reportKeptOut" };
+const REPORT_KEPT_OUT: AdmissionEffect = { kind: "reportKeptOut" };
 
 export function hasMetPeers(state: AdmissionState): boolean {
   return state.kind === "keptOut" ? state.hasMetPeers : state.kind === "admitted";
@@ -111,10 +114,11 @@ export function stepAdmission(state: AdmissionState, input: AdmissionInput): Adm
       return compareSides(state, input);
     case "contradiction":
       if (input.found === "lostEntries") return { state, effects: [SUSPEND] };
+      // The contradiction is "otherHistory": the leader's log differs from an entry that this member has committed.
       if (isKeptOutForGood(state)) return { state, effects: [] };
       return {
         state: { kind: "keptOut", reason: "conflictingEntry", hasMetPeers: hasMetPeers(state) },
-        effects: [REPORT],
+        effects: [REPORT_KEPT_OUT],
       };
   }
 }
@@ -124,28 +128,35 @@ function isKeptOutForGood(state: AdmissionState): boolean {
 }
 
 /**
- * Returns the effect of an accusation. The member is normally suspended. If that comes too late or the member is the sole voter,
- * the accusation is dismissed instead ("settle").
+ * Returns the effect of an accusation. The member is suspended, except in two cases, in which the accusation is dismissed:
+ *
+ * - It is too late. A suspension keeps a member with lost data from completing a quorum. Once the member has done so, a
+ *   suspension would only cost the cluster its quorum.
+ * - The member is the sole voter, and is not suspended yet. It has no other voter to catch up with.
  */
 function answerAccusation(accusation: Accusation): AdmissionEffect {
   const { own, theirs, seen, kinship, self, hasServed, knowsThisRun } = accusation;
   const isSoleVoter = [...own.voters, ...votersOf(theirs, own)].every((id) => id === self);
   const peerHasMoreEntries =
     kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-  // A suspension keeps a member with lost data from completing a quorum. If it has already done so, a suspension comes too late,
-  // and would only cost the cluster its quorum. There are two exceptions: the peer has further entries, which can still be saved,
-  // or the peer has seen a run that came after this one.
+  // Even for a member that has served, it is not too late if the peer has further entries, which can still be saved, or if the
+  // peer has seen a run that came after this one.
   const isTooLate = hasServed && !peerHasMoreEntries && !knowsThisRun;
-  // A sole voter has no other voter to catch up with, so it does not begin a suspension.
   const isSuspended = own.suspension !== 0n;
-  return isTooLate || (isSoleVoter && !isSuspended)
-    ? { kind: "settle", runId: seen.runId }
-    : { kind: "suspend", seen };
+  const isDismissed = isTooLate || (isSoleVoter && !isSuspended);
+  return isDismissed ? { kind: "settle", runId: seen.runId } : { kind: "suspend", seen };
 }
 
 /**
- * Decides whether this member is kept out. Its side is those of its voters that are not known to have another history. It is kept
- * out if that side is not a majority, or if it must yield to a peer, whose history then prevails. Otherwise it is let back in.
+ * Decides whether this member is kept out. Its side is the voters in its own membership, less those that are known to have
+ * another history. To yield to a peer means to let that peer's history prevail (see `mustYield`).
+ *
+ * - If the side is a majority and yields to no peer, the member is let in.
+ * - If the side is not a majority, the member is kept out.
+ * - If the side is a majority but must yield, the member is kept out and also suspended. Without the suspension, the side would
+ *   keep serving, even after a restart.
+ *
+ * A member that is kept out for a conflicting entry stays out in every case.
  */
 function compareSides(state: AdmissionState, histories: Histories): AdmissionStep {
   const { own, apart } = histories;
@@ -153,8 +164,6 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
   const mustYieldToPeer = apart.some((theirs) => mustYield(histories, theirs, side));
   // A member that has just joined knows no voters until it receives a snapshot.
   const hasMajority = own.voters.length === 0 || side.length >= majority(own.voters.length);
-  // If a member yields although its side has a quorum, it is suspended as well. Otherwise its side would keep serving, even after
-  // a restart.
   const effects = mustYieldToPeer && hasMajority ? [SUSPEND] : [];
   if (isKeptOutForGood(state)) return { state, effects };
   if (!mustYieldToPeer && hasMajority)
@@ -162,7 +171,7 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
   if (state.kind === "keptOut") return { state, effects };
   return {
     state: { kind: "keptOut", reason: "minority", hasMetPeers: hasMetPeers(state) },
-    effects: [...effects, REPORT],
+    effects: [...effects, REPORT_KEPT_OUT],
   };
 }
 

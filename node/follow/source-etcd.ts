@@ -86,14 +86,14 @@ export class EtcdSource implements Source {
   async read(log: FollowedLog, signal: AbortSignal): Promise<void> {
     // If an etcd member is behind and leaves out a lease, a later comparison finds that lease.
     const needsCaughtUpMember = false;
-    await runTogether(signal, (ending) => [
-      this.#readEvents(log, ending),
-      repeat(COMPARE_EVERY_MS, ending, async () =>
-        log.add(await this.#leaseChange(ending, needsCaughtUpMember)),
+    await runTogether(signal, (stopSignal) => [
+      this.#readEvents(log, stopSignal),
+      repeat(COMPARE_EVERY_MS, stopSignal, async () =>
+        log.add(await this.#leaseChange(stopSignal, needsCaughtUpMember)),
       ),
-      repeat(COMPARE_EVERY_MS, ending, async () => {
-        if (await this.#users.haveChanged(ending))
-          await log.add([await this.#users.replacement(ending)]);
+      repeat(COMPARE_EVERY_MS, stopSignal, async () => {
+        if (await this.#users.haveChanged(stopSignal))
+          await log.add([await this.#users.replacement(stopSignal)]);
       }),
     ]);
   }
@@ -123,32 +123,44 @@ export class EtcdSource implements Source {
     return isEqual ? [] : [toCommand(difference)];
   }
 
+  /**
+   * Watches etcd from the first revision that this cluster lacks, and adds one command to `log` for each revision. Rejects with a
+   * `SourceGoneError` if etcd has compacted a revision that is still needed. That shows in one of three ways:
+   *
+   * - A read before the watch fails. This keeps `log.onReading` from being called for a watch that cannot work: etcd first
+   *   confirms a watch of a compacted revision, and only then cancels it.
+   * - etcd cancels the watch.
+   * - The watch skips a revision. A compaction at the watch's first revision can remove that revision without any error.
+   */
   async #readEvents(log: FollowedLog, signal: AbortSignal): Promise<void> {
-    let next = this.applied + 1;
+    let nextRevision = this.applied + 1;
     try {
-      // If etcd already has `next`, check with a read that it was not compacted. The watch would tell too late: etcd first
-      // confirms a watch of a compacted revision, and only then cancels it.
-      if ((await this.position(signal)) >= next) {
+      const hasEtcdReachedNext = (await this.position(signal)) >= nextRevision;
+      if (hasEtcdReachedNext) {
         const { version } = await this.#client.maintenance.status({ signal });
-        // An etcd before 3.6 must not be compacted at `next` itself either, which a read at `next - 1` rules out.
-        const revision = VERSIONS_THAT_DROP_DELETIONS.test(version) ? next - 1 : next;
+        // After a compaction at 100, a read at 100 succeeds and a read at 99 fails. So if that compaction may have dropped the
+        // deletions of revision 100, the read is made one revision earlier.
+        const mayDropDeletions = VERSIONS_THAT_DROP_DELETIONS.test(version);
+        const revision = mayDropDeletions ? nextRevision - 1 : nextRevision;
         await this.#client.kv.range("\0", { revision, countOnly: true, signal });
       }
-      const options = { fromRevision: next, fragments: false, signal };
+      // With fragments, etcd would take a long time for a revision with very many events.
+      const options = { fromRevision: nextRevision, fragments: false, signal };
       const watch = this.#client.watch({ prefix: "" }, options);
       await watch.started;
       log.onReading();
       for await (const { events } of watch) {
+        // A key may be attached to a lease that polling has not found yet. Such a lease is copied together with the key.
         const missingLeases = await this.#leases.missingFor(events, signal);
-        for (const ofRevision of groupByRevision(events)) {
-          // A compaction at the watch's first revision may have removed that revision without any error.
-          if (ofRevision[0]?.row.modRevision !== next) throw compactedRevisionError(next);
-          await log.add([toRevision(next, ofRevision, missingLeases)]);
-          next++;
+        for (const eventsOfRevision of groupByRevision(events)) {
+          const wasRevisionSkipped = eventsOfRevision[0]?.row.modRevision !== nextRevision;
+          if (wasRevisionSkipped) throw compactedRevisionError(nextRevision);
+          await log.add([toRevisionCommand(nextRevision, eventsOfRevision, missingLeases)]);
+          nextRevision++;
         }
       }
     } catch (error) {
-      throw error instanceof CompactedError ? compactedRevisionError(next, error) : error;
+      throw error instanceof CompactedError ? compactedRevisionError(nextRevision, error) : error;
     }
   }
 }
@@ -167,7 +179,7 @@ function groupByRevision(events: readonly WatchEvent[]): readonly (readonly Watc
  * Returns the command that applies one revision, or that ends the following if the revision is too large. The leases that the
  * events need are moved from `missing` into the command.
  */
-function toRevision(
+function toRevisionCommand(
   revision: number,
   events: readonly WatchEvent[],
   missing: Map<bigint, StoredLease>,

@@ -126,16 +126,19 @@ export function openKeepAlive(
 /**
  * A client's stream of renewals. Responses are sent in the order of the requests. While this member cannot serve the stream, the
  * stream moves to a peer, and later back (forward/moving-stream.ts).
+ *
+ * A renewal takes one of three paths:
+ * - This member leads, renews the lease at once, and owes no earlier response. It answers at once, which is the common case.
+ * - The renewal needs the leader or a quorum, or an earlier response is pending. `#answerLater` sends the response in its turn.
+ * - The renewal seems forbidden. The member catches up and checks again, and `#answerLater` sends the response or the error.
  */
 class KeepAliveCall implements MovableStream, Renewer {
   readonly #context: LeaseContext;
   readonly #call: StreamCall;
   readonly #connection: ClientConnection;
-  /**
-   * Settles when the last pending response has been sent. Null if none is pending, so that the next response can be sent at once.
-   */
-  #pending: Promise<void> | null = null;
-  /** The leases of the pending responses, in order. */
+  /** Settles when the last pending response has been sent. The next response waits for it. Null if none is pending. */
+  #lastPendingResponse: Promise<void> | null = null;
+  /** The renewals whose responses are pending, in order. Each is an object, because the same lease may be there several times. */
   readonly #unanswered = new Set<{ readonly id: bigint }>();
   #halfClosed = false;
   /** Null until the first message that arrives while authentication is on. */
@@ -148,6 +151,7 @@ class KeepAliveCall implements MovableStream, Renewer {
     this.#connection = context.holders.connectionOf(call);
   }
 
+  /** The name under which the lease's holder is recorded: the stream's user, or else the common name of its certificate. */
   get #user(): string {
     return this.#principal?.user ?? this.#connection.name;
   }
@@ -166,8 +170,11 @@ class KeepAliveCall implements MovableStream, Renewer {
         return;
       }
       const renewal = this.#context.leases.renew(id, this);
-      // The common case on the leader: the lease was renewed at once, and no earlier response is pending.
-      if (this.#pending === null && !(renewal instanceof Promise) && renewal.kind === "renewed") {
+      if (
+        this.#lastPendingResponse === null &&
+        !(renewal instanceof Promise) &&
+        renewal.kind === "renewed"
+      ) {
         this.#answer(id, revision, renewal.ttl);
         return;
       }
@@ -178,13 +185,17 @@ class KeepAliveCall implements MovableStream, Renewer {
     }
   }
 
+  /**
+   * Called during `leases.renew(id, this)` if that renews the lease at once. Any other renewal is recorded when it has succeeded,
+   * in `#answerLater`.
+   */
   onRenewed(lease: LeaseView, nowMs: number): void {
     this.#context.holders.onRenewedAt(lease, this.#connection, this.#user, nowMs);
   }
 
   onHalfClose(): void {
     this.#halfClosed = true;
-    if (this.#pending === null) this.#call.end(Status.ok, "");
+    if (this.#lastPendingResponse === null) this.#call.end(Status.ok, "");
   }
 
   onClose(): void {
@@ -264,20 +275,20 @@ class KeepAliveCall implements MovableStream, Renewer {
     ttl.then(onSettled, onSettled); // `answered` handles the error, once the responses before it were sent
     const renewal = { id };
     this.#unanswered.add(renewal);
-    const answered: Promise<void> = Promise.resolve(this.#pending)
+    const answered: Promise<void> = Promise.resolve(this.#lastPendingResponse)
       .then(() => ttl)
       .then((seconds) => {
         if (seconds > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
         if (!this.#unanswered.delete(renewal)) return; // The stream has closed or moved.
         this.#answer(id, revision, seconds);
-        if (this.#pending !== answered) return; // A later response is pending.
-        this.#pending = null;
+        if (this.#lastPendingResponse !== answered) return; // A later response is pending.
+        this.#lastPendingResponse = null;
         if (this.#halfClosed) this.#call.end(Status.ok, "");
       })
       .catch((error: unknown) => {
         if (this.#unanswered.has(renewal)) failWith(this.#call, error);
       });
-    this.#pending = answered;
+    this.#lastPendingResponse = answered;
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
@@ -297,10 +308,9 @@ async function renewedTtl(
   first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
   if (!(first instanceof Promise) && first.kind === "renewed") return first.ttl;
-  // `runOnLeader` calls one of two callbacks, possibly several times: the local one while this member leads, and otherwise the
-  // one that asks the leader. If the caller's attempt is still in progress, `begun` holds it, and the local callback waits for it
-  // once instead of renewing again.
+  // `begun` is the caller's attempt, if it is still in progress. The first local try waits for it instead of renewing again.
   let begun = first instanceof Promise ? first : null;
+  // `runOnLeader` may try several times: with the first callback while this member leads, and otherwise with the second.
   return await runOnLeader(
     context,
     "read",

@@ -1,4 +1,9 @@
-/** Reads and checks the TLS files for client connections or for peer connections: certificates, keys, CAs, revocations. */
+/**
+ * Reads and checks the TLS files for client connections or for peer connections: certificates, keys, CAs, and revocation lists.
+ * `credentials.ts` does that when the member starts, and again when the files change. The result is called the material.
+ *
+ * As in TLS, `server` and `client` are the member's two roles: it accepts connections on its listeners, and it dials its peers.
+ */
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import type { TlsInUse } from "../../src/api/boot.ts";
@@ -67,11 +72,12 @@ export function areFilesEqual(a: FileSet, b: FileSet): boolean {
  * reason.
  */
 export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date): Material {
-  const { protocol, pair, clientPair, trusted, revocations } = settings;
+  const { pair, clientPair, trusted, revocations } = settings;
+  // The `read…` functions below append to these two lists.
   const warnings: string[] = [];
   const loaded: LoadedCertificate[] = [];
-  // The `read…` functions below append to `loaded` and `warnings`. Listeners present the certificate and key in `pair`.
-  // Connections to peers present those in `clientPair`, or those in `pair` if there is none.
+
+  // Listeners present the certificate in `pair`. Connections to peers present the one in `clientPair`, if there is one.
   const presented = pair === null ? null : readPair(pair, files, now, loaded);
   const presentedToPeers =
     clientPair === null ? presented : readPair(clientPair, files, now, loaded);
@@ -81,22 +87,37 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     const { flag, path } = pair.certificate;
     warnings.push(`--${flag}=${path}: contains no host names, so clients cannot verify it`);
   }
-  const trust = listenerTrust(settings, authorities);
-  const common = { ...protocol, honorCipherOrder: true };
-  const server =
-    presented === null
-      ? null
-      : { ...common, ...trust, cert: presented.text, key: presented.keyText };
-  // The context is discarded. Creating it only checks that OpenSSL accepts the options.
-  if (server !== null && pair !== null) createCheckedContext(pair.certificate, server);
+
+  const server = listenerOptions(settings, authorities, presented);
   const client =
     settings.side === "peer" ? outgoingContext(settings, authorities, presentedToPeers) : null;
   const revoked =
     revocations === null ? new Set<string>() : readRevocations(revocations, files, now, warnings);
+
   const trustedCertificates = (authorities ?? []).map((text) => new X509Certificate(text));
   const inUse = presented === null ? null : toInUse(presented.leaf, trustedCertificates);
   const leaf = presented?.leaf ?? null;
   return { server, client, leaf, trusted: trustedCertificates, revoked, loaded, inUse, warnings };
+}
+
+/** Returns the TLS options of the listeners, or null if they have no certificate. Throws if OpenSSL rejects the options. */
+function listenerOptions(
+  settings: TlsSettings,
+  authorities: string[] | null,
+  presented: PresentedCertificate | null,
+): SecureContextOptions | null {
+  const { protocol, pair } = settings;
+  if (pair === null || presented === null) return null;
+  const options: SecureContextOptions = {
+    ...protocol,
+    honorCipherOrder: true,
+    ...listenerTrust(settings, authorities),
+    cert: presented.text,
+    key: presented.keyText,
+  };
+  // The context is discarded. It is created only as a check.
+  createCheckedContext(pair.certificate, options);
+  return options;
 }
 
 /** Returns the option that names the CAs with which listeners verify their clients. */
@@ -130,7 +151,7 @@ function outgoingContext(
   if (file === null) return null;
   return createCheckedContext(file, {
     ...protocol,
-    // Without a CA file, the machine's CAs are trusted, unless the member creates a self-signed certificate.
+    // Without a CA file, the machine's CAs are trusted. With --peer-auto-tls, no CA is needed, because peers are not verified.
     ca: authorities?.join("") ?? (selfSigned === null ? machineAuthorities() : []),
     ...(presented === null ? {} : { cert: presented.text, key: presented.keyText }),
   });

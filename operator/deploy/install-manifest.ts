@@ -96,22 +96,29 @@ function format(root: string, objects: readonly ManifestObject[]): string {
 }
 
 /**
- * Formats the Deployment with the pull policy on the same line as the image. The manuals of earlier releases have a command that
- * replaces everything from the default image name to the end of the line. That command must remove the policy Never too, because
- * the policy would keep the user's own image from being pulled.
+ * Formats the Deployment so that its container ends like this:
+ *
+ * ```yaml
+ *   image: REPOSITORY:VERSION, imagePullPolicy: Never
+ * }
+ * ```
+ *
+ * The manuals of earlier releases tell users to replace everything from the default image name to the end of that line. With the
+ * policy on the same line, they remove it too. Otherwise it would keep their own image from being pulled.
  */
 function formatDeployment(deployment: ManifestObject): string {
   const document = new Document(deployment, { aliasDuplicateObjects: false });
   const container = document.getIn(["spec", "template", "spec", "containers", 0]);
   if (!isMap(container)) throw new Error("the operator's Deployment has no container");
-  // Moves the image and the pull policy to the end of the container, and writes the container in flow style (`{ a: 1, b: 2 }`),
-  // which allows two entries on one line. Their line then has no final comma that the user's replacement would remove.
+  // Only flow style (`{ a: 1, b: 2 }`) allows two entries on one line, and it separates entries with commas. The two entries are
+  // moved to the end, where their line needs no final comma, which the user's replacement would remove.
   for (const key of ["image", "imagePullPolicy"]) {
     const value = container.get(key);
     container.delete(key);
     container.set(key, value);
   }
   container.flow = true;
+  // `toString` gives each entry its own line, so the line of the pull policy is then joined to that of the image.
   return document
     .toString({ lineWidth: FLOW_COLUMNS })
     .replace(/,\n +imagePullPolicy: Never$/m, PULL_POLICY_NEVER);

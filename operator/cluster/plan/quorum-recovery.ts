@@ -1,7 +1,8 @@
 /**
  * Recovers a cluster that has lost its majority for good, from the survivor, which is the member that the administrator named.
  *
- * A member runs only if the data on its disk matches its fence: an incarnation, a cluster ID, and a member ID. The steps are:
+ * A member runs only if the data on its disk matches its fence: an incarnation, a cluster ID, and a member ID. The IDs are null
+ * until they are known. The steps of a recovery are:
  * 1. Raise the incarnation in every fence, so that lost members that return later stay out.
  * 2. Give the survivor a boot ticket to continue alone.
  * 3. Delete the claims of the other members, which then join with empty disks.
@@ -44,6 +45,7 @@ export function expectsQuorum({ journal: { clusterId, operation }, slots }: Clus
  * member list without a quorum. So a slot counts as a voter if its fence has a member ID, and its pod is not labeled a learner.
  */
 export function emptiedMajority({ journal, slots, memberList }: ClusterView): MemberSlot[] {
+  // Empty disks are no loss while a bootstrap, a recovery, or a restore gives the cluster new data (`replacesData`).
   if (memberList !== null || hasTrait(journal.operation, "replacesData")) return [];
   const voters = slots.filter(
     ({ name, pod }) =>
@@ -60,7 +62,10 @@ export function emptiedMajority({ journal, slots, memberList }: ClusterView): Me
   return voters.length - emptied.length < quorumOf(voters.length) ? emptied : [];
 }
 
-/** The member of the newest incarnation with the highest term and log index; null if none reports them. */
+/**
+ * Returns the member with the newest data, by incarnation, then term, then log index. Returns null if no member reports these. A
+ * disk is left out if it is "in doubt", which means that an abandoned restore may have replaced its data.
+ */
 export function bestSurvivor({ journal, slots }: ClusterView): MemberSlot | null {
   const reporting = slots.filter(
     ({ name, boot }) => boot !== null && boot.lastIndex !== null && !isDiskInDoubt(journal, name),
@@ -146,8 +151,10 @@ export function planQuorumRecoveryStep(
   // The survivor reports the nonce of its ticket once it has used that ticket.
   if (boot === null || boot.usedNonce !== operation.nonce || boot.memberId === null)
     return planSurvivorStart(view, operation, survivor);
-  // The survivor has recovered. This write revokes its ticket, and records the IDs of the cluster and of the member.
-  if (view.journal.clusterId === null || bootFileOf(view, survivor.name).ticket !== null) {
+  // The survivor has recovered. One write of the journal revokes its ticket, and records the IDs of the cluster and the member.
+  const isRecoveryRecorded =
+    view.journal.clusterId !== null && bootFileOf(view, survivor.name).ticket === null;
+  if (!isRecoveryRecorded) {
     const { incarnation } = view.journal;
     const { clusterId, memberId } = boot;
     const file: BootFile = { ticket: null, fence: { incarnation, clusterId, memberId } };
@@ -155,9 +162,9 @@ export function planQuorumRecoveryStep(
     return proceed(view, operation, { step: "VerifyReads" }, newIds);
   }
   // If the survivor's disk was copied from another namespace, the member list still has the peer URL of the original pod.
-  const [withOldUrl] = view.unknownMembers.filter(({ id }) => id === boot.memberId);
-  if (withOldUrl !== undefined)
-    return { kind: "memberMove", id: withOldUrl.id, peerUrl: survivor.peerUrl };
+  const [entryWithOldUrl] = view.unknownMembers.filter(({ id }) => id === boot.memberId);
+  if (entryWithOldUrl !== undefined)
+    return { kind: "memberMove", id: entryWithOldUrl.id, peerUrl: survivor.peerUrl };
   if (!survivor.isHealthy)
     return wait(
       "AwaitSurvivor",
@@ -176,11 +183,12 @@ function planSurvivorStart(
   survivor: MemberSlot,
 ): Action {
   const { name, pod, boot } = survivor;
-  // A member that its peers have rejected keeps exiting, and the kubelet may wait for minutes before the next start. So the pod
-  // of a survivor that is down is deleted, but only once: it must be older than the operation. Its creation time is rounded down
-  // to seconds, so one second is added.
+  // A member that its peers have rejected keeps exiting, and the kubelet may wait for minutes before the next start. Deleting the
+  // pod skips that wait. To do so only once, the pod must be older than the operation. Its creation time is rounded down to
+  // seconds, so one second is added.
   const isOlderThanOperation =
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
+  // If the survivor's claim is being deleted, only the pod still keeps the data from being lost.
   const mayDelete = isOlderThanOperation && !isOnDeletedClaim(view, survivor);
   if (pod !== null && mayDelete && isDown(survivor)) {
     const hasExitedBefore = lastContainerEndOf(pod) !== null;
@@ -203,7 +211,9 @@ function planSurvivorStart(
  */
 function deleteOtherDisks(view: ClusterView, operation: Operation<"RecoverQuorum">): Action | null {
   for (const { name, claim, pod, member } of view.slots) {
-    if (name === operation.member || member !== null || claim === null) continue;
+    const isSurvivor = name === operation.member;
+    const isInMemberList = member !== null;
+    if (isSurvivor || isInMemberList || claim === null) continue;
     const uid = claim.metadata.uid ?? "";
     if (!operation.claimUids.includes(uid)) continue;
     if (!isTerminating(claim))

@@ -25,7 +25,10 @@ import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics
 const CAUSES_BEFORE_MS = 60_000;
 /** The round trips of a younger link are ignored. It has had only a few, and they were measured while a member was starting. */
 const YOUNG_LINK_MS = 10_000;
-/** An alarm among the errors of a status, such as `memberID:12 alarm:NOSPACE`. etcd leaves out an ID of 0: `alarm:CORRUPT`. */
+/**
+ * Matches an alarm among the errors of a status, such as `memberID:12 alarm:NOSPACE`, and captures the ID and the type. The
+ * second alternative is for `alarm:CORRUPT` with an ID of 0, which etcd leaves out.
+ */
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)|alarm:\s*(CORRUPT)/;
 
 export interface GatherOptions extends DepthOptions {
@@ -55,14 +58,17 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
     return await gatherWithoutLogin(client, options, why);
   }
   signal?.throwIfAborted();
+
+  // The events and the vitals, and from them the evidence of each member.
   const names = new Map(
     [...survey.reached, ...survey.unreached].map(({ id, label }) => [idText(id), label]),
   );
   const eventsQuery = { sinceUnixMs: Math.max(0, sinceUnixMs - CAUSES_BEFORE_MS) };
-  const recorded = await readEvents(client, eventsQuery, survey);
-  const gaps = [...recorded.gaps, ...gapsOfShortRecords(recorded, sinceUnixMs)];
+  const eventsReport = await readEvents(client, eventsQuery, survey);
+  const { vitals } = eventsReport;
+  const gaps = [...eventsReport.gaps, ...gapsOfShortRecords(eventsReport, sinceUnixMs)];
   const reached = survey.reached.map((member) =>
-    evidenceOfReached(member, recorded.vitals, names, options, gaps),
+    evidenceOfReached(member, vitals, names, options, gaps),
   );
   const unreached = survey.unreached.map(async ({ label, isLearner, reason, clientUrls }) => {
     const isClosing = await closesAtOnce(client.usableUrls(clientUrls)[0]);
@@ -70,11 +76,15 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   });
   const members = [...(await Promise.all(reached)), ...(await Promise.all(unreached))];
   const unixMs = Date.now();
-  const writers = await readWritersIfCounted(client, survey, recorded.vitals);
-  const lockWaitMs = await longestLockWaitMs(client, survey, recorded.vitals, gaps);
+
+  // The evidence about the whole cluster that needs further calls.
+  const writers = await readWritersIfCounted(client, survey, vitals);
+  const lockWaitMs = await longestLockWaitMs(client, survey, vitals, gaps);
   const hashComparison = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
-  const events = byCallersClock(recorded.events, recorded.vitals);
+
+  // The rest follows from what was read above.
+  const events = byCallersClock(eventsReport.events, vitals);
   const alarms = alarmsOf(survey, names);
   const growth = writers && growthOf(writers);
   const { foreignEndpoints = [] } = survey;
@@ -104,7 +114,7 @@ async function evidenceOfReached(
 ): Promise<MemberEvidence> {
   const { label: name, isLearner, refusingUrls = [] } = member;
   const vitals = allVitals.find(({ memberId }) => memberId === idText(member.id)) ?? null;
-  const known = {
+  const withoutReadings = {
     name,
     isLearner,
     silence: null,
@@ -112,17 +122,17 @@ async function evidenceOfReached(
     status: statusFrom(member),
     vitals,
   };
-  if (vitals !== null) return { ...known, readings: readingsFrom(vitals) };
+  if (vitals !== null) return { ...withoutReadings, readings: readingsFrom(vitals) };
   const scraped = await tryScrape(member.endpoint, options);
   if (typeof scraped !== "string" && memberIdOf(scraped) === idText(member.id)) {
     // Before 3.6, etcd has its quota only in the metrics.
-    const quotaBytes = known.status.quotaBytes || statusOf(scraped).quotaBytes;
-    const status = { ...known.status, quotaBytes };
-    return { ...known, status, readings: readingsOf(scraped, names) };
+    const quotaBytes = withoutReadings.status.quotaBytes || statusOf(scraped).quotaBytes;
+    const status = { ...withoutReadings.status, quotaBytes };
+    return { ...withoutReadings, status, readings: readingsOf(scraped, names) };
   }
   const why = typeof scraped === "string" ? scraped : "another member answers at its address";
   gaps.push(`Could not get metrics from ${name}: ${why}.`);
-  return { ...known, readings: null };
+  return { ...withoutReadings, readings: null };
 }
 
 /**
@@ -166,6 +176,7 @@ async function gatherWithoutLogin(
       typeof scraped === "string" ? [] : [[memberIdOf(scraped), name] as const],
     ),
   );
+  // If no endpoint has returned metrics either, all members are reported as silent with the reason `why`, so no gap is needed.
   const hasNoMetrics = names.size === 0;
   const members = scrapes.map(([name, scraped]): MemberEvidence => {
     if (typeof scraped === "string")
@@ -252,7 +263,10 @@ function clockOf(vitals: ShownVitals): NonNullable<Readings["clock"]> {
 
 /**
  * Returns the events with their times converted to the caller's clock, so that causes and effects on different members line up.
- * Each time is corrected by its member's present offset, less the jumps of that member's clock since the event.
+ *
+ * Only the present offset of a member's clock can be measured. Earlier offsets follow from the jumps that the member has
+ * recorded. For example, if its clock is 5 s ahead now and has once jumped forward by 3 s, the events since the jump are moved
+ * back by 5 s, and those before it by 2 s.
  */
 export function byCallersClock(
   events: readonly ShownEvent[],
@@ -262,11 +276,11 @@ export function byCallersClock(
     const clock = clockOf(memberVitals);
     // An offset within the error of the measurement is ignored.
     let aheadMs = Math.abs(clock.aheadMs) > clock.errorMs + 1 ? Math.round(clock.aheadMs) : 0;
-    const recorded = events.filter(({ memberId }) => memberId === memberVitals.memberId);
+    const memberEvents = events.filter(({ memberId }) => memberId === memberVitals.memberId);
     // A time of 0 means that the event does not use the field.
     const shifted = (unixMs: number): number => (unixMs === 0 ? 0 : unixMs - aheadMs);
     // The events are visited from the newest to the oldest, so that each jump changes the offset of the events before it.
-    return recorded
+    return memberEvents
       .toSorted((a, b) => b.sequence - a.sequence)
       .map((event) => {
         const times = {
@@ -294,6 +308,7 @@ function alarmsOf({ reached }: Survey, names: ReadonlyMap<string, string>): Alar
     const id = BigInt(digits);
     const member = id === 0n ? null : (names.get(idText(id)) ?? idText(id));
     if (type === "NOSPACE") return [{ member, type: "nospace" }];
+    // The alarm is CORRUPT. With certain IDs, it is the freeze of a switch to another cluster.
     return [isFreezeId(id) ? { member: null, type: "freeze" } : { member, type: "corrupt" }];
   });
 }
