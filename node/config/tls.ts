@@ -22,9 +22,9 @@ export interface NamedPair {
  */
 export interface TlsSettings {
   readonly side: "client" | "peer";
-  /** Certificate of the listeners. Null without TLS, or if the member creates its own. */
+  /** The certificate of the listeners (--[peer-]cert-file). Null without TLS, or if the member creates its own. */
   readonly pair: NamedPair | null;
-  /** Certificate for outgoing connections; null for the same as `pair`. */
+  /** The certificate that the member presents when it dials (--[peer-]client-cert-file). Null if that is `pair` too. */
   readonly clientPair: NamedPair | null;
   /** The certificates of the trusted CAs. */
   readonly trusted: NamedFile | null;
@@ -66,16 +66,21 @@ export function readTlsSettings(
 ): TlsSettings {
   const urls = Object.fromEntries(LISTEN_FLAGS[side].map((name) => [name, flags[name]]));
   const prefix = side === "peer" ? "peer-" : "";
-  // The peer certificate may be needed even without a TLS listener, because the member also presents it when it dials peers.
-  const isPairUsed = side === "peer" || allUrls(urls).some(isSecure);
-  const pair = readPair(flags, prefix, isPairUsed, warnings);
-  const isClientPairUsed = isPairUsed && pair !== null;
-  const clientPair = readPair(flags, `${prefix}client-`, isClientPairUsed, warnings);
+
+  // A certificate without its key, or the reverse, is an error only if the member would use the pair. The peer certificate may be
+  // used even without a TLS listener, because the member also presents it when it dials peers.
+  const mustPairBeComplete = side === "peer" || allUrls(urls).some(isSecure);
+  const pair = readPair(flags, prefix, mustPairBeComplete, warnings);
+  const mustClientPairBeComplete = mustPairBeComplete && pair !== null;
+  const clientPair = readPair(flags, `${prefix}client-`, mustClientPairBeComplete, warnings);
+  // --client-cert-file is ignored without --cert-file, whereas --peer-client-cert-file also counts on its own.
   const isClientPairIgnored = side === "client" && pair === null;
+
   const wantsAutoTls = flags[`${prefix}auto-tls`];
   if (wantsAutoTls && pair !== null)
     warnings.push(`--${prefix}auto-tls is ignored: --${prefix}cert-file is given`);
   const isSelfSigned = wantsAutoTls && pair === null;
+
   const settings: TlsSettings = {
     side,
     pair,
@@ -108,13 +113,13 @@ function fileOfFlag(flags: MemberFlags, flag: FlagOf<string>): NamedFile | null 
 }
 
 /**
- * Returns the files of a certificate and its key, or null if neither is set. If only one is set, throws "configuration" if the
- * pair would be used. Otherwise adds a warning and returns null.
+ * Returns the files of a certificate and its key, or null if neither is set. If only one is set, throws "configuration" if
+ * `mustBeComplete` is true, and otherwise adds a warning and returns null.
  */
 function readPair(
   flags: MemberFlags,
   prefix: `${"" | "peer-"}${"" | "client-"}`,
-  isUsed: boolean,
+  mustBeComplete: boolean,
   warnings: string[],
 ): NamedPair | null {
   const [certificateFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`] as const;
@@ -123,7 +128,7 @@ function readPair(
   if (certificate !== null && key !== null) return { certificate, key };
   if (certificate === null && key === null) return null;
   const [given, missing] = key === null ? [certificateFlag, keyFlag] : [keyFlag, certificateFlag];
-  if (isUsed) throwConfigError(`--${given} needs --${missing}: add it`);
+  if (mustBeComplete) throwConfigError(`--${given} needs --${missing}: add it`);
   warnings.push(`--${given} is ignored without --${missing}`);
   return null;
 }

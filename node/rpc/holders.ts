@@ -166,7 +166,7 @@ async function findLeases(
     // Only the leader knows the remaining time.
     const secondsLeft = lessor.isPrimary ? lessor.secondsLeft(lease.id, nowMs) : -1;
     const info = leaseInfoOf(lease, secondsLeft);
-    // Its keys may have changed since the lease was checked.
+    // The permission is checked a second time, because the lease's keys may have changed during a pause of the search.
     if (info.keyCount === 0 && !listing.mayKnowKeyless(info.holder)) return [];
     return info.keys.every((key) => listing.mayRead(toKey(key))) ? [listing.redactLease(info)] : [];
   });
@@ -181,7 +181,8 @@ function timeOfRevision({ logTimes, machine }: ReportContext, revision: number):
   const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.marksAround(revision, now);
   // The revision was written between these two marks. The time of `next` is close to it unless that mark was recorded late.
-  return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;
+  const isBetweenMarks = previous !== null && revision <= now.revision;
+  return isBetweenMarks && !next.isLate ? next.unixMs : 0;
 }
 
 async function maySeeLease(listing: Listing, lease: LeaseView): Promise<boolean> {
@@ -230,21 +231,25 @@ async function findEnds(
  * Whether the caller may see an ended lease, which needs permission to read all its keys. `key` is the key or lock name that the
  * request has asked for, which this end has already matched. It is empty if the request names none.
  *
- * If some keys of the lease are no longer known, they could be any keys, so the answer is no. That is usually so for an end that
- * was read from a stored event, which has only digests of its keys. The exception is a lease with a single key: the match with
- * `key` then reveals what that key was.
+ * The answer depends on what is still known of the lease's keys:
+ * - If all keys are known, each is checked.
+ * - An end that was read from a stored event has only digests of its keys. If the lease had a single key, the match with `key`
+ *   reveals what that key was, so it can be checked.
+ * - Otherwise the unknown keys could be any keys, so the answer is no.
  */
 function maySeeEnd(listing: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
   if (listing.grants === null) return true;
   const { id, keys, keyCount, holder } = end.lease;
   if (keyCount === 0) return listing.mayKnowKeyless(holder, end.revoker);
-  const isKnownByDigest = digests !== null && keyCount === 1 && key.length > 0;
-  if (!isKnownByDigest)
+  const isOnlyKeyRevealed = digests !== null && keyCount === 1 && key.length > 0;
+  if (!isOnlyKeyRevealed)
     return keys.length === keyCount && keys.every((leaseKey) => listing.mayRead(toKey(leaseKey)));
   const name = toKey(key);
-  // A single key has a second digest if it is in the queue of a lock: the digest of the lock's name. If `key` is that name, the
-  // lease's key is only known to be under `name/`, so the caller must be allowed to read that whole prefix.
-  const isLockName = digests.length > 1 && lockNameOf(name, id) === null;
+  // A key in the queue of a lock, such as `jobs/ff`, has a second digest, of the lock's name `jobs`. So the request has named
+  // either that key or the lock. In the second case, the key is only known to be under `jobs/`, so the caller must be allowed to
+  // read that whole prefix. The prefix ends at `jobs0`, since "0" follows "/".
+  const wasKeyQueuedForLock = digests.length > 1;
+  const isLockName = wasKeyQueuedForLock && lockNameOf(name, id) === null;
   return isLockName
     ? listing.grants.read.covers({ from: `${name}/` as Key, end: `${name}0` as Key })
     : listing.mayRead(name);
@@ -288,18 +293,24 @@ async function findWatchers(listing: Listing): Promise<WatchersResponse> {
   }
   const listed = withinBytes(found.items(), ({ key, end }) => key.length + (end?.length ?? 0));
   const watchers = listed.map((watcher): WatcherInfo => {
-    const { id, key, end, isSingleKey, stream } = watcher;
+    const { id, key, stream } = watcher;
     const client = { ...clientOfWatcher(watcher), member: identity.memberId, closedUnixMs: 0 };
     return {
       watchId: BigInt(id),
       key: fromKey(key),
-      rangeEnd: isSingleKey ? EMPTY : end === null ? ALL_KEYS : fromKey(end),
+      rangeEnd: rangeEndOf(watcher),
       client: listing.redactClient(client),
       lagRevisions: watch.lagOf(watcher),
       queuedBytes: listing.mayKnow(client) ? stream.sink.queuedBytes : 0,
     };
   });
   return { watchers, total: found.total };
+}
+
+/** Returns the end of the watcher's range as etcd's API writes it: empty for a single key, and a zero byte for no bound. */
+function rangeEndOf({ isSingleKey, end }: Watcher): Uint8Array {
+  if (isSingleKey) return EMPTY;
+  return end === null ? ALL_KEYS : fromKey(end);
 }
 
 /** Returns the first items, as far as they fit into `NAME_BYTES_MAX` together. */

@@ -11,7 +11,7 @@
  * ```
  * free space below   (example)
  * 4 GiB                          the reserve grows to about `work` bytes, in case another program fills the disk
- * 3/2 of work        192 MiB     the disk counts as full: writes that need space are rejected
+ * 3/2 of work        192 MiB     the disk counts as full until 13/8 of work is free: writes that need space are rejected
  * 7/8 of work        112 MiB     the reserve is given back, once the free space has stopped changing
  * 5/8 of work        80 MiB      the log creates no further file on this disk
  * 1/2 of work        64 MiB      commits wait; the log and memory keep their data
@@ -65,6 +65,7 @@ export class DiskSpace {
   readonly #reservePath: string;
   /** Returns the sizes of the store. Null before `start` and after `stop`. */
   #storeBytes: (() => StoreBytes) | null = null;
+  /** Unlike `#isRunning`, this stays true after `stop`. */
   #hasStarted = false;
   /** The last measurements of the store's disk and of the log's disk, which may be the same disk. */
   #size: DiskSize = UNLIMITED;
@@ -128,7 +129,7 @@ export class DiskSpace {
    */
   async measure(): Promise<number> {
     const wasRunning = this.#isRunning;
-    const begin = (): Promise<number> => this.#measureAlone(wasRunning);
+    const begin = (): Promise<number> => this.#measureAndAdjustReserve(wasRunning);
     const measurement = this.#measuring?.then(begin) ?? begin();
     this.#measuring = measurement;
     const free = await measurement;
@@ -182,7 +183,8 @@ export class DiskSpace {
    * Does the work of `measure`, never twice at a time. `wasRunning` tells whether the member was running when `measure` was
    * called.
    */
-  async #measureAlone(wasRunning: boolean): Promise<number> {
+  async #measureAndAdjustReserve(wasRunning: boolean): Promise<number> {
+    // 1. Measure the disks and the reserve.
     const size = await measureDisk(this.#directory);
     this.#isLogOnSameDisk ??= await areOnOneDisk(this.#directory, this.#logDirectory);
     if (this.#isLogOnSameDisk === false) this.#logSize = await measureDisk(this.#logDirectory);
@@ -191,17 +193,19 @@ export class DiskSpace {
     // Only this class creates the reserve, and never while space is plenty. A start may find the reserve of an earlier run.
     const mayHaveReserve = !this.#isRunning || this.#reserveBytes > 0 || free <= PLENTY_BYTES;
     if (mayHaveReserve) this.#reserveBytes = await fileBytes(this.#reservePath);
-    // If the member has stopped meanwhile, leave the reserve alone. `#wantedReserveBytes` treats a member that is not running as
-    // one that is starting, and could give back the whole reserve.
+
+    // 2. Adjust the reserve, unless the member has stopped meanwhile. `#wantedReserveBytes` would take a stopped member for one
+    // that is starting, and could give back the whole reserve.
     if (wasRunning && !this.#isRunning) return free;
     const heldBytes = this.#reserveBytes;
     const work = this.#workBytes();
     const wantedBytes = this.#wantedReserveBytes(free, heldBytes, work);
     // The reserve changes only by 1 MiB or more, and grows only if the disk does not count as full afterward.
     const hasRoomToGrow = freeAfterPending > work * FULL_UNTIL + MIB;
-    if (wantedBytes >= heldBytes + MIB && hasRoomToGrow) void this.#growReserve();
-    const isSmallEnough = wantedBytes > heldBytes - MIB;
-    if (isSmallEnough) return free;
+    const shouldGrow = wantedBytes >= heldBytes + MIB && hasRoomToGrow;
+    const shouldShrink = wantedBytes <= heldBytes - MIB;
+    if (shouldGrow) void this.#growReserve();
+    if (!shouldShrink) return free;
     await this.#shrinkReserve(wantedBytes);
     this.#onSize(await measureDisk(this.#directory));
     return this.#size.free;
@@ -216,7 +220,7 @@ export class DiskSpace {
     return freeAfterPending;
   }
 
-  /** Returns the size that the reserve should have. `heldBytes` is its current size. */
+  /** Returns the size that the reserve should have, and notes whether `free` is steady. `heldBytes` is the reserve's size now. */
   #wantedReserveBytes(free: number, heldBytes: number, work: number): number {
     if (free + heldBytes > PLENTY_BYTES) return 0;
     const nowMs = performance.now();
@@ -234,7 +238,10 @@ export class DiskSpace {
     return workBytes(this.#storeBytes?.().liveBytes ?? 0);
   }
 
-  /** Adds 1 MiB to the reserve. The bytes are random, since a file system that compresses would set no space aside for zeros. */
+  /**
+   * Adds 1 MiB to the reserve, and measures again, which adds the next MiB if more is wanted. The bytes are random, since a file
+   * system that compresses would set no space aside for zeros.
+   */
   async #growReserve(): Promise<void> {
     if (this.#isGrowing || !this.#isRunning) return;
     this.#isGrowing = true;

@@ -3,6 +3,15 @@
  *
  * The sockets belong either to the main thread ("the event loop") or to optional network threads, which also do the TLS
  * handshakes. For a socket of a network thread, the event loop gets a `ThreadSocket` as a stand-in.
+ *
+ * A new connection goes through these steps. A network thread does the first two itself, and then calls `onSocket`.
+ * 1. It is counted, or closed if there are too many (`#acceptSocket`).
+ * 2. On a TLS port, it waits in a `HandshakeQueue` for its handshake. If the port also accepts plaintext, `#detectTls` first
+ *    looks at the client's first bytes.
+ * 3. After a handshake, `admitClient` checks the client's certificate.
+ * 4. The protocol is the one that the handshake has negotiated (`#serveSecure`), or else is told from the first bytes
+ *    (`#detectHttp`).
+ * 5. HTTP/2 gets a `Connection` (`#serveHttp2`), and HTTP/1.1 goes to `Http1`.
  */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import { type SecureContextOptions, type Server as TlsServer, TLSSocket } from "node:tls";
@@ -63,8 +72,8 @@ export class GrpcServer {
   readonly #http1: Http1;
   readonly #connections: Set<Connection> = new Set();
   /**
-   * All open sockets. For a plaintext connection to a TLS port, the value is the function that `onPlaintext` returned, which is
-   * called when the socket closes. Otherwise the value is null.
+   * All open sockets, each with a function to call when it closes, or null. Only a plaintext connection to a TLS port has such a
+   * function, which the listener's option `onPlaintext` has returned.
    */
   readonly #sockets: Map<ServerSocket, (() => void) | null> = new Map();
   readonly #listeners: (TcpServer | TlsServer)[] = [];
@@ -129,8 +138,8 @@ export class GrpcServer {
 
   /** Finds the oldest connection that has reached its limit of open streams. Its client holds back further calls. */
   fullConnection(): { readonly remoteAddress: string; readonly streams: number } | null {
-    for (const { isAtStreamLimit: hasAllStreams, remoteAddress } of this.#connections)
-      if (hasAllStreams) return { remoteAddress, streams: streamsMaxOf(this.#engine.limits) };
+    for (const { isAtStreamLimit, remoteAddress } of this.#connections)
+      if (isAtStreamLimit) return { remoteAddress, streams: streamsMaxOf(this.#engine.limits) };
     return null;
   }
 
@@ -210,7 +219,7 @@ export class GrpcServer {
 
   #createPlainListener(): TcpServer {
     const listener = createTcpServer({ noDelay: true }, (socket) => {
-      if (this.#admit(socket)) this.#detectHttp(socket, this.#startDeadline(socket));
+      if (this.#acceptSocket(socket)) this.#detectHttp(socket, this.#startDeadline(socket));
     });
     return listener;
   }
@@ -225,7 +234,7 @@ export class GrpcServer {
     const queue = new HandshakeQueue(secure, this.#crowding, tlsHandshakeTimeoutMs);
     return () =>
       createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
-        if (!this.#admit(socket)) return;
+        if (!this.#acceptSocket(socket)) return;
         if (tls.allowPlaintext) this.#detectTls(socket, queue, tls);
         else queue.push(socket);
       });
@@ -250,7 +259,7 @@ export class GrpcServer {
   }
 
   #serveSecure(socket: TLSSocket | ThreadSocket): void {
-    if (socket.alpnProtocol === "h2") this.#serveInPlace(socket, null);
+    if (socket.alpnProtocol === "h2") this.#serveHttp2(socket, null);
     else if (socket.alpnProtocol === "http/1.1") this.#http1.accept(socket, null);
     else this.#detectHttp(socket, this.#startDeadline(socket));
   }
@@ -273,10 +282,10 @@ export class GrpcServer {
           socket.destroy();
           return;
         }
-        // Unlike in `#admit`, the counters are not updated here: the threads have already reported this socket.
+        // Unlike in `#acceptSocket`, the counters are not updated here: the threads have already reported this socket.
         const isPlaintext = socket.tls === null;
-        const onEnd = isPlaintext ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null;
-        this.#track(socket, onEnd);
+        const onSocketClosed = isPlaintext ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null;
+        this.#track(socket, onSocketClosed);
         if (tls === null || isPlaintext)
           this.#detectHttp(socket, this.#startDeadline(socket, socket.waitedMs));
         else {
@@ -302,14 +311,17 @@ export class GrpcServer {
     });
   }
 
-  /** Closes `socket` after the handshake timeout, unless the returned function is called before. */
+  /**
+   * Closes `socket` after the handshake timeout, unless the returned function is called before. `waitedMs` is the part of that
+   * timeout that has already passed in a network thread.
+   */
   #startDeadline(socket: ServerSocket, waitedMs: number = 0): () => void {
     const leftMs = Math.max(0, this.#engine.limits.handshakeTimeoutMs - waitedMs);
     return closeAfter(socket, leftMs, this.#crowding);
   }
 
-  /** Counts a new socket. Returns false, and closes it, if there are too many. */
-  #admit(socket: Socket): boolean {
+  /** Counts a new socket. Returns false, and closes it, if there are too many or the server is shutting down. */
+  #acceptSocket(socket: Socket): boolean {
     const { counters, limits } = this.#engine;
     if (this.#sockets.size >= limits.connectionsMax || this.#draining) {
       counters.connectionsRefused++;
@@ -324,9 +336,9 @@ export class GrpcServer {
     return true;
   }
 
-  /** Keeps the socket in `#sockets` until it closes, and then calls `onEnd`. */
-  #track(socket: ServerSocket, onEnd: (() => void) | null): void {
-    this.#sockets.set(socket, onEnd);
+  /** Keeps the socket in `#sockets` until it closes, and then calls `onSocketClosed`. */
+  #track(socket: ServerSocket, onSocketClosed: (() => void) | null): void {
+    this.#sockets.set(socket, onSocketClosed);
     socket.on("error", ignore);
     const address = addressOf(socket); // A closed socket no longer knows it.
     socket.once("close", () => {
@@ -346,12 +358,12 @@ export class GrpcServer {
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
       const count = Math.min(seen.length, PREFACE.length);
       const isHttp2 = PREFACE.subarray(0, count).equals(seen.subarray(0, count));
-      const isHttp1 = isHttp2 ? false : startsLikeHttp1(seen);
+      const isHttp1 = isHttp2 ? false : startsLikeHttp1(seen); // null if it is too early to tell
       const needsMoreBytes = (isHttp2 && count < PREFACE.length) || isHttp1 === null;
       if (needsMoreBytes) return;
       clearDeadline();
       socket.off("data", onData);
-      if (isHttp2) this.#serveInPlace(socket, seen);
+      if (isHttp2) this.#serveHttp2(socket, seen);
       else if (isHttp1) this.#http1.accept(socket, seen);
       else socket.destroy();
     };
@@ -363,9 +375,9 @@ export class GrpcServer {
    * Serves HTTP/2. `first` has the bytes that were already read to detect the protocol. Where the socket allows it, further bytes
    * are read "in place": into one reused buffer, instead of a new buffer for each read.
    */
-  #serveInPlace(socket: ServerSocket, first: Buffer | null): void {
+  #serveHttp2(socket: ServerSocket, first: Buffer | null): void {
     if (socket instanceof ThreadSocket) {
-      const served = this.#serve(socket, first);
+      const served = this.#openConnection(socket, first);
       socket.readInPlace((chunk) => served.receive(chunk));
       return;
     }
@@ -373,23 +385,25 @@ export class GrpcServer {
     const replacement = readInPlace(socket, (chunk) => connection?.receive(chunk));
     // To read in place, a plain socket is replaced by a new socket object for the same connection.
     if (replacement !== null) {
-      const onEnd = this.#sockets.get(socket) ?? null;
+      const onSocketClosed = this.#sockets.get(socket) ?? null;
       this.#sockets.delete(socket);
-      this.#track(replacement, onEnd);
+      this.#track(replacement, onSocketClosed);
     }
-    connection = this.#serve(replacement ?? socket, first);
+    connection = this.#openConnection(replacement ?? socket, first);
     if (socket instanceof TLSSocket) decryptInPlace(socket, (chunk) => connection.receive(chunk));
   }
 
-  #serve(socket: ServerSocket, first: Buffer | null): Connection {
-    const connection = new Connection(this.#engine, socket, (closed) => this.#onClosed(closed));
+  #openConnection(socket: ServerSocket, first: Buffer | null): Connection {
+    const connection = new Connection(this.#engine, socket, (closed) =>
+      this.#onConnectionClosed(closed),
+    );
     this.#connections.add(connection);
     if (first !== null) connection.receive(first);
     if (this.#draining) connection.drain();
     return connection;
   }
 
-  #onClosed(connection: Connection): void {
+  #onConnectionClosed(connection: Connection): void {
     this.#connections.delete(connection);
     if (this.#closedTraffic === null || this.#closedTraffic.length >= CLOSED_TRAFFIC_MAX) return;
     const traffic = connection.takeTraffic();

@@ -1,8 +1,13 @@
 /**
  * Reports the size of each key and of its history, in key order, for usage reports and for the size limits of prefixes.
  *
- * The sizes come from the in-memory index, a B+tree in whose leaves each key has a slot. The index may lack sizes, for example
- * after a start from a checkpoint. Those are read from the store, and then stay in the index.
+ * The sizes come from the in-memory index, a B+tree in whose leaves each key has a slot. The index has them in two places:
+ * - `leaf.sizes[slot]` is the size of the key's newest record, or 0 if that is not known.
+ * - The key's history is a chain of generations, newest first, one for each time that the key was created. `generation.bytes` is
+ *   the total size of the generation's newest `generation.sized` records. A key whose only record is a put has no history.
+ *
+ * The index may lack sizes, for example after a start from a checkpoint. Those are read from the store, and then stay in the
+ * index.
  *
  * The walk over the keys is divided into short slices, so that the member can serve requests in between. It pins no revision, so
  * no compaction waits for it. Each key counts as it is when the walk reaches it.
@@ -22,7 +27,7 @@ import type { Leaf } from "./tree-node.ts";
 
 /** Keys in one slice: one or two milliseconds of work. */
 const SLICE_KEYS = 2_048;
-/** Generations in one slice. A key has a generation for each time that it was created since the last compaction. */
+/** Generations in one slice. A key can have many, if it was often deleted and created again since the last compaction. */
 const SLICE_GENERATIONS = 16_384;
 /** Bytes of keys, or of records that are read, in one slice. */
 const SLICE_BYTES = 512 * 1024;
@@ -72,9 +77,9 @@ export async function measureKeys(
     await endSlice(next);
     from = next;
     if (from === null || !isUnsized) continue;
-    // The slice stopped at a key that lacks a size. Read the missing sizes from there on, and then measure that key again.
+    // The index lacks a size of the key `from`. Read the missing sizes from that key on, and then measure it again.
     const records = unsizedRecords(core.index, from, query.end);
-    while (await readSizes(core, records)) await endSlice(next);
+    while (await readSizes(core, records)) await endSlice(from);
   }
 }
 
@@ -156,9 +161,12 @@ function countChanges(leaf: Leaf, slot: number, { after, upTo }: SizeQuery["writ
   return changes;
 }
 
-/** The records without a size in a slice of keys. One key may have millions, so they are found as they are needed. */
+/**
+ * Yields the records without a size in one slice of keys: first those whose size the leaves lack, and then those of the
+ * histories. One history may have millions, so only the histories are collected, and their records are found as they are needed.
+ */
 function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<UnsizedRecord, void> {
-  const newest: UnsizedRecord[] = [];
+  const unsizedInLeaves: UnsizedRecord[] = [];
   const histories: (readonly [Key, Generation])[] = [];
   let keys = 0;
   let keyBytes = 0;
@@ -171,13 +179,19 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
       if (history !== null) histories.push([leaf.keyAt(slot), history]);
       if (leaf.sizes[slot] !== 0 || !leaf.isLive(slot)) continue;
       const [main, sub] = [leaf.mains[slot] as number, leaf.subs[slot] as number];
-      newest.push({ key: leaf.keyAt(slot), main, sub, generation: null, isTombstone: false });
+      unsizedInLeaves.push({
+        key: leaf.keyAt(slot),
+        main,
+        sub,
+        generation: null,
+        isTombstone: false,
+      });
     }
     keys += endSlot - first;
     keyBytes += leaf.keys.size;
     return keys < SLICE_KEYS && keyBytes < SLICE_BYTES;
   });
-  yield* newest;
+  yield* unsizedInLeaves;
   for (const [key, history] of histories) {
     for (let each: Generation | null = history; each !== null; each = each.older) {
       // A write or a compaction may replace these arrays meanwhile, but moves nothing in them.
@@ -197,20 +211,21 @@ async function readSizes(core: Core, records: Iterator<UnsizedRecord, void>): Pr
   const { values } = core.backend;
   const areLargeValuesInFiles = values.usesValueFiles && values.isConverted;
   const assumedValueBytes = areLargeValuesInFiles ? LARGE_VALUE_BYTES : UNBOUNDED_VALUE_BYTES;
+  // Tombstones and records in value files have a known size. Any other record has -1 here, and must be read from LevelDB.
   const sizes: (readonly [UnsizedRecord, number])[] = [];
-  const reads: Uint8Array[] = [];
+  // The revision keys of the records with -1, in the same order.
+  const keysToRead: Uint8Array[] = [];
   for (let bytes = 0; bytes < SLICE_BYTES && sizes.length < SLICE_KEYS;) {
     const { done, value: record } = records.next();
     if (done === true) break;
     const { key, main, sub } = record;
     const size = record.isTombstone ? tombstoneSize(key) : values.sizeOf(main, sub);
     sizes.push([record, size]);
-    // Tombstones and records in value files have a known size. Any other record has -1, and must be read from LevelDB.
     if (size >= 0) continue;
-    reads.push(toRevisionKey(main as Revision, sub, false));
+    keysToRead.push(toRevisionKey(main as Revision, sub, false));
     bytes += key.length + assumedValueBytes;
   }
-  const payloads = await core.buffer.getMany(Bucket.keys, reads).catch((error: unknown) => {
+  const payloads = await core.buffer.getMany(Bucket.keys, keysToRead).catch((error: unknown) => {
     core.onDamage(error);
     throw core.closed ? closedError() : error;
   });

@@ -28,7 +28,13 @@ import {
   TLS_ROUTE,
 } from "../../kube/resources.ts";
 import type { QuorateBackup, QuorateCluster, QuorateTask } from "../../api/gen/types.ts";
-import { type KubeApi, KubeError, type KubeObject, type Resource } from "../../kube/api.ts";
+import {
+  type KubeApi,
+  KubeError,
+  type KubeObject,
+  type ObjectRef,
+  type Resource,
+} from "../../kube/api.ts";
 import { accessOf } from "./access.ts";
 import { firstAccessMode } from "./access-mode.ts";
 import { secretNames } from "../model/certificates.ts";
@@ -98,6 +104,13 @@ export interface Observation {
 /**
  * Resolves to the observed state and a connection to the members. Rejects with a `KubeError` if the API server does not answer.
  *
+ * There are four stages, each of which needs the results of those before it:
+ * 1. The cluster's main objects: its two ConfigMaps, the StatefulSet, and its pods, claims, and Secrets.
+ * 2. The answers of the members, whose addresses and credentials (`access`) come from those objects. The other owned objects, the
+ *    nodes, the backups, and the tasks are read at the same time.
+ * 3. What single features need, such as restores, volumes, and backups. These reads are in the fields of `observed`.
+ * 4. The two findings that need the whole state: rejected resizes of pods, and orphaned users.
+ *
  * The boot files are rendered from the journal, and are written only if they have not changed since they were read. They are read
  * before the journal, so that they are never newer than it. Otherwise a write from an old journal could bring back a revoked boot
  * ticket.
@@ -106,14 +119,14 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const { kube } = observer;
   const { name, namespace = "" } = cluster.metadata;
   const names = clusterNames(name);
-  const at = (object: string): { namespace: string; name: string } => ({ namespace, name: object });
+  const refTo = (objectName: string): ObjectRef => ({ namespace, name: objectName });
   const labeled = { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` };
   // The order of these two reads matters, as explained above.
-  const bootMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.boot));
-  const journalMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.journal));
-  const stored = readJournal(journalMap, cluster);
-  const { journal } = stored;
-  const statefulSet = await kube.get<StatefulSet>(STATEFUL_SET, at(names.statefulSet));
+  const bootMap = await kube.get<ConfigMap>(CONFIG_MAP, refTo(names.boot));
+  const journalMap = await kube.get<ConfigMap>(CONFIG_MAP, refTo(names.journal));
+  const journalOrProblem = readJournal(journalMap, cluster);
+  const { journal } = journalOrProblem;
+  const statefulSet = await kube.get<StatefulSet>(STATEFUL_SET, refTo(names.statefulSet));
   const pods = await kube.list<Pod>(POD, labeled);
   const claims = await kube.list<Claim>(PERSISTENT_VOLUME_CLAIM, { namespace });
   const document = journal?.document;
@@ -125,9 +138,9 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const access = accessOf(cluster, journal, statefulSet, ownPods, secrets);
   const admin = observer.admins.connect(`${namespace}/${name}`, access);
   // OpenShift has SecurityContextConstraints, and assigns the user IDs of pods. That is looked up only for a new cluster.
-  const optional = journal === null ? [...OPTIONAL, SECURITY_CONTEXT_CONSTRAINTS] : OPTIONAL;
-  const served = await servedKinds(kube, optional);
-  const [members, owned, nodes, backups, tasks] = await Promise.all([
+  const kindsToFind = journal === null ? [...OPTIONAL, SECURITY_CONTEXT_CONSTRAINTS] : OPTIONAL;
+  const served = await servedKinds(kube, kindsToFind);
+  const [memberAnswers, owned, nodes, backups, tasks] = await Promise.all([
     askMembers(admin, access.members, ownPods),
     readOwned(kube, labeled, served, statefulSet),
     readNodes(kube, [...ownPods.values()]),
@@ -138,19 +151,19 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     now: observer.now(),
     entropy: observer.entropy(),
     cluster,
-    ...stored,
+    ...journalOrProblem,
     bootFiles: readBootFiles(bootMap),
     configMaps: [bootMap, journalMap].filter((map) => map !== null),
     statefulSet,
     pods: ownPods,
     rejectedPods,
     claims: ownClaims,
-    ...members,
+    ...memberAnswers,
     secrets,
     ...nodes,
     ...(await readRestore(observer, admin, cluster, journal)),
     heldJobs: heldJobs(pods.items, ownClaims),
-    refusedResizes: new Set(), // Replaced below, because finding them needs the rest of the state.
+    refusedResizes: new Set(), // Replaced in stage 4.
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet, document),
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
     hashes: await askHashes(admin, journal, access.members),
@@ -164,8 +177,8 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     backupHealth: await readBackupHealth(observer, cluster, journal, backups),
     archive: await observer.restores(kube).archive(cluster, observer.now()),
     followed: await findFollowed(kube, cluster),
-    following: await askFollowing(admin, cluster, journal, members),
-    largestPrefix: findLargestPrefix(admin, members),
+    following: await askFollowing(admin, cluster, journal, memberAnswers),
+    largestPrefix: findLargestPrefix(admin, memberAnswers),
     defaults: observer.defaults,
   };
   const refusedResizes = await findRefusedResizes(kube, observed);
@@ -240,6 +253,7 @@ async function readAll<T extends KubeObject>(
   return new Map(found.flatMap((each) => (each === null ? [] : [[each.metadata.name, each]])));
 }
 
+/** Returns the names of those kinds among `resources` that the API server has. */
 async function servedKinds(
   kube: KubeApi,
   resources: readonly Resource[],

@@ -96,14 +96,17 @@ function planUnfinishedCopyDeletion({ claims }: ObservedState): Action | null {
   return null;
 }
 
-/** Returns the accepted spec and the pinned settings for a new journal. */
+/**
+ * Returns the accepted spec and the pinned settings for a new journal. The image is chosen first, because the pull policy depends
+ * on it. The quota is added last.
+ */
 function firstSpecAndSettings(
   observed: ObservedState,
   generation: number,
 ): Pick<Journal, "accepted" | "pinned"> {
-  const { accepted, pinned } = acceptFirstSpec(observed, generation);
-  const existing = findContainer(existingPod(observed), CONTAINER);
-  const spec = withPullPolicy(observed, { spec: accepted.spec, pinned }, existing);
+  const { accepted, pinned } = acceptSpecAndChooseImage(observed, generation);
+  const existingContainer = findContainer(existingPod(observed), CONTAINER);
+  const spec = withPullPolicy(observed, { spec: accepted.spec, pinned }, existingContainer);
   const volumeBytes = smallestVolume(observed.claims.values());
   return {
     accepted: { ...accepted, spec },
@@ -118,29 +121,32 @@ function firstSpecAndSettings(
  * - The spec names a version to which the members may change. They get that version.
  * - The spec names a version to which they may not change. They keep their image, and the accepted spec records why.
  */
-function acceptFirstSpec(
+function acceptSpecAndChooseImage(
   observed: ObservedState,
   generation: number,
 ): Pick<Journal, "accepted" | "pinned"> {
-  const asked = withExistingVolumes(observed);
-  const spec = withAccessMode(asked, observed.accessMode ?? asked.storage.accessMode);
+  const withVolumes = withExistingVolumes(observed);
+  const spec = withAccessMode(withVolumes, observed.accessMode ?? withVolumes.storage.accessMode);
   const settings = initialSettings(observed);
   const running = runningImage(observed);
   if (running === null) return acceptSpec(spec, generation, settings, null);
+
   // A tag may be longer than its version, as 1.4.2-0a1b2c3d is. The spec may name either.
   const runningNames = [running.version, versionInTag(running.version)];
   const keepsTag = spec.version === undefined || runningNames.includes(spec.version);
   const version = keepsTag ? running.version : settings.version;
+  // Only a journal can hold the permission to go down by a minor version.
   const allowedDowngrade = null;
-  const refusal = refuseVersion(running.version, version, allowedDowngrade);
-  if (refusal !== null) {
+  const whyRejected = refuseVersion(running.version, version, allowedDowngrade);
+  if (whyRejected !== null) {
     // The members keep their repository and digest too. The spec's repository may lack the running version, and the spec's digest
     // would run the rejected version.
     const { repository: _rejected, digest, ...otherFields } = spec.image;
     const image =
       digest === undefined ? otherFields : { ...otherFields, ...runningDigest(observed) };
-    return acceptSpec({ ...spec, image }, generation, { ...settings, ...running }, refusal);
+    return acceptSpec({ ...spec, image }, generation, { ...settings, ...running }, whyRejected);
   }
+  // Unless the spec names a repository, the members keep theirs, even if the operator has another default by now.
   const repository = spec.image.repository === undefined ? running.repository : settings.repository;
   return acceptSpec(spec, generation, { ...settings, repository, version }, null);
 }
@@ -160,7 +166,9 @@ function withExistingVolumes({
   const size = template?.resources?.requests?.storage;
   if (size === undefined) return asked;
   const storage = withStorageClass({ ...asked.storage, size }, template?.storageClassName);
-  return withProvenVolumes(asked, { ...asked, storage }, [...claims.values()]);
+  // This stands in for the accepted spec of the lost journal.
+  const specOfExistingVolumes = { ...asked, storage };
+  return withProvenVolumes(asked, specOfExistingVolumes, [...claims.values()]);
 }
 
 /** The template of existing members, or else one of their pods. */
@@ -188,12 +196,13 @@ function runningDigest(observed: ObservedState): { readonly digest?: string } {
   return digest === undefined ? {} : { digest };
 }
 
-/** Returns the settings to pin. `acceptFirstSpec` may still replace the version and the repository with those that run. */
+/** Returns the settings to pin. The caller may still replace the version and the repository with those that run. */
 function initialSettings(observed: ObservedState): PinnedSettings {
   const { cluster, defaults, served } = observed;
-  // Only OpenShift serves this kind, and OpenShift assigns the user and group IDs of pods.
+  // Only OpenShift serves this kind, and OpenShift assigns the user and group IDs of pods. Members that already run with the IDs
+  // of the image (`hasImageIds`) keep them, because their disks belong to those IDs.
   const assignsIds = served.has(SECURITY_CONTEXT_CONSTRAINTS.kind);
-  // The loss of the journal must restart no member.
+  // Existing members keep the layout of their pods, because the loss of the journal must restart no member.
   const existing = existingPod(observed);
   const layout = existing === undefined ? defaults.layoutRevision : layoutOf(existing);
   return {

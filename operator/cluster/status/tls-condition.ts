@@ -1,7 +1,11 @@
 /**
- * Computes the address for clients, and the condition TLSReady for a cluster that does not use only TLS. A member's transport
- * says whether it serves TLS, plaintext, or both. `pinned.transport` is the transport of the pod template, which a member gets
- * when it restarts.
+ * Computes parts of a QuorateCluster's status: the URLs for clients, and the condition TLSReady for a cluster that does not use
+ * only TLS.
+ *
+ * A member's transport says whether it serves TLS, plaintext, or both. The spec asks for one of three: `Plaintext`,
+ * `PlaintextAccepted` (peers need TLS, but clients do not), or `Tls`. A migration takes a running cluster from one to another, if
+ * necessary through mixed transports, in which peers may use both. `pinned.transport` is the transport of the pod template, which
+ * a member gets when it restarts.
  */
 import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
 import { CLIENT_PORT, clusterNames, podHost } from "../model/names.ts";
@@ -73,14 +77,14 @@ function endpointWithScheme({ observed, spec }: ClusterView, scheme: Scheme): st
 }
 
 /**
- * Returns TLSReady for a cluster that accepts plaintext, or is moving to TLS or away from it. Returns null for a cluster
- * that uses only TLS.
+ * Returns TLSReady for a cluster that accepts plaintext or is in a migration, and null for a cluster that uses only TLS. The
+ * status is True if clients can use TLS with every member, now and after restarts, even if plaintext is accepted too.
  */
 export function buildTransportCondition(view: ClusterView): ClusterCondition<"TLSReady"> | null {
   const wanted = wantedTransport(view.spec);
   const transports = templateAndPodTransports(view);
   // Whether the template, the pods, and the peer URLs all match the spec.
-  const isMoveComplete =
+  const isMigrationComplete =
     transports.every((one) => one === wanted) && transportStepOf(view).kind === "none";
   const condition = (
     reason: ClusterReason<"TLSReady">,
@@ -91,7 +95,7 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
     reason,
     message,
   });
-  if (!isMoveComplete) return condition(...describeMove(view, wanted));
+  if (!isMigrationComplete) return condition(...describeMigration(view, wanted));
   if (wanted === "Tls") return null;
   const plain = endpointWithScheme(view, "http");
   const secure = endpointWithScheme(view, "https");
@@ -104,10 +108,18 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
 }
 
 /**
- * Returns the reason and the message during a move to TLS or away from it. The part of the message after the last "; " says what
- * clients have to do. events.ts relies on that: it emits an event whenever that part or the reason changes.
+ * Returns the reason and the message during a migration. There are three cases:
+ * - TLS is being turned off.
+ * - The peers already use only TLS, so all that changes is whether clients may also use plaintext.
+ * - TLS is being turned on.
+ *
+ * The part of the message after the last "; " says what clients have to do. events.ts relies on that: it emits an event whenever
+ * that part or the reason changes.
  */
-function describeMove(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
+function describeMigration(
+  view: ClusterView,
+  wanted: Transport,
+): [ClusterReason<"TLSReady">, string] {
   const [plain, secure] = [endpointWithScheme(view, "http"), endpointWithScheme(view, "https")];
   const currentUrl = endpointOf(view);
   // Whether all members already serve the scheme that clients will use in the end.
@@ -119,7 +131,6 @@ function describeMove(view: ClusterView, wanted: Transport): [ClusterReason<"TLS
         ? `${describeStage(view)}; clients must move to ${plain} now: clients with TLS are rejected after the last restarts`
         : `${describeStage(view)}; clients continue to use ${currentUrl}`,
     ];
-  // If the peers already use only TLS, all that changes is whether clients may also use plaintext.
   const doPeersRequireTls = templateAndPodTransports(view).every(
     (one) => !servesPeers(one, "http"),
   );
@@ -143,8 +154,8 @@ function describeMove(view: ClusterView, wanted: Transport): [ClusterReason<"TLS
 }
 
 /**
- * Says how far the move has come. Once all pods have the template's transport, that depends on the next step: "switch" changes
- * the template's transport again, and "move" changes the scheme of the peer URLs.
+ * Says how far the migration has come. Once all pods have the template's transport, that depends on the next step: "switch"
+ * changes the template's transport again, and "move" changes the scheme of the peer URLs.
  */
 function describeStage(view: ClusterView): string {
   const { transport } = view.journal.pinned;
