@@ -1,6 +1,6 @@
 /**
  * A member may start on a machine where etcd ran with the same settings. This file finds the data that etcd has left, so that the
- * member does not hide it, and keeps etcd from starting on data that Quorate has taken over. That happens in one of two ways:
+ * member does not hide it, and keeps etcd from starting on data that Quorate has taken over. Quorate takes it over in two ways:
  *
  * - In an adoption, Quorate converts etcd's data directory in place (adopt.ts).
  * - In a migration, the user has restored etcd's data into `<data-dir>/quorate`, and etcd's outdated files remain beside it.
@@ -29,7 +29,7 @@ const MIGRATED_DIR = "quorate";
  * it fails to start while the fence exists. Quorate ignores directories there.
  */
 export const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
-/** A directory that exists while a member holds etcd's lock. */
+/** The name of the temporary directory that a member needs while it locks etcd's WAL (stopped-etcd.ts). */
 export const ETCD_LOCK = "ETCD-LOCK";
 
 /** Returns the path of etcd's directory `snap`. */
@@ -43,11 +43,18 @@ export function databaseOf(dataDir: DataDir): string {
 }
 
 /**
- * Returns whether the directory holds etcd's data, or an interrupted adoption. Throws "configuration" if starting would hide
- * data:
+ * Returns whether the member must adopt the directory before it starts. Throws "configuration" if starting would hide etcd's data
+ * or Quorate's. The first case that applies decides:
  *
- * - Clients would see an empty store or Quorate's data, although etcd's exists.
- * - Clients would see etcd's data, although Quorate's exists.
+ * | The directory has                      | Result                                            |
+ * | -------------------------------------- | ------------------------------------------------- |
+ * | an interrupted adoption                | true, or throws if the adoption cannot continue   |
+ * | an interrupted conversion back to etcd | false                                             |
+ * | Quorate's data                         | false, or throws if it also has etcd's data       |
+ * | no data                                | false                                             |
+ * | etcd's data, which was migrated        | throws, because Quorate's newer data is elsewhere |
+ * | etcd's database and WAL                | true                                              |
+ * | only one of the two                    | throws                                            |
  */
 export function needsAdoption(dataDir: DataDir): boolean {
   const { root, member, wal } = dataDir;
@@ -70,6 +77,7 @@ export function needsAdoption(dataDir: DataDir): boolean {
     return false;
   }
   if (!hasDatabase && !hasWal) return false;
+  // No adoption or conversion is in progress here, so a fence can only come from `fenceMigrated`.
   const wasMigrated =
     existsSync(join(root, MIGRATED_DIR, "member")) || existsSync(join(wal, FENCE));
   if (wasMigrated) {
@@ -161,10 +169,7 @@ export async function fenceMigrated(
     const { lockWal } = await import("../etcd-database/stopped-etcd.ts");
     await using cleanup = new AsyncDisposableStack();
     await lockWal({ wal: etcd.wal, lock: join(dataDir, ETCD_LOCK) }, cleanup);
-    const changedMs = (path: string): number => statSync(path).mtimeMs;
-    // The member's identity file was written when the data was migrated.
-    const migratedMs = changedMs(new DataDir(dataDir, walDir).identityPath);
-    if (walFilesOf(etcd.wal).some((name) => changedMs(join(etcd.wal, name)) > migratedMs))
+    if (hasChangedSinceMigration(etcd, new DataDir(dataDir, walDir)))
       logger.warn(
         { etcdDataDir: root },
         "etcd's files have changed since its data was migrated, so it may have accepted writes that this member lacks: save what you need, then delete its directory 'member'",
@@ -184,6 +189,14 @@ export async function fenceMigrated(
       "could not keep etcd from serving its outdated data",
     );
   }
+}
+
+/** Whether etcd has written to its WAL since its data was restored into the directory `migrated`. */
+function hasChangedSinceMigration(etcd: DataDir, migrated: DataDir): boolean {
+  const changedMs = (path: string): number => statSync(path).mtimeMs;
+  // The member's identity file was written when the data was migrated.
+  const migratedMs = changedMs(migrated.identityPath);
+  return walFilesOf(etcd.wal).some((name) => changedMs(join(etcd.wal, name)) > migratedMs);
 }
 
 /** Returns the first name `prefix.N` that exists neither in the member's directory nor in the WAL directory. */

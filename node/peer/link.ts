@@ -3,8 +3,13 @@
  * messages of a Raft `Ready` share one gRPC message. Messages that cannot be sent are dropped and reported, since Raft repeats
  * what still matters. The link also sends probes: repeated handshakes, which the peer answers.
  *
- * Each stream begins with a handshake. The link is connected once the peer accepts the handshake; the peer may instead reject it,
- * with a text called `refusal`. When the stream ends, the link is down, and opens new streams until the peer accepts one.
+ * Each stream begins with a handshake, which the peer either accepts, or rejects with a text called `refusal`. A link is:
+ *
+ * - Connecting, at the start and after a `redirect` to other URLs. Messages are already queued on the new stream.
+ * - Connected (`#connected`, `isActive`), once the peer has accepted the handshake.
+ * - Down (`#down`), after a stream has ended. The link opens new streams, with pauses, until the peer accepts one.
+ * - Retiring (`retire`), after the peer was removed from the cluster. The current stream is used for a little longer.
+ * - Closed (`close`), which is final.
  */
 import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, HealthReport, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
@@ -76,13 +81,15 @@ export class Link {
   readonly #absence: Absence;
   /** The peer's URLs in the member list of this member. */
   #peerUrls: readonly string[];
-  /** The URLs that the peer itself reports. */
+  /** The URLs that the peer has named in its own handshake. They may differ from `#peerUrls` if the peer has moved. */
   #reportedUrls: readonly string[] = [];
   /** The URL of the current stream, or of the last one; empty before the first. */
   #url = "";
   #route: Route | null = null;
   #stream: ClientStream | null = null;
+  /** The number of retries so far, from which the pause before the next one grows. */
   #retries = 0;
+  /** Set while the link has no stream, and waits to open the next one. */
   #retryTimer: NodeJS.Timeout | null = null;
   #closed = false;
   /** A stream has ended, and the peer has not accepted another one since. Unlike `!#connected`, this is false at the start. */
@@ -93,7 +100,11 @@ export class Link {
   #onRetired: (() => void) | null = null;
   /** Messages that `flush` sends. */
   #pending: RaftMessage[] = [];
+
+  // What metrics, events, and health checks read.
+
   bytesSent = 0;
+  /** How often messages were dropped or may have been lost. */
   failures = 0;
   /** How often an established connection was lost. */
   disconnects = 0;
@@ -101,7 +112,10 @@ export class Link {
   isGone = false;
   /** Why the last attempt to connect has failed; empty if it has not. */
   connectError = "";
-  /** The peer has accepted the link. */
+
+  // What the peer's answers have shown, and the probes that ask for them.
+
+  /** The peer has accepted the current stream. */
   #connected = false;
   /** The peer's versions, from its last answer. */
   #etcdVersion = "";
@@ -161,7 +175,10 @@ export class Link {
     return this.#protocolMax;
   }
 
-  /** Since when the peer has answered without interruption (`performance.now()`); null if it does not answer. */
+  /**
+   * Since when the peer has answered without interruption (`performance.now()`); null if it does not answer. For a silent peer,
+   * this becomes null while `isActive` is still true, until `probe` ends the stream.
+   */
   get activeSinceMs(): number | null {
     const stream = this.#stream;
     if (stream === null || performance.now() - stream.lastReceivedAtMs > SILENCE_MS_MAX)

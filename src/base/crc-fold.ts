@@ -21,8 +21,8 @@ declare const WebAssembly: {
 interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer };
   /**
-   * Computes `byte[to + n] ^= byte[at + n + exponent]` for each exponent except the highest. `n` ascends from 0 up to `end - at`,
-   * which is rounded up to a multiple of `STEP_BYTES`.
+   * "Adds" in the sense of XOR. Computes `byte[to + n] ^= byte[at + n + exponent]` for each exponent except the highest. `n`
+   * ascends from 0 up to `end - at`, which is rounded up to a multiple of `STEP_BYTES`.
    */
   readonly add: (to: number, at: number, end: number) => void;
 }
@@ -48,7 +48,7 @@ const CODE = {
   get: (local: number): number[] => [0x20, local],
   set: (local: number): number[] => [0x21, local],
   constant: (value: number): number[] => [0x41, ...leb128(value)],
-  add: [0x6a],
+  addInt: [0x6a],
   lessThan: [0x49],
   load: (local: number, offset: number): number[] => [
     0x20,
@@ -79,6 +79,7 @@ export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Cr
     if (folder === undefined) folder = tryCreateFolder(exponents);
     if (folder === null) return crc(bytes, before);
     if (bytes.length <= CHUNK_BYTES) return crc(folder.fold(bytes, before), ZERO_REGISTER);
+    // Fold one chunk at a time. What is left is too short to fold, or is empty if `at` has passed the end.
     let sum = before;
     let at = 0;
     for (; bytes.length - at >= FOLDED_BYTES_MIN; at += CHUNK_BYTES)
@@ -117,7 +118,19 @@ class Folder {
     this.#shortened = new Uint8Array(memory.buffer, 0, degree);
   }
 
-  /** Returns the shortened chunk, with the CRC `before` mixed in. The result is valid until the next call. */
+  /**
+   * Returns the shortened chunk, with the CRC `before` mixed in. The result is valid until the next call. The chunk's tail is its
+   * last `degree` bytes, and its body is the rest:
+   *
+   * ```
+   * 0           degree        CHUNK_AT          tailAt   end
+   * | shortened | ...   zeros | body            | tail   |
+   * ```
+   *
+   * The top of this file describes how a byte is XORed into later bytes. The code does the same from the other side: each byte
+   * takes in the bytes that lie `degree - exponent` before it. That is why `#xorInto` reads from `degree` bytes before the bytes
+   * that it computes.
+   */
   fold(chunk: Uint8Array, before: number): Uint8Array {
     const memory = this.#memory;
     const degree = this.#shortened.length;
@@ -128,12 +141,11 @@ class Folder {
     else memory.set(chunk, CHUNK_AT);
     // Continuing from an earlier CRC is the same as XORing its register into the first four bytes.
     this.#words.setInt32(CHUNK_AT, this.#words.getInt32(CHUNK_AT, true) ^ ~before, true);
-    // The shortened message starts as a copy of the chunk's last `degree` bytes.
+    // The shortened message starts as a copy of the tail.
     memory.copyWithin(0, tailAt, end);
-    // Fold the bytes before those forward: each byte takes in the bytes that lie `degree - exponent` before it. The first bytes
-    // read the zeros before the chunk.
+    // Compute the body in place. Its first bytes take in the zeros before the chunk.
     this.#xorInto(CHUNK_AT, CHUNK_AT - degree, tailAt - degree);
-    // Fold the result into the shortened message. Its bytes must not be XORed into each other, so they are zeroed in the chunk.
+    // Compute the tail, in its copy. It must take in only bytes of the body, so the original tail is zeroed first.
     memory.fill(0, tailAt, end);
     this.#xorInto(0, tailAt - degree, tailAt);
     return this.#shortened;
@@ -143,7 +155,7 @@ class Folder {
 /** The module of `Exports`, in the binary format of the WebAssembly Core Specification 2.0, chapter 5. */
 function assemble(exponents: readonly number[]): Uint8Array {
   const [to, at, end] = [0, 1, 2];
-  const { get, set, constant, add, lessThan, load, store, xor, loop, repeatIf, close } = CODE;
+  const { get, set, constant, addInt, lessThan, load, store, xor, loop, repeatIf, close } = CODE;
   const vectorAt = (offset: number): number[] => [
     ...get(to),
     ...load(to, offset),
@@ -151,7 +163,12 @@ function assemble(exponents: readonly number[]): Uint8Array {
     ...store(offset),
   ];
   const offsets = Array.from({ length: STEP_BYTES / VECTOR_BYTES }, (_, n) => n * VECTOR_BYTES);
-  const advance = [to, at].flatMap((local) => [get(local), constant(STEP_BYTES), add, set(local)]);
+  const advance = [to, at].flatMap((local) => [
+    get(local),
+    constant(STEP_BYTES),
+    addInt,
+    set(local),
+  ]);
   const step = [...offsets.map(vectorAt), ...advance, get(at), get(end), lessThan, repeatIf];
   const noLocals = [0];
   const body = [noLocals, loop, ...step, close, close].flat();

@@ -4,6 +4,10 @@
  * The walk keeps three numbers apart. It *counts* the keys that exist in the interval. Those that pass the revision filters
  * *match*. It *selects* as many of the matches as the limit requires. A slot is the place of one key in a leaf of the index.
  *
+ * For example, take 100 keys, a limit of 10, and a filter. The walk selects the first 10 matches. The 11th match shows that there
+ * are `more`. The walk then only counts the remaining keys. It skips that if the caller wants no count, or if the index already
+ * knows it. Without a filter, a count of 100 is enough to show that there are `more`, so no 11th match is needed.
+ *
  * A walk reads at a position (`main`, `sub`): it sees all changes up to the change number `sub` of the write at revision `main`.
  */
 import { type Key, successor } from "../base/bytes.ts";
@@ -189,18 +193,20 @@ export class RangeWalk {
     return { kind: "rows", count, more, next: this.#next, revision: this.#revision };
   }
 
-  /** Visits about `slotsMax` further keys. Returns true when the walk has ended. */
+  /** Visits about `slotsMax` further keys, or more if they are only counted. Returns true when the walk has ended. */
   step(slotsMax: number): boolean {
     this.isDone = true; // Set back below if the step ends before the walk does.
     if (this.#canStopEarly()) return true;
-    let visited = 0;
+    let cost = 0;
+    // The callback gets the slots [from, to) of one leaf at a time, and returns whether to continue with the next leaf.
     this.#core.index.visit(this.#from, this.#end, (leaf, from, to) => {
       let slot = from;
       for (; slot < to && this.#matched < this.#matchesNeeded; slot++) this.#visit(leaf, slot);
       if (this.#canStopEarly()) return false;
-      visited += slot - from;
-      if (slot < to) visited += this.#countWithoutSelecting(leaf, slot, to);
-      if (visited < slotsMax) return true;
+      cost += slot - from;
+      if (slot < to) cost += this.#countWithoutSelecting(leaf, slot, to);
+      if (cost < slotsMax) return true;
+      // This step is used up. The next one continues after this leaf.
       this.#from = successor(leaf.keyAt(to - 1));
       this.isDone = false;
       return false;
@@ -214,8 +220,8 @@ export class RangeWalk {
 
   /**
    * Counts the keys in the slots [from, to), and returns the cost in the unit of `slotsMax`. This must be fast, because each page
-   * of a list counts all keys after it. So it starts from the leaf's own count, and corrects that only for keys that were changed
-   * after the position.
+   * of a list counts all keys after it. So it starts from the number of keys that are live (not deleted) now, and corrects that
+   * only for keys that were changed after the position. `mains` has the revision of each key's last change.
    */
   #countWithoutSelecting(leaf: Leaf, from: number, to: number): number {
     const { mains } = leaf;
@@ -237,11 +243,12 @@ export class RangeWalk {
     return changed + (to - from) / COUNTED_PER_SLOT;
   }
 
+  /** Finds the version that the key had at the position. If there is one, counts the key, and may select it. */
   #visit(leaf: Leaf, slot: number): void {
     const main = leaf.mains[slot] as number;
     const sub = leaf.subs[slot] as number;
     if (main < this.#main || (main === this.#main && sub <= this.#sub)) {
-      // The newest revision is visible, which needs no `Version` object.
+      // The key has not changed since the position. So the leaf's own fields apply, and no `Version` object is allocated.
       if (!leaf.isLive(slot)) return;
       const create = leaf.createRevisionAt(slot);
       const isSelected = this.#countKey(leaf, slot, main, create);
@@ -281,8 +288,8 @@ export class RangeWalk {
  * - Without a limit, all rows.
  * - For a result in ascending key order, the limit, because the walk finds the rows in that order.
  * - For any other order, all rows, because any of them may sort first.
- * - As an exception that etcd makes too, `limit + 1` for a sort target other than the key, if there is no sort order and no
- *   filter.
+ * - As an exception, `limit + 1` for a sort target other than the key, if there is no sort order and no filter. In that case,
+ *   etcd sorts only the first `limit + 1` keys, and the result must be the same as etcd's.
  */
 function selectMax(query: RangeQuery, filtered: boolean): number {
   const { limit, sortOrder, sortTarget } = query;

@@ -2,6 +2,9 @@
  * Handles the inputs of a leader. The handlers only record what is due, and set `core.dirty`. `flushLeader` then builds the
  * messages for all inputs together, when the caller takes the next Ready.
  *
+ * The leader has a `Progress` for each follower (progress.ts), in one of three states. In "probe", it searches for the last entry
+ * that both logs share (`match`). In "replicate", it sends entries without waiting. In "snapshot", it sends a snapshot instead.
+ *
  * A leader that has applied its own removal (`core.removed`) accepts no proposals, but keeps leading until it has transferred
  * leadership.
  */
@@ -58,13 +61,16 @@ function maySkipHeartbeat(core: Core, leader: LeaderRole, progress: Progress): b
   const { heartbeatTicks, skipsHeartbeats = false } = core.config;
   return (
     skipsHeartbeats &&
+    // Messages went both ways in the last interval.
     core.ticks - progress.sentTick <= heartbeatTicks &&
     progress.hasReplied &&
     // After a quorum check has cleared this flag, a heartbeat is needed so that the reply sets it again. The choice of a
     // transfer's target depends on the flag.
     progress.recentlyActive &&
+    // The follower has the whole log.
     progress.state === "replicate" &&
     progress.match === core.log.last &&
+    // No read waits for the heartbeats that confirm it.
     leader.readBatches.length === 0
   );
 }
@@ -104,8 +110,9 @@ export function propose(core: Core, leader: LeaderRole, entries: readonly Propos
 }
 
 /**
- * Whether an entry that changes the membership, or may do so, is not applied yet. A change also counts as applied once its
- * membership has taken effect (`membershipIndex`), even if `log.applied` has not reached it.
+ * Whether a change of the membership may still be unapplied. A new leader does not search its log for one, but assumes that the
+ * last entry from earlier terms is one. A change also counts as applied once its membership has taken effect
+ * (`membershipIndex`), even if `log.applied` has not reached it.
  */
 function hasMembershipPending(core: Core, leader: LeaderRole): boolean {
   return (
@@ -145,9 +152,14 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
 
 /** Makes a probe of an earlier index due, unless the rejection is outdated. */
 function onAppendRejected({ log }: Core, progress: Progress, message: AppendReply): void {
-  // The hint is the follower's last entry whose term is not above the term that the rejected append expected. If the leader's
-  // term at that index is higher, the logs can agree only in an earlier term. So each side skips whole terms, and each term needs
-  // at most one probe.
+  // Each side skips its entries whose term is too high to match, so that each term needs at most one probe. For example:
+  //
+  //   index            1 2 3 4 5 6 7
+  //   leader's term    1 1 3 3 3 3 3
+  //   follower's term  1 1 2 2 2
+  //
+  // The follower rejects a probe of entry 7, in term 3. Its hint is its last entry whose term is at most 3: entry 5, in term 2.
+  // The leader then probes its own last entry up to 5 whose term is at most 2, which is entry 2.
   const { hintIndex, hintTerm } = message;
   const guess = hintTerm === NO_TERM ? hintIndex : log.findConflict(hintIndex, hintTerm).index;
   if (!progress.maybeBackOff(message.index, guess)) return;
@@ -162,14 +174,17 @@ export function onHeartbeatReply(core: Core, leader: LeaderRole, message: Heartb
   progress.hasReplied = true;
   progress.waiting = false;
   core.dirty = true;
-  // The follower is alive but lacks entries, so a probe or the appends in flight may be lost. The reply to another append shows
-  // that, even if the append has to be empty.
+  // If the follower is alive but lacks entries, a probe or the appends in flight may be lost. So the leader sends another append,
+  // even if it has to be empty. The reply shows what the follower has.
   if (progress.match < core.log.last || progress.state === "probe") progress.appendDue = true;
+  // `context` echoes the number of the batch of reads that the heartbeat was to confirm, or is 0 if there was none.
   if (message.context > 0) onReadAck(core, leader, message);
 }
 
 /** Called when entries became durable here. Only from then on does this member count toward their quorum. */
 export function onPersisted(core: Core, leader: LeaderRole): void {
+  // A sole voter leads before its term and vote are on disk (see `flushLeader`). They are durable once the first entry of its
+  // term (`termStart`) is.
   if (!leader.voteDurable && core.log.persisted >= leader.termStart) {
     leader.voteDurable = true;
     core.dirty = true;

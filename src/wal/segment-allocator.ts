@@ -2,6 +2,9 @@
  * Creates segments, the files of the WAL, before they are needed. A new segment is filled with zeros, which delays the log's
  * writes. So when the log releases a segment, because it no longer needs the entries, the file is reused if possible. A segment
  * is ready when it has been created or reused, and the log has not taken it yet.
+ *
+ * wal.ts writes entries in batches. It calls `take` when the next batch does not fit into its current segment, and `release` for
+ * each segment that it no longer needs. New segments start with the size `firstBytes`, and double up to `segmentBytes`.
  */
 import { QuorateError } from "../base/errors.ts";
 import type { LogDevice } from "./log-device.ts";
@@ -10,6 +13,7 @@ import type { EmptySegment } from "./recover.ts";
 
 export interface SegmentAllocatorOptions {
   readonly device: LogDevice;
+  /** The largest size of a segment, until `growTo` raises it. */
   readonly segmentBytes: number;
   /** Size of the first segment. The size doubles as the log grows, up to segmentBytes. */
   readonly firstBytes: number;
@@ -27,7 +31,8 @@ export interface SegmentAllocatorOptions {
   /** Size of the newest segment; 0 if there is none. */
   readonly newestBytes: number;
   /**
-   * Returns the fraction of the next segment that should be filled with zeros by now, from 0 to 1. This sets the device's pace.
+   * Returns the fraction of the next segment that should be filled with zeros by now, from 0 to 1. It grows as the log uses up
+   * its current segment. The device fills that much at full speed, and the rest slowly, between the log's writes.
    */
   readonly needed: () => number;
   /** Called when another segment is ready. */
@@ -51,7 +56,7 @@ export class SegmentAllocator {
   readonly #ready: EmptySegment[];
   #generation: number;
   #newestBytes: number;
-  #segmentBytes: number;
+  #segmentBytesMax: number;
   /** Size of a batch that waits for a larger segment; 0 if there is none. */
   #waitingBytes = 0;
   #creating = false;
@@ -63,7 +68,7 @@ export class SegmentAllocator {
     this.#options = options;
     this.#ready = [...options.empty];
     this.#generation = options.generation;
-    this.#segmentBytes = options.segmentBytes;
+    this.#segmentBytesMax = options.segmentBytes;
     this.#newestBytes = this.#ready.at(-1)?.size ?? options.newestBytes;
   }
 
@@ -77,16 +82,16 @@ export class SegmentAllocator {
     return this.#ready.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** From now on segments are created with this size, which is larger than before. */
+  /** Called when a batch is too large even for the largest segments. From now on, segments are created with this larger size. */
   growTo(segmentBytes: number): void {
-    this.#segmentBytes = segmentBytes;
+    this.#segmentBytesMax = segmentBytes;
     this.#newestBytes = segmentBytes;
   }
 
   /**
    * Returns the next segment, or null if none is ready yet, and starts to create another. `batchBytes` is the size of the batch
-   * that the log wants to write. The returned segment may be too small for it. The log then skips that segment, and the new one
-   * is made large enough.
+   * that the log wants to write. The returned segment may be too small for it. The log then writes no entries into that segment,
+   * and the new one is made large enough.
    */
   take(batchBytes: number): EmptySegment | null {
     const next = this.#ready.shift() ?? null;
@@ -102,7 +107,7 @@ export class SegmentAllocator {
     this.#enqueue(async () => {
       // While this task was queued, a released segment may have become ready. Then no new one is needed, and a full disk does not
       // matter.
-      const isCreated = this.#ready.length === 0 && (await this.#create(null));
+      const isCreated = this.#ready.length === 0 && (await this.#createOrReuse(null));
       this.#creating = false;
       // A log that was waiting may have taken the new segment already, and then needs another.
       if (isCreated) this.ensure();
@@ -113,7 +118,8 @@ export class SegmentAllocator {
   release(segment: { readonly name: string; readonly size: number }): void {
     this.#enqueue(async () => {
       const { device } = this.#options;
-      const isReused = (await this.#isWorthReusing(segment.size)) && (await this.#create(segment));
+      const isReused =
+        (await this.#isWorthReusing(segment.size)) && (await this.#createOrReuse(segment));
       if (!isReused) await device.remove(segment.name);
       if (this.#full) this.ensure();
     });
@@ -137,11 +143,11 @@ export class SegmentAllocator {
 
   /** Whether a released segment should be reused. It must have the size that segments have now, or the sizes would not grow. */
   async #isWorthReusing(size: number): Promise<boolean> {
-    const largest = this.#segmentBytes;
+    const largest = this.#segmentBytesMax;
     if (size !== Math.min(this.#newestBytes, largest)) return false;
     if (this.#ready.length < READY_MAX) return true;
     // Each time the store is flushed to disk, the log releases several small segments at once, and needs as many again before the
-    // next flush. So more are kept, up to the size of one full segment, as long as the disk has room for another full one.
+    // next flush. So more are kept, up to `largest` bytes in total, as long as the disk has room for that much again.
     return this.bytes + size <= largest && (await this.#options.roomBytes()) >= largest;
   }
 
@@ -157,12 +163,12 @@ export class SegmentAllocator {
     });
   }
 
-  /** Creates the next segment, or recycles a released one for it. Returns false if there is no disk space. */
-  async #create(
-    recycled: { readonly name: string; readonly size: number } | null,
+  /** Makes the next segment from the `released` one, or from a new file if that is null. Returns false without disk space. */
+  async #createOrReuse(
+    released: { readonly name: string; readonly size: number } | null,
   ): Promise<boolean> {
     const { device } = this.#options;
-    const size = recycled?.size ?? this.#nextBytes(await this.#options.roomBytes());
+    const size = released?.size ?? this.#nextBytes(await this.#options.roomBytes());
     if (size === null) {
       this.#setFull(true);
       return false;
@@ -170,10 +176,10 @@ export class SegmentAllocator {
     const generation = this.#generation;
     const name = segmentName(generation);
     try {
-      await device.create(name, size, recycled?.name ?? null, () => this.#fractionDue());
+      await device.create(name, size, released?.name ?? null, () => this.#fractionDue());
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code !== "resourceExhausted") throw error;
-      if (recycled === null) this.#setFull(true);
+      if (released === null) this.#setFull(true);
       return false;
     }
     this.#generation = generation + 1;
@@ -198,15 +204,15 @@ export class SegmentAllocator {
 
   /**
    * Returns the size of the next segment: the first of these that fits into `room`, or null if neither does.
-   * - `grown`: the size of the newest segment, doubled if the log has grown enough. It is at least `least`, but never above the
-   *   size of a full segment.
+   * - `grown`: the size of the newest segment, doubled if the log has grown enough. It is at least `least`, but never above
+   *   `#segmentBytesMax`.
    * - `least`: `firstBytes`, or the size of the waiting batch if that is larger.
    */
   #nextBytes(room: number): number | null {
     const { firstBytes, usedBytes } = this.#options;
     const least = Math.max(firstBytes, this.#waitingBytes);
     const factor = usedBytes() >= SEGMENTS_TO_GROW * this.#newestBytes ? 2 : 1;
-    const grown = Math.min(this.#segmentBytes, Math.max(least, this.#newestBytes * factor));
+    const grown = Math.min(this.#segmentBytesMax, Math.max(least, this.#newestBytes * factor));
     if (grown <= room) return grown;
     return least <= room ? least : null;
   }

@@ -3,7 +3,13 @@
  * its stream, and gets each response once and in order. The member that stops serving hands over the stream's position: what the
  * next member needs to continue it.
  *
- * The peer also wraps the stream in a `MovingStream`. There, `call` is a `ForwardedCall`.
+ * detours.ts calls `relocate` whenever another member should serve the calls. The stream then changes its `Place`:
+ *
+ * - Away: "here" -> "peer". This member takes the position, sends it to the peer, and from then on relays the messages.
+ * - Back: "peer" -> "recalled" -> "here". This member asks the peer for the position, and continues when it arrives. If this
+ *   member has applied fewer entries than the peer, the stream is "waiting" before it is "here".
+ *
+ * The peer also wraps the stream in a `MovingStream`. There, `call` is a `ForwardedCall`, and the stream never moves on.
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import type { StreamPosition } from "../../../src/api/gen/peer.ts";
@@ -131,7 +137,10 @@ export class MovingStream implements StreamReceiver {
     return position;
   }
 
-  /** Called when the peer that has forwarded the stream recalls it. The position includes the messages that have waited here. */
+  /**
+   * Runs on the member that serves a forwarded stream, when the client's own member recalls it. The position's `requests` are the
+   * client's unanswered messages, so the messages that have waited here are added to them.
+   */
   #giveBack(): StreamPosition | null {
     const place = this.#place;
     if (place.kind !== "here" && place.kind !== "waiting") return null;
@@ -165,6 +174,7 @@ export class MovingStream implements StreamReceiver {
     if (this.#isHalfClosed && !call.ended) this.onHalfClose();
   }
 
+  /** Like `#continueFrom`, but an error fails the client's call instead of being thrown. */
   #continueSafely(position: StreamPosition): void {
     try {
       this.#continueFrom(position);

@@ -76,6 +76,7 @@ export interface WatchRequest {
   readonly fragment: boolean;
 }
 
+/** One watch of a key or a range. The read-only fields are its request, and the others are its state. */
 export class Watcher {
   readonly stream: WatchStream;
   readonly id: WatchId;
@@ -106,15 +107,18 @@ export class Watcher {
    */
   fallsBehind = false;
   /**
-   * A lower bound of the revision at which the client would resume. If the stream ends, the client creates the watcher again by
-   * itself: after the last event that it has received, or else at its start revision. 0 if it is not certain that the client
-   * would resume without missing or repeating an event. `WatchStore.prepareToResume` uses it to decide whether the stream may be
-   * ended.
+   * If the stream ends, the client creates the watcher again by itself: after the last event that it has received, or else at its
+   * start revision. This is a lower bound of that revision. It is 0 if the revision is unknown, so that the client might miss or
+   * repeat an event.
+   *
+   * A member may end a stream to send the client to another member. `WatchStore.prepareToResume` first checks with this field
+   * that the client would not resume at an unknown or compacted revision.
    */
   resumeRevision: number;
   /**
-   * The watcher gets no progress notification until the store has reached this revision. It is the start revision, which may be
-   * in the future, or one less for a watcher that has moved here from another member.
+   * The watcher gets no progress notification until the store has reached this revision. Normally it is the start revision, which
+   * may be in the future. For a watcher that has moved here from another member it is one less, because such a watcher starts
+   * right after the last revision that its client already has.
    */
   progressRevision: number;
   /** Whether the watcher has had no events since the last progress notification was due. */
