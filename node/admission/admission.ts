@@ -12,6 +12,16 @@
  *
  * - A member is accused if its disk lacks something that a sighting shows.
  * - Two members stay apart if they may have different histories, that is, different entries under the same term and index.
+ *
+ * A starting member first waits for its peers, and is then admitted: it may exchange Raft messages. It is kept out instead while
+ * its history conflicts with that of the cluster.
+ *
+ * When a peer opens a stream, `rpc/peer-service.ts` calls these methods in turn:
+ *
+ * 1. `onHandshake` judges the peer's handshake, and updates this member's state.
+ * 2. `meet` says whether to reject the stream, because of something that is wrong with the peer.
+ * 3. `hears` says whether messages that arrive on the stream may go to Raft now. It repeats the check of `meet` if necessary, and
+ *    adds that of `accepts`, which also depends on this member's own state.
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
@@ -40,8 +50,8 @@ import { OwnStanding, type StandingContext } from "./own-standing.ts";
 import { type DiskAtStart, Recollection, type RecollectionContext } from "./recollection.ts";
 
 /**
- * A member's ID is contested while a peer hears another process with that ID. The member exits if that lasts this long. Late
- * packets of the member's own earlier run stop sooner.
+ * A member's ID is contested while a peer is connected to another process with that ID. The member exits if that lasts this
+ * long. Late packets of the member's own earlier run stop sooner.
  */
 const CONTESTED_MS_MAX = 10_000;
 /** The time limit for asking a peer for its member list. */
@@ -63,16 +73,16 @@ export class Admission {
 
   constructor(
     context: AdmissionContext,
-    recalled: DiskAtStart,
+    diskAtStart: DiskAtStart,
     dial: PeerDialer,
     onFatal: (error: unknown) => void,
   ) {
     this.#context = context;
     this.#dial = dial;
     this.#onFatal = onFatal;
-    this.#recollection = new Recollection(context, recalled);
-    this.#own = new OwnStanding(context, this.#recollection, recalled);
-    this.#isBlank = recalled.isBlank;
+    this.#recollection = new Recollection(context, diskAtStart);
+    this.#own = new OwnStanding(context, this.#recollection, diskAtStart);
+    this.#isBlank = diskAtStart.isBlank;
     this.#updateOwnStanding();
   }
 
@@ -122,12 +132,14 @@ export class Admission {
   onHandshake(theirs: Handshake): void {
     const { from, standing, sighting, reinstatement, peerUrls } = theirs;
     const peer = this.#peer(from);
+    // The handshake is from a second process with the ID of a running peer. `meet` rejects it.
     if (peer.isDuplicatedBy(standing)) return;
     const verdict = this.#judge(theirs);
     if (verdict?.isAccused === true && sighting !== null)
       this.#onAccusation(theirs, sighting, verdict);
     // Handling an accusation changes this member's standing, so the handshake is judged again.
     this.#setApart(theirs, verdict?.isAccused === true ? this.#judge(theirs) : verdict);
+    // Nothing else that the peer says about this member counts if their histories are known to differ.
     if (verdict?.kinship === "different") return;
     // A peer without a sighting may still know from its member list that this member has run before.
     if (sighting === null)
@@ -171,12 +183,12 @@ export class Admission {
     return true;
   }
 
-  /** Whether this member may take messages or a snapshot from that peer now. */
+  /** Whether this member is in a state to take messages or a snapshot from that peer. Unlike `hears`, it records no sighting. */
   accepts({ from, protocolMax }: Handshake): boolean {
-    const { conflictingHandshake: apart, memberListRequest: asked } = this.#peer(from);
+    const { conflictingHandshake, memberListRequest } = this.#peer(from);
     // A blank member waits for the peer's member list, which may show that the member must be suspended.
-    const awaitsMemberList = this.#isBlank && asked === "pending";
-    if (!this.isAdmitted || apart !== null || awaitsMemberList) return false;
+    const awaitsMemberList = this.#isBlank && memberListRequest === "pending";
+    if (!this.isAdmitted || conflictingHandshake !== null || awaitsMemberList) return false;
     // A peer of an earlier release knows nothing of suspensions, and would count a suspended member toward a majority.
     return !this.isSuspended || protocolMax >= SUSPENSION_PROTOCOL;
   }
@@ -221,8 +233,7 @@ export class Admission {
       // This member's ID is no longer contested once the peer has stopped reporting another process with that ID.
       const msSinceContested = nowMs - (peer.contested?.lastMs ?? nowMs);
       if (msSinceContested > RUNNING_MS) peer.contested = null;
-      // `peer.conflictingHandshake` is the handshake that set the peer apart. It is judged again, against this member's current
-      // standing.
+      // This member's standing may have changed, so the handshake that set the peer apart is judged again.
       if (peer.conflictingHandshake !== null)
         this.#setApart(peer.conflictingHandshake, this.#judge(peer.conflictingHandshake));
       this.#maybeAnnounceReinstatement(id, peer);
@@ -248,6 +259,7 @@ export class Admission {
     return peer;
   }
 
+  /** Brings this member's standing up to date. For that, `OwnStanding` needs the history that each peer has last sent. */
   #updateOwnStanding(): void {
     this.#own.update((id) => this.#peers.get(id)?.acceptedHandshake?.standing?.history ?? []);
   }
@@ -260,8 +272,9 @@ export class Admission {
   /** Returns the verdict on a handshake, or null if the peer's release reports no standing. */
   #judge({ from, standing, sighting }: Handshake): Verdict | null {
     if (standing === null) return null;
-    const seen = this.#recollection.sightingOf(from);
-    return judge({ standing: this.#standing(), seen: sighting }, { standing, seen });
+    // Each member's standing is paired with what the other one has seen of it.
+    const seenOfPeer = this.#recollection.sightingOf(from);
+    return judge({ standing: this.#standing(), seen: sighting }, { standing, seen: seenOfPeer });
   }
 
   #step(input: AdmissionInput): void {
@@ -280,6 +293,7 @@ export class Admission {
       case "suspend":
         return this.#suspend(effect.seen);
       case "settle":
+        // Dismisses an accusation: sightings of that run no longer count against this member.
         return this.#recollection.settleRun(effect.runId);
     }
   }
@@ -304,7 +318,7 @@ export class Admission {
     this.#step({
       kind: "histories",
       own: this.#standing(),
-      apart: [...this.#peers.values()].flatMap(({ conflictingHandshake: apart }) => apart ?? []),
+      apart: [...this.#peers.values()].flatMap((each) => each.conflictingHandshake ?? []),
       isRemoved: (id) => this.#context.machine.members.isRemoved(id),
     });
   }
@@ -313,10 +327,10 @@ export class Admission {
   #checkContested(peer: KnownPeer, { sighting, running: isSightedRunAlive }: Handshake): void {
     const isThisRun = sighting?.runId === (this.#recollection.runs.ids.at(-1) ?? 0n);
     peer.knowsThisRun ||= isThisRun;
-    const lastMs = performance.now();
-    const firstMs = peer.contested?.firstMs ?? lastMs;
-    peer.contested = isSightedRunAlive && !isThisRun ? { firstMs, lastMs } : null;
-    if (peer.contested !== null && lastMs - firstMs > CONTESTED_MS_MAX)
+    const nowMs = performance.now();
+    const firstMs = peer.contested?.firstMs ?? nowMs;
+    peer.contested = isSightedRunAlive && !isThisRun ? { firstMs, lastMs: nowMs } : null;
+    if (peer.contested !== null && nowMs - firstMs > CONTESTED_MS_MAX)
       this.#onFatal(duplicateMemberError(this.#context.identity.memberId));
   }
 
@@ -374,8 +388,8 @@ export class Admission {
   }
 
   /**
-   * Ends the wait for the peers once each has been tried, or after an election timeout. The wait continues while this member's ID
-   * is contested.
+   * Ends the wait for the peers once each has answered or has proved unreachable, or after an election timeout. The wait
+   * continues while this member's ID is contested.
    */
   #maybeAdmit(): void {
     if (hasMetPeers(this.#state) || this.#startedAtMs === null) return;
@@ -383,8 +397,8 @@ export class Admission {
     const { config, links } = this.#context;
     const peers = links.all().map(({ peer }) => this.#peer(peer));
     const hasWaitedLongEnough = performance.now() - this.#startedAtMs >= config.electionMs;
-    const isAwaited = ({ isTried, memberListRequest: asked }: KnownPeer): boolean =>
-      !isTried || asked === "pending";
+    const isAwaited = ({ isTried, memberListRequest }: KnownPeer): boolean =>
+      !isTried || memberListRequest === "pending";
     if (!hasWaitedLongEnough && peers.some(isAwaited)) return;
     this.#step({ kind: "peersMet" });
   }

@@ -1,6 +1,9 @@
 /**
  * Counts the writes of this member's clients, by client and prefix, so that `quorate ctl usage` and the console can show who
- * writes most. `node/rpc/kv.ts` reports each write. A client is one user's program on one host, however many connections it has.
+ * writes most. A client, or `Caller`, is one user's program on one host, however many connections it has.
+ *
+ * `node/rpc/kv.ts` reports each write in two steps. Before it proposes the request, `intentOf` notes what the request would
+ * write. Once the outcome is known, `onApplied` or `onNoSpace` counts that intent.
  *
  * To bound the memory, only the clients that write most are kept, and for each of them only the prefixes that it writes most. The
  * counts of the others move to a remainder, so that the totals stay correct.
@@ -20,6 +23,7 @@ import { type Place, Places } from "./key-place.ts";
 const PERIOD_MS = 30_000;
 const CLIENTS_KEPT = 32;
 const PREFIXES_KEPT = 16;
+/** The most addresses whose caller is cached. */
 const CALLERS_MAX = 2_048;
 const PROGRAM_LENGTH_MAX = 64;
 
@@ -37,7 +41,10 @@ const OTHERS: Caller = { id: "", host: "", user: "", program: "" };
 
 /**
  * What an operation writes if it is executed. The request's bytes are only borrowed, so the intent is extracted before the
- * request is proposed. In a transaction, the operations of each branch that may write form a linked list.
+ * request is proposed.
+ *
+ * The intent of a transaction has a linked list for each branch, without the reads. For example, the branch
+ * `put a, get b, delete c` becomes the intent of `put a` with `at` 0, whose `next` is the intent of `delete c` with `at` 2.
  */
 export class Intent {
   readonly caller: Caller;
@@ -45,9 +52,10 @@ export class Intent {
   readonly place: Place | null;
   /** 0 for a deletion and for a transaction. */
   readonly bytes: number;
+  /** For a transaction, the first intent of each branch; null if the branch writes nothing. */
   success: Intent | null = null;
   failure: Intent | null = null;
-  /** The position of the operation in its branch. */
+  /** The position of the operation in its branch, and so of its reply among the transaction's replies. */
   at = 0;
   next: Intent | null = null;
 
@@ -70,6 +78,7 @@ class ClientWrites {
       this.otherPrefixes.add({ writes, bytes, rejected, inner: "", lead: 0 }),
   );
 
+  /** Adds the writes of another client to these. */
   absorb({ otherPrefixes, prefixes }: ClientWrites): void {
     this.otherPrefixes.add(otherPrefixes);
     for (const [prefix, load] of prefixes) this.prefixes.add(prefix, load.weight).add(load);
@@ -94,7 +103,7 @@ class Period {
 export class Writers {
   readonly #sizeOf: (key: Key) => number | null;
   readonly #places = new Places();
-  /** The last caller at each address. A proxy or a Unix socket has many callers at one address. */
+  /** Caches the last caller at each address. A proxy or a Unix socket has many callers at one address. */
   readonly #callers = new Map<string, Caller>();
   #current: Period;
   #previous: Period;
@@ -124,17 +133,17 @@ export class Writers {
     user: string,
     write: Write,
   ): Intent | null {
-    const programSlice = programOf(call.header("user-agent") ?? "");
+    const programInHeader = programOf(call.header("user-agent") ?? "");
     let caller = this.#callers.get(call.remoteAddress);
-    if (caller?.user !== user || caller.program !== programSlice) {
+    if (caller?.user !== user || caller.program !== programInHeader) {
       const host = withoutPort(call.remoteAddress);
       // Copy the name, because a slice of a string would keep the whole header in memory.
-      const program = Buffer.from(programSlice).toString();
+      const program = Buffer.from(programInHeader).toString();
       caller = { id: `${host} ${program} ${user}`, host, user, program };
       if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
       this.#callers.set(call.remoteAddress, caller);
     }
-    return this.#intentOf(caller, write);
+    return this.#intentOfOp(caller, write);
   }
 
   onApplied(intent: Intent, reply: OpReply): void {
@@ -151,8 +160,8 @@ export class Writers {
    */
   onNoSpace(intent: Intent): void {
     const isPut = intent.bytes > 0;
-    const rejected = 1;
-    if (isPut) this.#count(intent, 1, rejected);
+    // A rejected put counts as one write, and also as one rejected write.
+    if (isPut) this.#count(intent, 1, 1);
     // No branch was chosen, so count the first one that may write.
     for (let op = intent.success ?? intent.failure; op !== null; op = op.next) this.onNoSpace(op);
   }
@@ -164,7 +173,8 @@ export class Writers {
     );
   }
 
-  #intentOf(caller: Caller, op: Write | RequestOp["request"]): Intent | null {
+  /** Returns null for an operation that does not write, such as a range in a transaction. */
+  #intentOfOp(caller: Caller, op: Write | RequestOp["request"]): Intent | null {
     switch (op?.kind) {
       case "put":
       case "requestPut": {
@@ -188,10 +198,11 @@ export class Writers {
     }
   }
 
+  /** Builds the linked list of a branch from back to front, and returns its first intent. */
   #branchOf(caller: Caller, ops: readonly RequestOp[]): Intent | null {
     let first: Intent | null = null;
     for (let at = ops.length - 1; at >= 0; at--) {
-      const intent = this.#intentOf(caller, (ops[at] as RequestOp).request);
+      const intent = this.#intentOfOp(caller, (ops[at] as RequestOp).request);
       if (intent === null) continue;
       intent.at = at;
       intent.next = first;
@@ -203,6 +214,7 @@ export class Writers {
   #count({ caller, place, bytes }: Intent, writes: number, rejected: number = 0): void {
     if (place === null || writes === 0) return;
     const weight = weightOf(writes, bytes);
+    // `Heaviest.add` raises the rank of a client or a prefix by `weight`, and returns its counts.
     const client = this.#current.clients.add(caller.id, weight);
     client.caller = caller;
     const load = client.prefixes.add(place.prefix, weight);

@@ -69,8 +69,12 @@ export const count: Unary = (context, call, message, principal) => {
 };
 
 /**
- * Lists the clients that write the most. As in the Events service, only root sees the clients of other users. A user who may read
- * all keys sees what those clients write, but not who they are. `fullInMs` is -1 if there is no forecast that the user may see.
+ * Lists the clients that write the most. What a user sees depends on its permissions:
+ * - Any user sees its own clients.
+ * - A user who may read all keys also sees the forecast, and what other clients write, but not who they are.
+ * - Root sees everything, as in the Events service.
+ *
+ * `fullInMs` is -1 if there is no forecast that the user may see.
  */
 export const listWriters: Unary = (context, call, _message, principal) => {
   const { writers, usage, machine } = context;
@@ -98,6 +102,12 @@ export function cancel(call: ServerCall): void {
   if (call.context instanceof AbortController) call.context.abort();
 }
 
+/**
+ * Answers a request for a count. Up to three counts are involved:
+ * - `periodicCount` has the requested rows of the member's last periodic count.
+ * - `currentCount` is the one that the response shows: a new count of the keys that the user may read, or else `periodicCount`.
+ * - `earlierCount` is an older periodic count, by default from about a day ago. Growth is measured against it.
+ */
 async function replyWithCount(
   context: MaintenanceContext,
   call: UnaryCall,
@@ -132,19 +142,19 @@ async function replyWithCount(
     fail(call, error);
     return;
   }
-  // Growth is measured against a saved periodic count. A user who may read only some keys under the prefix sees no growth,
-  // because that count includes the other keys.
+  // A user who may read only some keys under the prefix sees no growth, because the earlier count includes the other keys.
   const earlierCount = readable.isPartial
     ? null
     : savedCounts.nearestSample(sinceUnixMs || Date.now() - DAY_MS, currentCount.unixMs);
   // The forecast says when the quota will be reached. It is the sooner of two: one from the latest rate of growth, and the trend
   // since `earlierCount`. The quota applies to all keys, so a request with a prefix takes the trend from the last periodic count.
   const countOfAllKeys = prefix === "" ? currentCount : usage.last;
-  const trend = earlierCount && countOfAllKeys && trendOf(context, countOfAllKeys, earlierCount);
+  const trend = trendOf(context, countOfAllKeys, earlierCount);
   const forecast = seesAllKeys ? soonest([usage.forecast, trend]) : null;
   call.reply(
     encodeUsageResponse({
       header: headerOf(context, context.machine.store.revision),
+      // `compare` adds each group's earlier size to its row.
       count: usage.compare(currentCount, prefix, earlierCount),
       ageMs: Math.max(0, Date.now() - currentCount.unixMs),
       isPartial: readable.isPartial,
@@ -244,17 +254,18 @@ async function countOrUsePeriodic(
 }
 
 /**
- * Returns when the quota will be reached at the growth between `earlier` and `now`, which are counts of all keys. Returns null if
- * the store has not grown, or if the counts are too close together.
+ * Returns when the quota will be reached at the growth between `earlier` and `later`, which are counts of all keys. Returns null
+ * if one of them is missing, if the store has not grown, or if the counts are too close together.
  */
 function trendOf(
   context: MaintenanceContext,
-  now: UsageCount,
-  earlier: UsageCount,
+  later: UsageCount | null,
+  earlier: UsageCount | null,
 ): Forecast | null {
-  const grewBytes = bytesOf(now.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
+  if (earlier === null || later === null) return null;
+  const grewBytes = bytesOf(later.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
   const leftBytes = Math.max(0, context.space.roomBytes);
-  const growthMs = now.unixMs - earlier.unixMs;
+  const growthMs = later.unixMs - earlier.unixMs;
   const fullInMs = Math.round((leftBytes / grewBytes) * growthMs);
   const isTrend = growthMs >= TREND_MS_MIN && grewBytes > 0 && Number.isSafeInteger(fullInMs);
   return isTrend ? { fullInMs, growthMs } : null;

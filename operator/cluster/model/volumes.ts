@@ -39,7 +39,8 @@ export function withStorageClass(storage: Storage, name: string | undefined): St
 }
 
 /**
- * Returns the spec `asked`, but holds back its changes that need new volumes. These fields keep their values from `earlier`:
+ * Returns the spec `asked`, but holds back its changes that need new volumes, since a volume can neither change its StorageClass
+ * nor shrink. These fields keep their values from `earlier`:
  *
  * - The StorageClass. If `asked` names another one, the attributes class is held back too, since it belongs to the class's
  *   driver.
@@ -49,25 +50,30 @@ export function withEarlierVolumes(
   asked: DefaultedClusterSpec,
   earlier: DefaultedClusterSpec,
 ): DefaultedClusterSpec {
-  const { storageClassName, volumeAttributesClassName: earlierAttributes, size } = earlier.storage;
+  const {
+    storageClassName: earlierClass,
+    volumeAttributesClassName: earlierAttributes,
+    size: earlierSize,
+  } = earlier.storage;
   let { storage, server } = asked;
-  const namesOtherClass = (storage.storageClassName ?? storageClassName) !== storageClassName;
+  const namesOtherClass = (storage.storageClassName ?? earlierClass) !== earlierClass;
   if (namesOtherClass) {
-    const { volumeAttributesClassName: _asked, ...rest } = storage;
+    const { volumeAttributesClassName: _asked, ...withoutAttributes } = storage;
     storage =
       earlierAttributes === undefined
-        ? rest
-        : { ...rest, volumeAttributesClassName: earlierAttributes };
+        ? withoutAttributes
+        : { ...withoutAttributes, volumeAttributesClassName: earlierAttributes };
   }
-  if (quantityOf(storage.size) < quantityOf(size)) {
-    storage = { ...storage, size };
-    const { quotaBackend: _asked, ...rest } = server;
+  const asksForSmallerSize = quantityOf(storage.size) < quantityOf(earlierSize);
+  if (asksForSmallerSize) {
+    storage = { ...storage, size: earlierSize };
+    const { quotaBackend: _asked, ...withoutQuota } = server;
     const [askedQuota, earlierQuota] = [quotaBackendBytes(asked), quotaBackendBytes(earlier)];
     const quotaBackend =
       askedQuota > earlierQuota ? String(askedQuota) : earlier.server.quotaBackend;
-    server = quotaBackend === undefined ? rest : { ...rest, quotaBackend };
+    server = quotaBackend === undefined ? withoutQuota : { ...withoutQuota, quotaBackend };
   }
-  return { ...asked, server, storage: withStorageClass(storage, storageClassName) };
+  return { ...asked, server, storage: withStorageClass(storage, earlierClass) };
 }
 
 /**
@@ -104,8 +110,8 @@ export function claimChanges(
 }
 
 /**
- * Returns the claim's new request, or null if the request stays. `size` is the spec's size, and `template` has the request in the
- * StatefulSet's claim template.
+ * Returns the claim's new request, or null if the request stays. `size` is the spec's size, and `templateRequests` are those of
+ * the StatefulSet's claim template.
  *
  * A request below the spec's size is raised. A larger request is lowered only to take back an expansion that the operator
  * requested for an earlier spec, and that has not happened. For example, a volume of 10Gi could not be expanded to 100Gi:
@@ -116,23 +122,24 @@ export function claimChanges(
 function changedSize(
   claim: Claim,
   size: string | number,
-  template: { readonly storage?: string } | undefined,
+  templateRequests: { readonly storage?: string } | undefined,
 ): string | null {
   const request = claim.spec?.resources?.requests?.storage;
   if (request === undefined) return null;
   const [requestBytes, specBytes] = [quantityOf(request), quantityOf(size)];
   if (requestBytes < specBytes) return String(size);
-  const templateBytes = quantityOf(template?.storage ?? 0);
-  // A request that the operator made for an earlier spec is above the spec's size, and at most the size in the claim template.
-  const isNotFromEarlierSpec =
-    requestBytes === specBytes || templateBytes <= specBytes || requestBytes > templateBytes;
-  if (isNotFromEarlierSpec) return null;
+  const templateBytes = quantityOf(templateRequests?.storage ?? 0);
+  if (requestBytes === specBytes) return null;
+  // The request is larger than the spec's size. It can stem from an earlier spec only if the claim template still has that spec's
+  // larger size, and the request does not exceed it.
+  if (templateBytes <= specBytes || requestBytes > templateBytes) return null;
   const lowestRequestBytes = capacityOf(claim) + LEAST_GROWTH_BYTES;
-  const hasGrown = lowestRequestBytes >= requestBytes;
-  if (hasGrown) return null;
+  const isAlreadyExpanded = lowestRequestBytes >= requestBytes;
+  if (isAlreadyExpanded) return null;
   return lowestRequestBytes <= specBytes ? String(size) : String(lowestRequestBytes);
 }
 
+/** Returns the spec of the StatefulSet's claim template. */
 export function templateOf(statefulSet: StatefulSet | null): Claim["spec"] {
   return statefulSet?.spec.volumeClaimTemplates?.[0]?.spec;
 }
@@ -156,7 +163,10 @@ export function quotaOf({ spec, pinned }: TemplateSource): number {
 /**
  * Returns the pinned settings, which the journal stores beside the spec, with the quota for this spec. The quota rises only when
  * every volume has room for it, and falls only when the spec lowers it. While the volumes are too small for the spec's quota, the
- * result has `quotaBytes`, which overrides it.
+ * result has `quotaBytes`, which overrides it:
+ *
+ * - Without an explicit quota in the spec, it is the default quota for the smallest volume, but at least the current quota.
+ * - With an explicit quota, it is the current quota, or that default quota if there are no members yet.
  *
  * `smallestVolumeBytes` is null without volumes. `currentQuota` is the members' quota, or 0 without members.
  */

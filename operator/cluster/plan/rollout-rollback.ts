@@ -5,7 +5,8 @@
  * unable to read its disk.
  *
  * In this file, a revision is the StatefulSet's name for a template. A template is rendered from a spec and from the pinned
- * settings, which are values in the journal such as the image's version.
+ * settings, which are values in the journal such as the image's version. A slot is one ordinal of the StatefulSet, with its pod
+ * and its member. `slot.boot` is the member's report about itself, and is null if the member does not answer.
  */
 import type { Action } from "../model/action.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
@@ -42,8 +43,9 @@ import { REMEDIES } from "../model/remedies.ts";
 export const RETRY_ANNOTATION = "quorate.io/retry-roll";
 
 /**
- * Ends the rollout and goes back to the last good template. Returns null if a majority could not run with that template. `slot`
- * is the member at which the rollout failed, and `why` is a whole sentence.
+ * Ends the rollout and goes back to the last good template. `slot` is the member at which the rollout failed, and `why` is a
+ * whole sentence. Returns null if there is no other template to go back to, if the template is not at fault, or if a majority
+ * could not run with the last good one.
  */
 export function planTemplateRollback(
   view: ClusterView,
@@ -61,18 +63,7 @@ export function planTemplateRollback(
   // The member does not answer, and its container has exited because of damaged data. That is not the template's fault.
   if (containerEnd !== null && slot.boot === null && indicatesDamagedData(containerEnd))
     return null;
-  // If the member list cannot be read, every planned pod counts as a voter.
-  const isVoter = ({ member, ordinal }: MemberSlot): boolean =>
-    memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
-  const willRunLastGood = (each: MemberSlot): boolean => {
-    const podRevision = each.pod === null ? null : revisionOf(each.pod);
-    if (podRevision === lastGood.revision) return true;
-    // The rollback does not restart a member that is healthy with the new template.
-    if (each.isHealthy && podRevision === revision) return false;
-    return canGoBack(view, each);
-  };
-  // The voters that would run the last good template must be a quorum.
-  const count = view.slots.filter((each) => isVoter(each) && willRunLastGood(each)).length;
+  const count = countVotersOnLastGood(view, lastGood, revision);
   const size = memberList === null ? journal.size : voters.length;
   if (count < quorumOf(size)) return null;
   const failed: FailedRollout = {
@@ -85,6 +76,26 @@ export function planTemplateRollback(
   return journal.operation?.type === "Roll"
     ? finish(view, "Failed", why, { failed })
     : write(view, { failed });
+}
+
+/** Counts the voters that would run the last good template after a rollback. */
+function countVotersOnLastGood(
+  view: ClusterView,
+  lastGood: LastGoodTemplate,
+  failedRevision: string,
+): number {
+  const { journal, memberList } = view;
+  // If the member list cannot be read, every planned pod counts as a voter.
+  const isVoter = ({ member, ordinal }: MemberSlot): boolean =>
+    memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
+  const willRunLastGood = (each: MemberSlot): boolean => {
+    const podRevision = each.pod === null ? null : revisionOf(each.pod);
+    if (podRevision === lastGood.revision) return true;
+    // The rollback does not restart a member that is healthy with the new template.
+    if (each.isHealthy && podRevision === failedRevision) return false;
+    return canGoBack(view, each);
+  };
+  return view.slots.filter((each) => isVoter(each) && willRunLastGood(each)).length;
 }
 
 /** Message about a failed rollout; null if there is none. */
@@ -117,9 +128,13 @@ export function planFailedPodRollback(view: ClusterView): Action | null {
   const { failed } = view.journal;
   if (failed === null || failed.podUid === null) return null;
   const slot = view.slots.find(({ pod }) => pod?.metadata.uid === failed.podUid);
+  // The pod must still be there, and differ from the template that the StatefulSet has gone back to.
   if (slot?.pod == null || isTerminating(slot.pod) || !hasOutdatedPod(view, slot)) return null;
+  // Its member must be unhealthy, and have a disk that the last good version can read.
   if (slot.member === null || slot.isHealthy || !canGoBack(view, slot)) return null;
+  // The restart must not cost the quorum, or disturb a member that a user has fenced.
   if (!canRestart(view, slot) || isFencedByUser(view.journal, slot.name)) return null;
+  // A claim that is being deleted would disappear with the pod, and so would the member's data.
   if (isOnDeletedClaim(view, slot)) return null;
   const { name: member } = slot;
   return begin(view, { type: "RecreatePod", step: "DeletePod", member, podUid: failed.podUid });
@@ -138,7 +153,8 @@ export function planLastGoodTemplate(view: ClusterView): Action | null {
   const revision = updateRevision(view);
   if (failed !== null || revision === null || revision === lastGood?.revision) return null;
   const updated = updatedLastGoodTemplate(view);
-  return updated?.revision === revision ? write(view, { lastGood: updated }) : null;
+  const isCurrentTemplateGood = updated !== null && updated.revision === revision;
+  return isCurrentTemplateGood ? write(view, { lastGood: updated }) : null;
 }
 
 /**
@@ -168,6 +184,7 @@ export function pinnedBeforeFailedRollout({
   const isFailedTemplateGone = slots.every(
     ({ pod }) => pod === null || revisionOf(pod) !== failed.revision,
   );
+  // As in any rollback, the TLS settings (`transport`) stay the current ones.
   return isFailedTemplateGone ? { ...lastGood.pinned, transport: pinned.transport } : null;
 }
 
@@ -181,8 +198,9 @@ export function updatedLastGoodTemplate(view: ClusterView): LastGoodTemplate | n
   const { journal, slots, voters, observed } = view;
   const revision = updateRevision(view);
   const { object } = desiredStatefulSet(view);
-  const applied = observed.statefulSet?.metadata.annotations?.[APPLIED_ANNOTATION];
-  const isStatefulSetCurrent = applied === object.metadata.annotations?.[APPLIED_ANNOTATION];
+  // The annotation is a digest of the StatefulSet as the operator has built it.
+  const appliedDigest = observed.statefulSet?.metadata.annotations?.[APPLIED_ANNOTATION];
+  const isStatefulSetCurrent = appliedDigest === object.metadata.annotations?.[APPLIED_ANNOTATION];
   const healthyUpdated = slots.filter(
     (slot) => slot.isHealthy && !hasOutdatedPod(view, slot),
   ).length;
@@ -192,22 +210,24 @@ export function updatedLastGoodTemplate(view: ClusterView): LastGoodTemplate | n
     return { revision, ...wantedSource(journal), upgradedDisks: [] };
   const { lastGood } = journal;
   if (lastGood === null) return null;
-  const upgraded = slots.filter(
+  const upgradedSlots = slots.filter(
     (slot) =>
       slot.pod !== null && revisionOf(slot.pod) !== lastGood.revision && !canGoBack(view, slot),
   );
   const upgradedDisks = [
-    ...new Set([...lastGood.upgradedDisks, ...upgraded.map(({ name }) => name)]),
+    ...new Set([...lastGood.upgradedDisks, ...upgradedSlots.map(({ name }) => name)]),
   ];
   return { ...lastGood, upgradedDisks };
 }
 
 /**
- * Whether the version of the last good template can read this member's disk. It can if the pod has never run, or if the image is
- * the same. Otherwise:
- * - If this operator knows both releases, their formats decide. Known releases keep their formats during an upgrade, and a member
- *   reports it if a flag has made them change.
- * - If it does not, the version numbers decide. A newer minor version may have written anything.
+ * Whether the version of the last good template can read this member's disk. The first case that applies decides:
+ * - It cannot if the journal lists the disk as upgraded.
+ * - It can if the pod has never run, or if both templates have the same image.
+ * - If this operator knows both releases, it can unless the member reports a format that is too new. A member that reports
+ *   nothing is assumed to have its old formats, because known releases keep them during an upgrade unless a flag says otherwise.
+ * - Otherwise it can only if both versions are known, and the member does not run a newer minor version, which may have
+ *   written anything.
  */
 function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const { name, pod, boot } = slot;

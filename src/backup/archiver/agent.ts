@@ -8,6 +8,11 @@
  * in time needs them. The archiver trusts the times in a member's marks only if another clock agrees. If the member is slow or
  * its clock is wrong, the archiver leaves that member and reads from another one.
  *
+ * Marks can lag behind their entries, so the writer has three positions:
+ * - `nextIndex` is the first entry that has not arrived.
+ * - `unmarkedIndex` is the first entry whose mark has not arrived.
+ * - `markedIndex` is the last entry that is in the object store together with its mark.
+ *
  * A cluster is frozen, and rejects writes, while another cluster takes over from it. The archive of a frozen cluster ends at the
  * freeze, and the other cluster may be archived beside it.
  *
@@ -87,8 +92,8 @@ export class ArchiveAgent {
   #writer: LogWriter | null = null;
   #reader: LogReader | null = null;
   /**
-   * Whether this process has read any log. If so, it has itself written the recent objects in its current history, and does not
-   * mistake them for those of another cluster's archiver.
+   * Whether this process has read any log. Recent objects in a history normally mean that another archiver is writing there. If
+   * this is set, `#onOtherHistory` takes those in the current history for this process's own.
    */
   #hasReadLog = false;
   readonly #clocks: Clocks;
@@ -107,6 +112,7 @@ export class ArchiveAgent {
     const { signal, time, upkeep, state } = this.#options;
     for (let failures = 0; !signal.aborted; failures++) {
       const began = time.now();
+      // Tells the liveness check that this loop still runs.
       state.progress.onTurn();
       try {
         // A session returns the member that it has left. The next member is then tried without a pause, so that few entries are
@@ -219,8 +225,10 @@ export class ArchiveAgent {
   }
 
   /**
-   * Passes batches of entries to the writer until the stream ends, or until the archiver leaves the member. The loop waits for
-   * the next batch or the next tick, whichever comes first. A tick yields null.
+   * Reads the log until the stream ends ("ended"), or until the archiver leaves the member because of its times ("left"). The
+   * loop waits for the next tick or the next batch of entries, whichever comes first:
+   * - At a tick, which yields null, it checks that the member is still usable, and starts an upload if one is due.
+   * - At a batch, it checks the entries and their mark, and passes them to the writer.
    */
   async #readLog(client: Client, reader: LogReader, writer: LogWriter): Promise<"ended" | "left"> {
     const { time, state, upkeep, intervalMs, signal } = this.#options;
@@ -230,7 +238,7 @@ export class ArchiveAgent {
     // Reading begins after the first ping, so that no time is taken from this member before its clock was compared.
     let nextBatch = watch.answered.then(() => batches.next());
     let nextTick = tick();
-    let storeAtMs = time.now() + intervalMs;
+    let uploadAtMs = time.now() + intervalMs;
     this.#onTick(watch, writer);
     for (;;) {
       const next = await Promise.race([nextBatch, nextTick]);
@@ -241,14 +249,7 @@ export class ArchiveAgent {
         const hasBadTimes = watch.silentMs > PING_MS_SLOW || watch.hasWrongClock;
         if (hasBadTimes && this.#tryToLeave()) return "left";
         this.#onTick(watch, writer);
-        // Once the log is stored up to a freeze, uploads stop. New objects here would keep the archiver of the cluster that takes
-        // over from starting. Later entries stay in memory, because the freeze may end.
-        const isStoredUpToFreeze = watch.isFrozenAtOrBefore(writer.markedIndex);
-        // Adding half a tick starts the upload at the tick that is closest to its time.
-        if (!isStoredUpToFreeze && time.now() + TICK_MS / 2 >= storeAtMs) {
-          storeAtMs = time.now() + intervalMs;
-          writer.beginUpload();
-        }
+        uploadAtMs = this.#maybeUpload(watch, writer, uploadAtMs);
         upkeep.onTick(writer, watch.isFrozen);
         nextTick = tick();
         continue;
@@ -276,6 +277,20 @@ export class ArchiveAgent {
     }
   }
 
+  /** Begins the upload that is planned for `uploadAtMs`, if it is due. Returns the time of the next upload. */
+  #maybeUpload(watch: MemberWatch, writer: LogWriter, uploadAtMs: number): number {
+    const { time, intervalMs } = this.#options;
+    // Once the log is stored up to a freeze, uploads stop. New objects here would keep the archiver of the cluster that takes
+    // over from starting. Later entries stay in memory, because the freeze may end.
+    if (watch.isFrozenAtOrBefore(writer.markedIndex)) return uploadAtMs;
+    // Adding half a tick starts the upload at the tick that is closest to its time.
+    const isDue = time.now() + TICK_MS / 2 >= uploadAtMs;
+    if (!isDue) return uploadAtMs;
+    const nextUploadAtMs = time.now() + intervalMs;
+    writer.beginUpload();
+    return nextUploadAtMs;
+  }
+
   /** Returns whether the archiver may switch to another member now, and if so, records the time of the switch. */
   #tryToLeave(): boolean {
     const { time, source } = this.#options;
@@ -292,10 +307,10 @@ export class ArchiveAgent {
   #onTick(watch: MemberWatch, writer: LogWriter): void {
     const { time, state, upkeep } = this.#options;
     this.#acknowledge();
-    watch.maybePing((seen) => {
-      state.onPingAnswer(seen);
+    watch.maybePing((answer) => {
+      state.onPingAnswer(answer);
       state.onSuccess("log");
-      if (seen.unixMs !== null) writer.onIdle(seen.index, seen.unixMs);
+      if (answer.unixMs !== null) writer.onIdle(answer.index, answer.unixMs);
     });
     if (!watch.hasAnswered) return;
     // The obstacle is a freeze or a wrong clock. Either one keeps new entries from being restored by their time.
@@ -373,7 +388,7 @@ export class ArchiveAgent {
       folder,
       clusterId,
       ...resume,
-      retry: (store) => this.#retry(store),
+      retry: (upload) => this.#retry(upload),
       onStored: (segment) => this.#onStored(segment),
       signal,
     });
@@ -395,11 +410,11 @@ export class ArchiveAgent {
   }
 
   /** Repeats an upload until it succeeds. Keeps acknowledging meanwhile, so that the cluster keeps the log for the archiver. */
-  async #retry(store: () => Promise<void>): Promise<void> {
+  async #retry(upload: () => Promise<void>): Promise<void> {
     const { signal, time, state } = this.#options;
     for (let failures = 0; ; failures++) {
       try {
-        await store();
+        await upload();
         state.onSuccess("store");
         return;
       } catch (thrown) {
@@ -414,6 +429,8 @@ export class ArchiveAgent {
 
   /**
    * Handles a cluster that no longer has the next entry, because the archiver or the object store was unavailable for too long.
+   * `firstIndex` is the oldest entry that the cluster has. Unless another archiver has stored the missing entries, the writer is
+   * dropped, and the next session continues after a gap.
    */
   async #onGone(firstIndex: number): Promise<void> {
     const { archive, signal, state, logger } = this.#options;

@@ -7,6 +7,9 @@
  * - A harm is an event about failed calls, slow calls, or an ended lease.
  * - A minor fault has no severity, and is reported only if it explains something.
  * - An undated fault was seen just now, and its start is unknown.
+ * - An incident is a fault with the effects that were attached to it.
+ *
+ * In an event of the kind "election", `member` has recorded the election, and `peer` has won it.
  */
 import { isServerError } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
@@ -84,7 +87,10 @@ const SUSPECTS: readonly FaultKind[] = [
   "unreachable",
   "election",
 ];
-/** The errors that only certain kinds of faults can cause, with those kinds. */
+/**
+ * The errors that only certain kinds of faults can cause, with those kinds. A frozen cluster fails calls with "corrupt", because
+ * a freeze uses the alarm CORRUPT.
+ */
 const CAUSES_OF_ERRORS: ReadonlyMap<string, readonly FaultKind[]> = new Map([
   ["noSpace", ["diskFull", "prefixLimit", "quota"]],
   ["corrupt", ["frozen", "differs"]],
@@ -102,25 +108,28 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
 function attachElections(incidents: Incident[], evidence: Evidence): void {
   const incidentsNear = indexByTime([...incidents], (incident) => incident);
   for (const election of electionsOf(evidence)) {
-    const noQuorum = lostQuorum(election, incidentsNear(election), evidence);
+    const nearby = incidentsNear(election);
+    const noQuorum = lostQuorum(election, nearby, evidence);
     // A lost quorum explains the election better than the fault of any single member.
-    const causes =
-      noQuorum === null
-        ? incidentsNear(election).filter((one) => explainsElection(one, election))
-        : [];
+    if (noQuorum !== null) {
+      addIncident(incidents, noQuorum).elections.push(election);
+      continue;
+    }
+    const causes = nearby.filter((one) => explainsElection(one, election));
     // Prefer a fault that lasted into the election. One that ended just before it is accepted only because clocks differ.
     const found = causes.find((one) => one.untilMs >= election.fromMs) ?? causes[0];
-    const incident = found ?? addIncident(incidents, noQuorum ?? unexplainedElection(election));
+    const incident = found ?? addIncident(incidents, unexplainedElection(election));
     incident.elections.push(election);
   }
 }
 
 /** Attaches each harm to the first incident that explains it, or to a new one. */
 function attachHarms(incidents: Incident[], evidence: Evidence): void {
+  const hasElection = ({ elections }: Incident): boolean => elections.length > 0;
   // Incidents with an election are the first suspects. The sort is stable, so both groups keep the likeliest causes first.
   const suspects = incidents
     .filter(mayHarm)
-    .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
+    .toSorted((a, b) => Number(hasElection(b)) - Number(hasElection(a)));
   const suspectsNear = indexByTime(suspects, (one) => coveringPeriod([one, ...one.elections]));
   const undated = suspects.filter(({ isUndated }) => isUndated === true);
   const leaderAt = leaderLookup(evidence);
@@ -153,6 +162,8 @@ function isMinor({ severity }: Fault): boolean {
 /**
  * Ranks a fault by its place in `SUSPECTS`; the most likely cause has the lowest rank. A partition that names a member ranks
  * before one that names only links. Minor faults rank after all others, except for restarts.
+ *
+ * A kind that is not in `SUSPECTS` has the place -1. Such a fault explains only specific harms (see `explainsHarm`).
  */
 function rankOf(fault: Fault): number {
   const { kind, member } = fault;
@@ -197,26 +208,13 @@ function isHarm({ kind, cause }: ShownEvent): boolean {
 }
 
 /**
- * Returns the elections that were not requested. Each member records an election as it saw it, and the winner's record is
- * preferred.
+ * Returns the elections that were not requested. Each member records an election as it saw it, so one term has several records.
  */
 function electionsOf({ events, members }: Evidence): Election[] {
   const timeoutMs = Math.max(...members.map(({ vitals }) => vitals?.electionMs ?? 0));
   const records = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
   return [...Map.groupBy(records, ({ term }) => term).values()].flatMap((termRecords) => {
-    // `member` has recorded the election, and `peer` has won it.
-    const winnerRecord = termRecords.find(({ member, peer }) => member === peer);
-    // A transfer of leadership was requested, unless the leader gave up because it was impaired.
-    if (
-      winnerRecord?.cause === "transfer" &&
-      !termRecords.some(({ cause }) => cause === "impaired")
-    )
-      return [];
-    const losses = termRecords.filter(({ cause }) => LEADER_LOSSES.has(cause));
-    // If the winner has recorded no loss of the leader, the record with the shortest time without a leader is used.
-    const record =
-      losses.find((one) => one === winnerRecord) ??
-      losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
+    const record = recordOfLeaderLoss(termRecords);
     if (record === undefined) return [];
     const { formerLeader: former, peer: leader, cause, unixMs, totalMs: leaderlessMs } = record;
     // A leader notices its own loss late: it may wait for its followers for up to two election timeouts before it steps down. So
@@ -225,6 +223,22 @@ function electionsOf({ events, members }: Evidence): Election[] {
     const period = { fromMs: unixMs - leaderlessMs - waitedMs, untilMs: unixMs, isOngoing: false };
     return [{ ...period, former, leader, cause, leaderlessMs, timeoutMs }];
   });
+}
+
+/**
+ * Chooses one of the members' records of an election, among those that say that the leader was lost: the winner's, or else the
+ * one with the shortest time without a leader. Returns undefined if there is no such record, or if the election was requested.
+ */
+function recordOfLeaderLoss(termRecords: readonly ShownEvent[]): ShownEvent | undefined {
+  const winnerRecord = termRecords.find(({ member, peer }) => member === peer);
+  // A transfer of leadership was requested, unless the leader gave up because it was impaired.
+  const wasRequested =
+    winnerRecord?.cause === "transfer" && !termRecords.some(({ cause }) => cause === "impaired");
+  const losses = wasRequested ? [] : termRecords.filter(({ cause }) => LEADER_LOSSES.has(cause));
+  return (
+    losses.find((one) => one === winnerRecord) ??
+    losses.toSorted((a, b) => a.totalMs - b.totalMs)[0]
+  );
 }
 
 function explainsElection(fault: Fault, election: Election): boolean {
@@ -266,6 +280,7 @@ function lostQuorum(
     ),
   );
   const hadQuorum = voters.length - away.length >= needed;
+  // A single absent voter is not reported as a lost quorum, even in a cluster of two.
   if (away.length < 2 || hadQuorum) return null;
   const { untilMs, leaderlessMs } = election;
   const cause = `The cluster had no quorum: ${list(away)} were away at the same time.`;
@@ -299,7 +314,7 @@ function unexplainedElection({ former, cause: loss, untilMs, leaderlessMs }: Ele
   return { ...period, kind: "election", member: former, severity: "warning", cause };
 }
 
-/** Whether the incident explains an event of failed calls, slow calls, or an ended lease. */
+/** Whether the incident explains the harm `event`. `leader` names the member that led when the event ended, if that is known. */
 function explainsHarm(
   incident: Incident,
   event: ShownEvent,
@@ -318,7 +333,7 @@ function explainsHarm(
     fromMs: period.fromMs - (event.kind === "failedCalls" ? CALL_TIMEOUT_MS : 0),
   };
   if (elections.some((election) => overlaps(election, waitPeriod, SLACK_MS))) return true;
-  // A standby that cannot reach its primary fails linearizable reads.
+  // "following" is a fault of a standby. One that cannot reach its primary fails linearizable reads.
   if (kind === "following")
     return event.method.startsWith("KV/") && overlaps(incident, waitPeriod, SLACK_MS);
   if (!SUSPECTS.includes(kind) || !overlaps(incident, waitPeriod, SLACK_MS)) return false;
@@ -343,14 +358,15 @@ function affectsClients(fault: Fault, event: ShownEvent, leader: string | undefi
   if (kind === "heavyCaller" && event.kind === "slowCalls")
     // The phases "log" and "replicate" wait for disks and peers, so a heavy caller does not explain them.
     return member === event.member && event.cause !== "log" && event.cause !== "replicate";
+  // Except for a heavy caller and a restart, a minor fault harms clients only through an election, which the caller has checked.
   if (isMinor(fault) && kind !== "heavyCaller" && kind !== "restarted") return false;
   if (member === event.member) return true;
   // A fault of links has their members in `ends`. Of all its links, a follower needs only the one to the leader.
   const isFollower = leader !== undefined && leader !== event.member;
   if (isFollower && fault.ends?.includes(leader) && involves(fault, event.member)) return true;
   if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENCES.includes(kind);
-  // The fault is elsewhere. It affects these clients if it slows the cluster down, as a slow or paused member can. A follower
-  // that is away harms only its own clients.
+  // The fault is elsewhere. It affects these clients if it slows the cluster down, as a slow or paused member can unless the
+  // fault is minor. A follower that is away harms only its own clients.
   const isAway = kind === "unreachable" || (kind !== "paused" && ABSENCES.includes(kind));
   return !isMinor(fault) && !isAway;
 }
