@@ -3,6 +3,9 @@
  * it has written, and the sender keeps each chunk until then. If the stream breaks, the sender opens another one, and repeats the
  * chunks that the peer lacks.
  *
+ * A chunk is one message. Each stream begins with a chunk that has the header. Chunks with rows of the store follow, and the last
+ * chunk has the digest of all rows. The peer's last reply says `complete`.
+ *
  * `SnapshotSender` implements the protocol on any stream. The leader uses it through `sendSnapshot`, which opens the streams to a
  * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/rebuild-service.ts`).
  */
@@ -118,7 +121,7 @@ export class SnapshotSender {
   #isBroken = false;
   #hasSentAll = false;
   /** Whether the peer has reported that it has the whole snapshot on disk. */
-  #complete = false;
+  #isComplete = false;
   #failure: Error | null = null;
   /** Resolved and replaced by `#wake`, so that `#waitUntil` checks its condition again. */
   #progress = deferred<void>();
@@ -143,13 +146,13 @@ export class SnapshotSender {
       for (;;) {
         const slice = await rows.next(this.#pace.rows, READ_BYTES);
         if (slice.length === 0) break;
-        for (const chunk of chunksOf(slice)) await this.#sendRows(chunk, view);
+        for (const chunkRows of splitForChunks(slice)) await this.#sendRows(chunkRows, view);
       }
       this.#send(
         snapshotChunk({ offset: this.#nextOffset, last: true, digest: this.#hash.digest() }),
       );
       this.#hasSentAll = true;
-      await this.#waitUntil(() => this.#complete);
+      await this.#waitUntil(() => this.#isComplete);
       return this.#nextOffset;
     } finally {
       await rows.close();
@@ -166,9 +169,9 @@ export class SnapshotSender {
     this.#acknowledgedOffset = Math.max(this.#acknowledgedOffset, reply.offset);
     this.#dropChunksBefore(reply.offset);
     this.#isResumable = reply.resumable;
-    this.#complete ||= reply.complete;
+    this.#isComplete ||= reply.complete;
     // The first reply on a new stream says where to continue, so repeat the chunks that are still unacknowledged.
-    if (this.#isBroken && !this.#complete)
+    if (this.#isBroken && !this.#isComplete)
       for (const { bytes } of this.#unacknowledged) this.#pipe(bytes);
     this.#isBroken = false;
     this.#wake();
@@ -176,7 +179,8 @@ export class SnapshotSender {
 
   /** Called when the stream has ended. Returns whether another one can continue the transfer, which otherwise fails. */
   onBroken(error: Error): boolean {
-    if (!this.#isResumable || this.#complete) this.fail(error);
+    // After the peer's last reply, there is nothing to resume. `run` then ignores the failure.
+    if (!this.#isResumable || this.#isComplete) this.fail(error);
     // Waking restarts the deadline. Do that only at the first break, because further attempts that fail are no progress.
     else if (!this.#isBroken) this.#wake();
     this.#isBroken = true;
@@ -221,7 +225,8 @@ export class SnapshotSender {
       await this.#progress.promise;
       this.#deadline.stop();
     }
-    if (this.#failure !== null && !this.#complete) throw this.#failure;
+    // A failure counts even if there was no need to wait, unless the peer already has the whole snapshot.
+    if (this.#failure !== null && !this.#isComplete) throw this.#failure;
   }
 
   #wake(): void {
@@ -231,8 +236,8 @@ export class SnapshotSender {
   }
 }
 
-/** Splits rows into chunks of at most `CHUNK_BYTES`. A row that is larger than that gets a chunk of its own. */
-function* chunksOf(slice: readonly BackendRow[]): Generator<readonly BackendRow[]> {
+/** Splits rows into groups of at most `CHUNK_BYTES`, one for each chunk. A larger row gets a chunk of its own. */
+function* splitForChunks(slice: readonly BackendRow[]): Generator<readonly BackendRow[]> {
   let [from, bytes] = [0, 0];
   for (const [at, row] of slice.entries()) {
     const rowBytes = packedBytesOf(row);

@@ -6,6 +6,11 @@
  * Changes are queued, and sent in rounds of one message to each peer. A message has ages instead of times, so the members' clocks
  * need not agree. The news travels with the Raft messages, and older members ignore it. Lost news is not sent again, because the
  * next renewal repeats it.
+ *
+ * A new leader may have been down when the leases were last renewed. So after a leader change, each member sends a recap: news of
+ * all leases, spread over as many rounds as that takes.
+ *
+ * `lease-holders.ts` queues the news, and passes on what arrives from the peers.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
 import { encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
@@ -53,12 +58,13 @@ export class LeaseNewsExchange {
   /** The number of the round for which news is being queued. */
   #round = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
+  /** The leader at the last round. */
   #leader: MemberId = NO_MEMBER;
-  /** Whether a new leader still needs a recap: news of all leases. It may have been down when they were last renewed. */
+  /** Whether that leader still needs a recap. */
   #owesRecap = false;
   /**
-   * The position of the running recap. It is dropped while the recap cannot advance, because a Map's iterator holds on to each
-   * table that the Map has had since the iterator's last step.
+   * The position of the running recap. While the leader is not connected, it is dropped, and the recap later starts over. Keeping
+   * it would leak memory: a Map's iterator holds on to each table that the Map has had since the iterator's last step.
    */
   #recap: Iterator<LeaseView, undefined> | null = null;
 
@@ -71,8 +77,8 @@ export class LeaseNewsExchange {
   queueLease(lease: LeaseView): void {
     const holder = holderOf(lease);
     if (holder === null || this.#changedLeases.length >= LEASES_MAX) return;
-    // A lease gets a holder of its own when a client first tries to renew it (`wasRenewalTried`). Until then, it may share the
-    // holder with other leases, so `holder.round` does not show whether this lease is queued.
+    // `holder.round` avoids queuing a lease twice in one round. But it can be trusted only once a client has tried to renew the
+    // lease. Until then, leases that were granted together may share one holder, and another of them may have set it.
     const isQueued = holder.wasRenewalTried && holder.round === this.#round;
     if (isQueued) return;
     holder.round = this.#round;
@@ -99,13 +105,14 @@ export class LeaseNewsExchange {
    */
   tick(nowMs: number, hasClients: boolean): void {
     const { config, links } = this.#context;
+    // A round begins early if the queue of leases is half full, because a full queue drops news.
     const isHalfFull = this.#changedLeases.length >= LEASES_MAX / 2;
     if (!isHalfFull && nowMs - this.#sentMs < config.electionMs / ROUNDS_PER_ELECTION) return;
     this.#sentMs = nowMs;
     const isRecapping = this.#continueRecap();
-    const count =
+    const queuedCount =
       this.#changedLeases.length + this.#closedConnections.length + this.#endedLeases.length;
-    if (count === 0 && !hasClients && !isRecapping) return;
+    if (queuedCount === 0 && !hasClients && !isRecapping) return;
     const active = links.all().filter(({ isActive }) => isActive);
     if (active.length > 0) {
       const leaseNews = this.#buildNews(nowMs);
@@ -150,7 +157,7 @@ export class LeaseNewsExchange {
     const grantedMs = timeOf(reported.grantedAgeMs, nowMs);
     if (lease.holder === null && grantedMs !== null)
       lease.holder = connection.holderOfGrant(reported.user, ttlMs, grantedMs);
-    // No client has tried to renew the lease, so the news has nothing but the grant.
+    // `isKept` says whether a client has tried to renew the lease. If none has, the news has nothing but the grant.
     if (!reported.isKept) return;
     const holder = ensureOwnHolder(lease, connection, reported.user);
     const renewedMs = timeOf(reported.renewedAgeMs, nowMs);
@@ -177,6 +184,7 @@ export class LeaseNewsExchange {
 
   /**
    * Marks all client connections of a peer that has restarted as closed. They ended at some time after the peer was last heard.
+   * The peer's silence begins at `heardMs`, and can be blamed for a lost lease only if the connection closed later than that.
    */
   #closeConnectionsOf(peer: MemberId, heardMs: number): void {
     for (const [name, connection] of this.#remoteConnections) {
@@ -194,6 +202,7 @@ export class LeaseNewsExchange {
     const leader = this.#context.leader();
     const isConnected = links.activeSinceMs(leader) !== null;
     const isNewLeader = leader !== this.#leader;
+    // Each new leader gets a recap from the beginning.
     if (isNewLeader) this.#owesRecap = machine.lessor.size > 0;
     if (isNewLeader || !isConnected) this.#recap = null;
     this.#leader = leader;

@@ -1,7 +1,10 @@
 /**
  * Implements an object store for backups in a directory, such as a mounted PersistentVolumeClaim. An object is written to a
- * temporary file, synced, and renamed, so it is never incomplete. Only the backup that owns an object may replace it. Files do
- * not record an owner, so the owner is recognized by the folder, whose name ends with the backup's uid.
+ * temporary file, its draft, which is then synced and renamed. So an object is never incomplete. Only the backup that owns an
+ * object may replace it. Files do not record an owner, so the owner is recognized by the folder, whose name ends with the
+ * backup's uid.
+ *
+ * A key is a path relative to the root, and so is a `folderKey`. A `path` or a `folder` includes the root.
  */
 import { randomBytes } from "node:crypto";
 import { type Dirent, createReadStream } from "node:fs";
@@ -22,12 +25,14 @@ import { chunksOf } from "./chunks.ts";
 import { syncDirectory } from "../process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
-/** The ending of a draft, which is the temporary file of an object that is being written. */
 const DRAFT_SUFFIX = ".part";
 
 export class ClaimStore implements ObjectStore {
   readonly #root: string;
-  /** The folders from which the temporary files of earlier processes were removed. */
+  /**
+   * The folders from which the drafts of earlier processes were removed. That is done only once, because later drafts may belong
+   * to uploads that this process is still running.
+   */
   readonly #cleaned = new Set<string>();
 
   /** `root` is the existing directory where the PersistentVolumeClaim is mounted. */
@@ -90,15 +95,15 @@ export class ClaimStore implements ObjectStore {
   }
 
   async *list(prefix: string, signal: AbortSignal): AsyncGenerator<ObjectInfo, void, undefined> {
-    // The folders that are still to be read, relative to the root, which is "".
-    const folders: string[] = [""];
-    for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
-      for (const entry of await this.#entries(folder)) {
+    // The folders that are still to be read. The root has the key "".
+    const pending: string[] = [""];
+    for (let folderKey = pending.pop(); folderKey !== undefined; folderKey = pending.pop()) {
+      for (const entry of await this.#entries(folderKey)) {
         throwIfAborted(this.#root, signal);
-        const key = folder === "" ? entry.name : `${folder}/${entry.name}`;
+        const key = folderKey === "" ? entry.name : `${folderKey}/${entry.name}`;
         // Enter a folder only if it contains the prefix or lies below it.
         if (entry.isDirectory()) {
-          if (`${key}/`.startsWith(prefix) || prefix.startsWith(`${key}/`)) folders.push(key);
+          if (`${key}/`.startsWith(prefix) || prefix.startsWith(`${key}/`)) pending.push(key);
         } else if (key.startsWith(prefix) && !entry.name.endsWith(DRAFT_SUFFIX)) {
           const found = await this.head(key);
           if (found !== null) yield found;
@@ -111,13 +116,15 @@ export class ClaimStore implements ObjectStore {
     checkKey(key);
     const path = join(this.#root, key);
     await withStoreErrors(path, () => rm(path, { force: true }));
-    // Remove the folder with its last object, and with the temporary files of interrupted uploads.
+    // If that was the folder's last object, remove the folder too, with any drafts that interrupted uploads have left in it.
     const folder = dirname(path);
     if (folder === this.#root || (await withStoreErrors(folder, () => this.#hasContent(folder))))
       return;
     await withStoreErrors(folder, async () => {
-      for (const { name } of await this.#entries(dirname(key)))
+      const folderKey = dirname(key);
+      for (const { name } of await this.#entries(folderKey))
         if (name.endsWith(DRAFT_SUFFIX)) await rm(join(folder, name), { force: true });
+      // In the meantime, the folder may have been removed, or have received a new object.
       await rmdir(folder).catch((error: unknown) => {
         if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTEMPTY") throw error;
       });
@@ -126,10 +133,10 @@ export class ClaimStore implements ObjectStore {
 
   close(): void {}
 
-  /** Creates the folders durably, and removes the temporary files of interrupted uploads. */
+  /** Creates the folder and its parents durably, and removes the drafts of interrupted uploads. */
   async #prepareFolder(folder: string): Promise<void> {
     const topmostCreated = await mkdir(folder, { recursive: true, mode: 0o750 });
-    // Sync the parent of each new folder, from the bottom up.
+    // Sync the parent of each new folder, from the bottom up. If `a` and `a/b` are new, that is `a` and then the root.
     let path = folder;
     while (topmostCreated !== undefined && path.length >= topmostCreated.length) {
       path = dirname(path);
@@ -141,7 +148,7 @@ export class ClaimStore implements ObjectStore {
       if (name.endsWith(DRAFT_SUFFIX)) await rm(join(folder, name), { force: true });
   }
 
-  /** Whether a folder has complete files, or folders. Reads no more of it than necessary. */
+  /** Whether a folder has anything other than drafts. Reads no more of it than necessary. */
   async #hasContent(folder: string): Promise<boolean> {
     try {
       for await (const { name } of await opendir(folder))
@@ -153,12 +160,13 @@ export class ClaimStore implements ObjectStore {
     }
   }
 
-  async #entries(folder: string): Promise<Dirent[]> {
-    const path = join(this.#root, folder);
+  /** Lists a folder. A missing one counts as empty, except for the root. */
+  async #entries(folderKey: string): Promise<Dirent[]> {
+    const path = join(this.#root, folderKey);
     try {
       return await withStoreErrors(path, () => readdir(path, { withFileTypes: true }));
     } catch (error) {
-      if (error instanceof StoreError && error.kind === "notFound" && folder !== "") return [];
+      if (error instanceof StoreError && error.kind === "notFound" && folderKey !== "") return [];
       throw error;
     }
   }

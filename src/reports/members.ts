@@ -49,14 +49,16 @@ export interface Answers<Response> extends Report {
   readonly answers: readonly { readonly member: ReachedMember; readonly response: Response }[];
 }
 
-type Answer = Pick<ReachedMember, "endpoint" | "status" | "statusMs">;
+type StatusAnswer = Pick<ReachedMember, "endpoint" | "status" | "statusMs">;
 /** The result of asking one address for its status: the answer, or the text of the error. */
-type Probe = Answer | string;
+type Probe = StatusAnswer | string;
+/** Probes an address. Each address is asked only once, and further calls return the same result. */
+type ProbeAt = (endpoint: string) => Promise<Probe>;
 
 interface MemberList {
   readonly members: readonly Member[];
   /** The status of the endpoint that has returned the list. */
-  readonly source: Probe;
+  readonly sourceProbe: Probe;
 }
 
 /** Returns which members answer, with their status, and which do not. Rejects only if no member returns the member list. */
@@ -67,47 +69,52 @@ export async function surveyMembers(client: Client): Promise<Survey> {
   return quick.reached.length > 0 ? quick : await surveyWithin(client);
 }
 
+/** Gets the member list and locates its members. `timeoutMs` limits each request for a status. */
 async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey> {
-  // Each address is asked only once. Further calls of `probe` return the same result.
   const probes = new Map<string, Promise<Probe>>();
-  const probe = (endpoint: string): Promise<Probe> =>
+  const probeAt = (endpoint: string): Promise<Probe> =>
     probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint, timeoutMs));
-  const givenProbes = client.endpoints.map(probe);
+  const givenProbes = client.endpoints.map(probeAt);
   const lists = client.endpoints.map(async (endpoint): Promise<MemberList> => {
     const members = await client.cluster.list({ serializable: true, endpoint });
-    return { members: members.toSorted(byName), source: await probe(endpoint) };
+    return { members: members.toSorted(byName), sourceProbe: await probeAt(endpoint) };
   });
-  const survey = await surveyOf(client, await firstList(lists), probe);
+  const survey = await locateMembers(client, await firstList(lists), probeAt);
   const clusterIds = new Set((await Promise.all(givenProbes)).map(clusterIdOf).filter(Boolean));
   if (clusterIds.size < 2) return survey;
   // The given endpoints belong to several clusters. The fastest answer must not decide which one is surveyed, because a member
-  // that was split off looks healthy by itself. A cluster with a leader is preferred, and then the one with the most members.
+  // that was split off looks healthy by itself. So wait for all lists, and survey again.
   const allLists = (await Promise.allSettled(lists)).flatMap((one) =>
     one.status === "fulfilled" ? one.value : [],
   );
-  const leaderRank = ({ source }: MemberList): number =>
-    Number(typeof source !== "string" && source.status.leader !== 0n);
-  const [preferred] = allLists.toSorted(
-    (a, b) => leaderRank(b) - leaderRank(a) || b.members.length - a.members.length,
-  );
-  return preferred === undefined ? survey : await surveyOf(client, preferred, probe);
+  const preferred = preferredList(allLists);
+  return preferred === undefined ? survey : await locateMembers(client, preferred, probeAt);
 }
 
-/** Finds an address at which each member of the list answers, or the reason why there is none. `probe` caches its results. */
-async function surveyOf(
+/** Chooses among the lists of several clusters. A cluster with a leader is preferred, and then the one with the most members. */
+function preferredList(lists: readonly MemberList[]): MemberList | undefined {
+  const leaderRank = ({ sourceProbe }: MemberList): number =>
+    Number(typeof sourceProbe !== "string" && sourceProbe.status.leader !== 0n);
+  return lists.toSorted(
+    (a, b) => leaderRank(b) - leaderRank(a) || b.members.length - a.members.length,
+  )[0];
+}
+
+/** Finds an address at which each member of the list answers, or the reason why there is none. */
+async function locateMembers(
   client: Client,
-  { members: listed, source }: MemberList,
-  probe: (endpoint: string) => Promise<Probe>,
+  { members: listed, sourceProbe }: MemberList,
+  probeAt: ProbeAt,
 ): Promise<Survey> {
   // Whether an answer comes from another cluster than the list. An unknown cluster ID (0) does not count as another.
   const isForeign = (other: Probe): boolean =>
-    clusterIdOf(source) !== 0n &&
+    clusterIdOf(sourceProbe) !== 0n &&
     clusterIdOf(other) !== 0n &&
-    clusterIdOf(other) !== clusterIdOf(source);
+    clusterIdOf(other) !== clusterIdOf(sourceProbe);
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];
   const answers = await Promise.all(
-    listed.map((member) => findMember(client, member, probe, isForeign)),
+    listed.map((member) => findMember(client, member, probeAt, isForeign)),
   );
   // The servers that answer at the address of an unreached member. Its `reason` reports them, so `foreignEndpoints` does not.
   const namedInReasons = new Set<string>();
@@ -116,12 +123,12 @@ async function surveyOf(
     const answer = answers[at];
     if (answer) reached.push({ ...member, label, ...answer });
     else {
-      const atFirstUrl = await probeAdvertised(client, member, probe)[0];
+      const atFirstUrl = await probeAdvertised(client, member, probeAt)[0];
       if (atFirstUrl !== undefined) namedInReasons.add(identityOf(atFirstUrl));
       unreached.push({ ...member, label, reason: whyUnreached(member, atFirstUrl, isForeign) });
     }
   }
-  const atGivenEndpoints = await Promise.all(client.endpoints.map(probe));
+  const atGivenEndpoints = await Promise.all(client.endpoints.map(probeAt));
   const foreignEndpoints = atGivenEndpoints.flatMap((one) =>
     typeof one !== "string" && isForeign(one) && !namedInReasons.has(identityOf(one))
       ? printable(one.endpoint)
@@ -134,21 +141,21 @@ async function surveyOf(
 async function findMember(
   client: Client,
   member: Member,
-  probe: (endpoint: string) => Promise<Probe>,
+  probeAt: ProbeAt,
   isForeign: (probe: Probe) => boolean,
-): Promise<(Answer & Pick<ReachedMember, "refusingUrls">) | null> {
+): Promise<(StatusAnswer & Pick<ReachedMember, "refusingUrls">) | null> {
   // The member ID alone is not enough: after --force-new-cluster, a member has its old ID in another cluster.
-  const isThisMember = (answer: Answer): boolean =>
+  const isThisMember = (answer: StatusAnswer): boolean =>
     answer.status.header?.memberId === member.id && !isForeign(answer);
-  const atAdvertisedUrl = await firstAnswer(isThisMember, probeAdvertised(client, member, probe));
+  const atAdvertisedUrl = await firstAnswer(isThisMember, probeAdvertised(client, member, probeAt));
   if (atAdvertisedUrl !== null) return atAdvertisedUrl;
   // The advertised URLs may work only inside the cluster's network. So try the given endpoints, each of which may be a load
   // balancer that leads to any member.
-  const atGivenEndpoint = await firstAnswer(isThisMember, client.endpoints.map(probe));
-  const failures = await Promise.all(probeAdvertised(client, member, probe));
+  const atGivenEndpoint = await firstAnswer(isThisMember, client.endpoints.map(probeAt));
+  const advertisedProbes = await Promise.all(probeAdvertised(client, member, probeAt));
   const refusingUrls = client
     .usableUrls(member.clientUrls)
-    .filter((_, at) => isRefused(failures[at]))
+    .filter((_, at) => isRefused(advertisedProbes[at]))
     .map((url) => printable(url));
   return atGivenEndpoint === null ? null : { ...atGivenEndpoint, refusingUrls };
 }
@@ -156,9 +163,9 @@ async function findMember(
 function probeAdvertised(
   client: Client,
   { clientUrls }: Member,
-  probe: (endpoint: string) => Promise<Probe>,
+  probeAt: ProbeAt,
 ): Promise<Probe>[] {
-  return client.usableUrls(clientUrls).map(probe);
+  return client.usableUrls(clientUrls).map(probeAt);
 }
 
 /** Calls a method at each member. `what` completes "Could not get … from kv-0". */
@@ -204,10 +211,12 @@ async function firstList(lists: readonly Promise<MemberList>[]): Promise<MemberL
   // that list is used only if no other one arrives.
   const trusted = lists.map(async (pending) => {
     const list = await pending;
-    const { source } = list;
-    if (typeof source === "string" || !source.status.errors.some(isSidelined)) return list;
+    const { sourceProbe } = list;
+    if (typeof sourceProbe === "string" || !sourceProbe.status.errors.some(isSidelined))
+      return list;
     throw new Error("not the cluster's list");
   });
+  // If no endpoint returns any list, reject with the error of the first endpoint.
   return await Promise.any(trusted)
     .catch(() => Promise.any(lists))
     .catch((all: AggregateError) => {
@@ -232,9 +241,9 @@ async function probeStatus(client: Client, endpoint: string, timeoutMs?: number)
 
 /** Resolves with the first wanted answer that arrives, or with null if no probe has one. */
 async function firstAnswer(
-  isWanted: (answer: Answer) => boolean,
+  isWanted: (answer: StatusAnswer) => boolean,
   probes: readonly Promise<Probe>[],
-): Promise<Answer | null> {
+): Promise<StatusAnswer | null> {
   const matches = probes.map(async (pending) => {
     const probe = await pending;
     if (typeof probe !== "string" && isWanted(probe)) return probe;

@@ -21,7 +21,10 @@ export const FENCED = "a user has fenced it";
 /** The most characters of a container's last output that a message quotes. */
 const OUTPUT_LENGTH_MAX = 600;
 
-/** Returns why the member is unhealthy, as the second half of a sentence. */
+/**
+ * Returns why the member is unhealthy, as the second half of a sentence. The causes are tried from the outside in: first those of
+ * the pod and its node, then those of the container and the member.
+ */
 export function describePod(view: ClusterView, slot: MemberSlot): string {
   const { pod, boot } = slot;
   if (pod === null) return `it has no pod${podRejectionText(view, slot)}`;
@@ -35,6 +38,12 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   if (unscheduled !== undefined)
     return `its pod is not scheduled: ${unscheduled.message ?? unscheduled.reason ?? "no reason given"}`;
   if (isBeingRestored(pod)) return "its volume is being restored";
+  return describeContainer(view, slot, pod);
+}
+
+/** Returns why the member is unhealthy although nothing keeps its pod from running. */
+function describeContainer(view: ClusterView, slot: MemberSlot, pod: Pod): string {
+  const { boot } = slot;
   if (boot === null && lacksMemory(view, slot)) return "it ran out of memory";
   const container = containerOf(pod);
   const waiting = container?.state?.waiting;
@@ -48,10 +57,12 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   if (ended !== undefined)
     return `its container exited with code ${ended.exitCode}${lastOutput(ended.message)}`;
   if (boot !== null) return describeAnsweringMember(view, slot, boot);
+  // The member does not answer. An earlier exit explains that only if the pod has not been ready since.
   if (previousEnd !== undefined && !wasReadySinceStart(pod))
     return `its container exited with code ${previousEnd.exitCode} and was restarted${lastOutput(previousEnd.message)}`;
-  const reads = view.observed.members.get(slot.name);
-  if (reads?.boot.known === false) return `it does not answer: ${reads.boot.why}`;
+  // The result of the operator's request to `/boot`. `known` is false if the request has failed.
+  const bootRead = view.observed.members.get(slot.name)?.boot;
+  if (bootRead?.known === false) return `it does not answer: ${bootRead.why}`;
   return "its state is not known yet";
 }
 
@@ -143,6 +154,7 @@ const START_FAILURES: ReadonlySet<string> = new Set([
   "RunContainerError",
 ]);
 
+/** Whether the member does not answer, and its container waits for one of the `START_FAILURES`. */
 export function cannotStart({ pod, boot }: MemberSlot): boolean {
   if (boot !== null || pod === null || isTerminating(pod)) return false;
   return START_FAILURES.has(containerOf(pod)?.state?.waiting?.reason ?? "");
@@ -178,8 +190,10 @@ export function isOnSilentNode({ observed }: ClusterView, { pod, boot }: MemberS
   const node = pod?.spec?.nodeName;
   if (node === undefined) return false;
   if (observed.readyNodes.size > 0) return !observed.readyNodes.has(node);
-  // Without the right to read nodes, the pod's conditions have to show it. For a silent node, the node controller sets Ready to
-  // False and changes nothing else. A kubelet would give a reason if the containers are ready and the pod is not.
+  // Without the right to read nodes, the member must be silent too, and the pod's conditions must show one of two signs:
+  // - The node controller has set Ready to False, and changed nothing else. A kubelet would give a reason if the containers are
+  //   ready and the pod is not.
+  // - The pod is being evicted because of a taint, as happens some time after its node has stopped reporting.
   const conditionOf = (type: string): Condition | undefined =>
     pod?.status?.conditions?.find((each) => each.type === type);
   const isMarkedByNodeController =
@@ -210,7 +224,10 @@ type ContainerEnd = NonNullable<ContainerState["terminated"]>;
 /** What Node.js prints when the heap is full. The end of a long stack trace may be all that is left. */
 const HEAP_FULL = /JavaScript heap out of memory|FatalProcessOutOfMemory|ERR_WORKER_OUT_OF_MEMORY/;
 
-/** Whether the member's container last ended for lack of memory, whether the kernel or Node.js ended it. */
+/**
+ * Whether the member's container last ended for lack of memory, however long ago. Either the kernel or Node.js may have ended it.
+ * `ranOutOfMemory` narrows this to a recent end, and `lacksMemory` to one from which the member has not recovered.
+ */
 export function isOomKilled(pod: Pod): boolean {
   const end = lastContainerEndOf(pod);
   return end?.reason === "OOMKilled" || HEAP_FULL.test(end?.message ?? "");
@@ -219,6 +236,7 @@ export function isOomKilled(pod: Pod): boolean {
 /** A member that runs again is still reported as having run out of memory for this long. */
 const OUT_OF_MEMORY_MS = 3_600_000;
 
+/** Whether the container last ended for lack of memory, and either is not running or ended less than `OUT_OF_MEMORY_MS` ago. */
 export function ranOutOfMemory({ observed }: ClusterView, { pod }: MemberSlot): boolean {
   if (pod === null || isTerminating(pod) || !isOomKilled(pod)) return false;
   const agoMs = observed.now - Date.parse(lastContainerEndOf(pod)?.finishedAt ?? "");

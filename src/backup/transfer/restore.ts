@@ -49,7 +49,10 @@ export interface StoredLog {
 }
 
 export interface RestoreOptions {
-  /** What to restore. Null if the volume is a copy of a member's volume, and the data on it are the source. */
+  /**
+   * What to restore: a backup's snapshot, or an archive's snapshot with its log. Null if the volume is a copy of a member's
+   * volume, and the data on it are the source.
+   */
   readonly snapshot: StoredSnapshot | StoredLog | null;
   readonly dataDir: string;
   readonly nonce: string;
@@ -82,13 +85,17 @@ interface Marker {
 
 type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
 
+/**
+ * Builds the new data, unless an earlier attempt has done so. Then puts them in place of the previous data, unless `buildOnly`.
+ */
 export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
   const { dataDir, nonce, log } = options;
   // The previous data are deleted if they exist elsewhere: in the VolumeSnapshot from which this volume was copied, or in the
-  // cluster that the restored one will follow. Keeping them would cost space later. The previous and the new data may share files
-  // through hard links, but only until the member replaces those files.
+  // cluster that the restored one will follow. They may take little space at first, if they share files with the new data through
+  // hard links. But once the member has replaced those files, the volume would hold two copies.
   const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
   let marker = await readMarker(dataDir);
+  // Without a marker of this restore, its data have not been built yet.
   if (marker?.nonce !== nonce) {
     await checkVolume(options);
     const result = await retryIfDamaged(() => build(options), log).catch(
@@ -113,6 +120,7 @@ export async function runReplace(target: Target): Promise<RestoreResult> {
   return await replaceData(target, marker);
 }
 
+/** Takes a restore from "built" to "done": makes the two renames, updates the marker, and cleans up. */
 async function replaceData(target: Target, marker: Marker): Promise<RestoreResult> {
   const { dataDir, nonce, log } = target;
   const { phase, result, dropsPrevious = false } = marker;
@@ -120,8 +128,8 @@ async function replaceData(target: Target, marker: Marker): Promise<RestoreResul
     log(`a previous attempt has already restored ${dataDir}`);
     return result;
   }
-  await swap(target, dropsPrevious);
-  // Also if an earlier attempt made the renames: it may have been killed before they were durable.
+  await renameIntoPlace(target, dropsPrevious);
+  // Sync even if an earlier attempt made the renames, because it may have been killed before they were durable.
   await syncDirectory(dirname(dataDir));
   if (dropsPrevious) await rm(previousDirOf(target), { recursive: true, force: true });
   await writeMarker(dataDir, { nonce, phase: "done", result });
@@ -165,44 +173,46 @@ async function build(options: RestoreOptions): Promise<RestoreResult> {
   const work = workDirOf(options);
   await deleteWorkDirs(dataDir);
   await mkdir(work, { mode: 0o700 });
-  const from = await fetchSource(options, work);
+  const source = await fetchSource(options, work);
   log(`building the member ${options.member.name}`);
-  const built = await restoreMember(
+  const restored = await restoreMember(
     options.quorate,
-    from.file,
+    source.path,
     join(work, "data"),
     options.member,
     signal,
-    from.flags,
+    source.flags,
   );
-  if (snapshot !== null) await rm(from.folder, { recursive: true, force: true });
+  if (snapshot !== null) await rm(source.folder, { recursive: true, force: true });
   await syncDirectory(work);
   await syncDirectory(dirname(dataDir));
   const seconds = Math.ceil((options.now() - began) / 1000);
-  return { kind: "restore", ...built, sizeBytes: from.bytes, seconds };
+  return { kind: "restore", ...restored, sizeBytes: source.bytes, seconds };
 }
 
 interface SourceFiles {
   /** A snapshot, or the data directory of a member. */
-  readonly file: string;
+  readonly path: string;
   readonly flags: readonly string[];
   /** What can be deleted once the member is built. */
   readonly folder: string;
   readonly bytes: number;
 }
 
+/** Checks the free space, and downloads what the member is built from. A copied volume needs no download. */
 async function fetchSource(options: RestoreOptions, work: string): Promise<SourceFiles> {
   const { snapshot, dataDir, signal, log } = options;
   const folder = join(work, "source");
   if (snapshot === null) {
     await checkSpace(dataDir, 0);
-    return { file: dataDir, flags: [], folder, bytes: 0 };
+    return { path: dataDir, flags: [], folder, bytes: 0 };
   }
+  // Only a snapshot from an archive has `fetch`.
   if ("fetch" in snapshot) {
     const fetched = await snapshot.fetch(folder, (bytes) => checkSpace(dataDir, bytes));
     log(`fetched ${fetched.bytes} bytes`);
     const flags = [`--log=${fetched.log}`, ...snapshot.flags];
-    return { file: fetched.base, flags, folder, bytes: fetched.bytes };
+    return { path: fetched.base, flags, folder, bytes: fetched.bytes };
   }
   const info = await snapshot.describe();
   await checkSpace(dataDir, info.sizeBytes);
@@ -211,9 +221,13 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
   const { store, key } = snapshot;
   const bytes = await downloadSnapshot(store, key, info.expected, file, signal);
   log(`fetched ${bytes} bytes`);
-  return { file, flags: [], folder, bytes };
+  return { path: file, flags: [], folder, bytes };
 }
 
+/**
+ * Rejects if the volume lacks the space to restore a snapshot of this size. A size of 0 still checks the space for the new WAL.
+ * Null means that the size is unknown, and skips the check.
+ */
 async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<void> {
   if (sizeBytes === null) return;
   const stats = await statfs(dirname(dataDir));
@@ -222,14 +236,14 @@ async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<vo
 }
 
 /** Replaces the data directory with the new one. Continues if an earlier attempt was interrupted. */
-async function swap(target: Target, dropsPrevious: boolean): Promise<void> {
+async function renameIntoPlace(target: Target, dropsPrevious: boolean): Promise<void> {
   const { dataDir, log } = target;
-  const built = join(workDirOf(target), "data");
+  const newDir = join(workDirOf(target), "data");
   const previousDir = previousDirOf(target);
   // The work directory stays until the marker says "done". If it is gone, the old data must not pass for the restored ones.
-  if (!(await exists(dirname(built))))
-    throw new TransferError("NotFound", `the restored data in ${built} was deleted`);
-  const isAlreadySwapped = !(await exists(built));
+  if (!(await exists(dirname(newDir))))
+    throw new TransferError("NotFound", `the restored data in ${newDir} was deleted`);
+  const isAlreadySwapped = !(await exists(newDir));
   if (isAlreadySwapped) return;
   if (await exists(dataDir)) {
     // If an earlier attempt has already moved the data directory away, this one is not the previous data.
@@ -242,7 +256,7 @@ async function swap(target: Target, dropsPrevious: boolean): Promise<void> {
       log(`keeping the previous data of ${dataDir} in ${previousDir}`);
     await rename(dataDir, previousDir);
   }
-  await rename(built, dataDir);
+  await rename(newDir, dataDir);
 }
 
 function markerPath(dataDir: string): string {

@@ -2,13 +2,13 @@
  * The rules of the command `doctor` that judge the members' present state, rather than their past events. Each rule returns the
  * faults that it finds in the evidence, which has these parts for each member:
  *
- * - `silence` is why the member does not answer, or null if it does.
+ * - `status` is the member's answer to a request for its status, or null if it does not answer. `silence` then says why.
  * - `vitals` are the figures that a Quorate member reports about itself. They are null for etcd and older releases.
  * - `readings` are the figures that can be taken from the vitals or, without them, from the metrics.
  *
- * `now(evidence, forMs)` returns the period of a fault that has lasted `forMs` and still goes on. If several equally severe
- * faults are merged into one finding, the fault with the highest `weight` describes it. "The alert" is the Prometheus alert for
- * the same condition. The caller is the machine that runs `doctor`.
+ * `ongoingPeriod(evidence, forMs)` returns the period of a fault that has lasted `forMs` and still goes on. If several equally
+ * severe faults are merged into one finding, the fault with the highest `weight` describes it; the default weight is 0. The
+ * report lists a fault with `isSymptom` after its likely causes. "The alert" is the Prometheus alert for the same condition.
  */
 import { MEMBER_STATES, type MemberState } from "../../api/member-states.ts";
 import { span } from "../../base/time-text.ts";
@@ -107,6 +107,7 @@ function downMemberFaults(
   linksFromPeers: readonly Link[],
   evidence: Evidence,
 ): Fault[] {
+  // No peer is connected to the member, so each link's time in its present state is a time without a connection.
   const disconnectedMs = linksFromPeers.flatMap(({ stateMs }) => stateMs ?? []);
   const forMs = disconnectedMs.length === 0 ? null : Math.max(...disconnectedMs);
   const peerEvent = evidence.events.findLast(
@@ -282,11 +283,11 @@ function lagFaults(
   evidence: Evidence,
 ): Fault[] {
   // A sidelined member (see `sidelinedFaults`) may have another history, so the others are not compared with it.
-  const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
-  const newestApplied = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
+  const comparable = evidence.members.filter((member) => member.status?.sidelined === undefined);
+  const newestApplied = Math.max(...comparable.map((member) => member.status?.appliedIndex ?? 0));
   // A member without a leader is expected to be behind, so that is not a fault of its own.
   if (status?.hasLeader !== true) return [];
-  const asSeenByPeers = serving.flatMap(
+  const asSeenByPeers = comparable.flatMap(
     ({ vitals }) => vitals?.peers.filter((peer) => peer.name === name) ?? [],
   );
   const unacknowledged = Math.max(0, ...asSeenByPeers.map(({ lagEntries }) => lagEntries));
@@ -309,12 +310,14 @@ function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): 
     member: name,
     severity: "problem",
     effect,
+    // Outweighs the alarm in `alarmFaults`, and a mere lag or a different hash of the same member.
     weight: 2,
   } as const;
   if (status.sidelined === "suspended") {
     const cause = `The vote of ${name} is suspended, because its disk is empty or an older copy.`;
     const remedy =
       "Check that it has the right disk. It catches up by itself once every voter is running (docs/recovery.md).";
+    // Being behind is usually a symptom, but here it is the cause.
     return [{ ...fault, kind: "behind", cause, remedy, isSymptom: false }];
   }
   const cause = `${name} is kept out, because it has another history than the majority.`;
@@ -362,6 +365,7 @@ function leakedWatcherFaults({ name, vitals }: MemberEvidence, evidence: Evidenc
 /** Reports the alarm CORRUPT, which means either that the members' data differs or that the cluster is frozen. */
 function alarmFaults(evidence: Evidence): Fault[] {
   return evidence.alarms.flatMap(({ type, member }): Fault[] => {
+    // `space-rules.ts` reports this alarm.
     if (type === "nospace") return [];
     const fault = { ...periodOfAlarm(evidence, "corrupt"), member, severity: "problem" } as const;
     if (type === "freeze") {
@@ -371,6 +375,7 @@ function alarmFaults(evidence: Evidence): Fault[] {
     const cause = `The alarm CORRUPT says that the data of ${member ?? "some members"} differs from that of the others.`;
     const effect = "The cluster rejects writes until the alarm is disarmed.";
     const remedy = `${member === null ? "Restore a snapshot" : "Replace or rebuild that member, and then disarm the alarm"} (docs/recovery.md).`;
+    // The weight makes the finding describe the alarm, rather than the different hash that `hashFaults` finds.
     return [{ ...fault, kind: "differs", cause, effect, remedy, weight: 1 }];
   });
 }
@@ -395,9 +400,9 @@ function hashFaults(evidence: Evidence): Fault[] {
 }
 
 interface Clock {
-  /** The member's name; null for the caller's clock. */
+  /** The member's name; null for the local clock, that of the machine that runs `doctor`. */
   readonly name: string | null;
-  /** How far this clock is ahead of the caller's, give or take `errorMs`. */
+  /** How far this clock is ahead of the local one, give or take `errorMs`. */
   readonly aheadMs: number;
   readonly errorMs: number;
 }
@@ -415,7 +420,7 @@ function agree(a: Clock, b: Clock): boolean {
   return Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_TOLERANCE_MS + a.errorMs + b.errorMs;
 }
 
-/** Returns the clock that most other clocks agree with. The caller's clock has a vote too, and decides a tie. */
+/** Returns the clock that most other clocks agree with. The local clock has a vote too, and decides a tie. */
 function referenceClock(evidence: Evidence): Clock {
   const all = clocksOf(evidence);
   const votes = (clock: Clock): number => all.filter((other) => agree(clock, other)).length;
@@ -439,9 +444,9 @@ function clockFaults(evidence: Evidence): Fault[] {
         cause,
         weight: 1,
       } as const;
-      const callerEffect =
+      const localEffect =
         name === null ? { effect: "The times shown here are off by as much." } : {};
-      return { ...fault, ...callerEffect, severity: "warning" };
+      return { ...fault, ...localEffect, severity: "warning" };
     });
 }
 
