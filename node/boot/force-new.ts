@@ -22,7 +22,7 @@ import { AssertionError } from "../../src/base/assert.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { CANNOT_FORCE } from "../../src/api/boot.ts";
-import { storedMember } from "../../src/api/gen/command.ts";
+import { type StoredMember, storedMember } from "../../src/api/gen/command.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { type HardState, type Index, NO_MEMBER, type Term } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
@@ -98,14 +98,14 @@ export function recordForceFlag(dataDir: DataDir, options: ForceOptions | null):
 }
 
 /**
- * Returns whether --force-new-cluster is left over from an earlier start and must be ignored, and warns if so. A boot ticket is
- * never ignored here.
+ * Returns whether --force-new-cluster must be ignored, and warns if so. That is the case if the member is the only one already,
+ * or if the flag is left over from an earlier start. A boot ticket is never ignored here.
  */
 function shouldIgnoreFlag({ dataDir, logger }: ForceParts, options: ForceOptions): boolean {
   if (options.nonce !== null) return false;
   const identity = dataDir.readIdentity();
-  // A member whose vote is suspended, because it has forgotten data, records a sighting of itself. Such a member cannot elect
-  // itself, so it needs a new cluster even if it has no peers.
+  // A member without peers needs no new cluster, unless it is suspended because it has forgotten data: it then cannot elect
+  // itself. A suspension is stored as a sighting of the member itself.
   const isSuspended = readSeen(dataDir, identity).sightings.has(identity.memberId);
   // `PEERS` lists the peer URLs of the other members.
   const isAlone = dataDir.readText("PEERS")?.trim() === "";
@@ -195,22 +195,17 @@ async function fillNewStore(
         machine.membership().voters.some((id) => id !== memberId);
       const hadOtherVoters = hasOtherVoters();
       await replayWholeLog(machine, wal, null);
-      // Only other voters can have used revisions that this member does not have.
+
+      // Only other voters can have used revisions that this member does not have, whether they voted before the replay or after.
       const mayLackRevisions = hadOtherVoters || hasOtherVoters();
       // A standby keeps its revision. It uses the revisions of the cluster that it follows, and fetches missing ones again.
       if (mayLackRevisions && !machine.following.isActive) machine.store.raise(BUMP_REVISION);
+
+      // The entry that is in no log. It follows the last one, in a new term.
       const index = (machine.appliedIndex + 1) as Index;
       const term = (Math.max(recovery.hardState.term, machine.appliedTerm) + 1) as Term;
-      const { name, advertisePeerUrls: peerUrls, advertiseClientUrls: clientUrls } = config;
-      const self = machine.members.get(memberId) ?? selfBeforeReplay;
       const soleMember =
-        self ??
-        storedMember({
-          id: memberId,
-          name,
-          peerUrls: [...peerUrls],
-          clientUrls: [...clientUrls],
-        });
+        machine.members.get(memberId) ?? selfBeforeReplay ?? memberFromFlags(config, memberId);
       machine.keepOnly([soleMember], index, term);
       await machine.buffer.drain();
       await machine.buffer.flush();
@@ -232,6 +227,12 @@ async function fillNewStore(
   } finally {
     await wal.close();
   }
+}
+
+/** Builds the member's own record from its flags, for a store that has none. */
+function memberFromFlags(config: ForceParts["config"], id: Identity["memberId"]): StoredMember {
+  const { name, advertisePeerUrls: peerUrls, advertiseClientUrls: clientUrls } = config;
+  return storedMember({ id, name, peerUrls: [...peerUrls], clientUrls: [...clientUrls] });
 }
 
 /** Carries out step 4: switches to the new store, log, and identity. */

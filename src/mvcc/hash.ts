@@ -5,9 +5,9 @@
  * ```
  * "key" | ( main, 8 bytes big-endian | '_' | sub, 8 bytes big-endian | 't' if a tombstone | mvccpb.KeyValue )*
  * ```
- * Every record above the compact revision is included. At or below it, the hash excludes the records that a compaction removes;
- * `keptBelow` has the exact rule. It also excludes a tombstone at exactly the compact revision, which older versions of etcd
- * remove and newer ones keep.
+ * Every record above the compact revision is included. At or below it, the hash normally includes only the records that are still
+ * the live version of their key at the hashed revision; `keptBelow` has the exact rule. It never includes a tombstone at exactly
+ * the compact revision, which older versions of etcd remove and newer ones keep.
  */
 import { checkedPayload } from "../backend/record.ts";
 import type { Summary } from "../backend/values/summary.ts";
@@ -66,7 +66,10 @@ function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
   return revisionKey.length === REVISION_KEY_BYTES ? putKey : tombstoneKey;
 }
 
-/** `record` is either the whole record, or the summary that LevelDB has of a record in a value file. */
+/**
+ * Returns what one record adds to a hash. `record` is either the whole record, or the summary that LevelDB has of a record in a
+ * value file.
+ */
 export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary): HashPart {
   const key = etcdKeyOf(revisionKey);
   if (record instanceof Uint8Array)
@@ -77,38 +80,40 @@ export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary
   };
 }
 
-/** Computes the hash of records that are added in order. */
+/**
+ * Computes the hash of records that are added in order. There are two ways to add them:
+ * - A scan passes every record to `add`, which leaves out those that do not belong to the hash.
+ * - A compaction computes the hash as it goes. It asks `includes` itself, and passes checksums to `addPart`. So it need not read
+ *   the value files, and can add many records at once.
+ */
 export class HistoryHasher {
   readonly #compactRevision: number;
   readonly #revision: number;
-  /** Tells `add` which records at or below the compact revision are kept. Null means all of them. */
-  readonly #keeps: CompactedRecordFilter | null;
+  /** Tells `add` which records at or below the compact revision to include. Null means all of them. */
+  readonly #filter: CompactedRecordFilter | null;
   #crc = crc32c(Buffer.from("key", "latin1"));
 
-  constructor(compactRevision: number, revision: number, keeps: CompactedRecordFilter | null) {
+  constructor(compactRevision: number, revision: number, filter: CompactedRecordFilter | null) {
     this.#compactRevision = compactRevision;
     this.#revision = revision;
-    this.#keeps = keeps;
+    this.#filter = filter;
   }
 
   /** `revisionKey` is the stored key, with 16 or 17 bytes. */
   add(revisionKey: Uint8Array, payload: Uint8Array): void {
     const at = readRevisionKey(revisionKey);
-    if (!this.includes(at, () => this.#keeps?.(payload, at.main, at.sub) ?? true)) return;
+    if (!this.includes(at, () => this.#filter?.(payload, at.main, at.sub) ?? true)) return;
     this.#crc = crc32c(payload, crc32c(etcdKeyOf(revisionKey), this.#crc));
   }
 
-  /**
-   * Whether the hash includes a record. For a record at or below the compact revision, the caller's `isKept` decides: `add` asks
-   * `#keeps`, but a compaction, which calls this before `addPart`, has its own answer.
-   */
+  /** Whether the hash includes a record. One at or below the compact revision must also pass the caller's filter. */
   includes(
     { main, tombstone }: { readonly main: number; readonly tombstone: boolean },
-    isKept: () => boolean,
+    passesFilter: () => boolean,
   ): boolean {
     if (main > this.#compactRevision) return main <= this.#revision;
     const isTombstoneAtCompaction = tombstone && main === this.#compactRevision;
-    return main <= this.#revision && isKept() && !isTombstoneAtCompaction;
+    return main <= this.#revision && passesFilter() && !isTombstoneAtCompaction;
   }
 
   addPart({ crc, bytes }: HashPart): void {
@@ -167,15 +172,15 @@ export async function hashHistory(
   if (revision > 0 && revision < compactRevision) return { kind: "compacted", compactRevision };
   if (revision > current) return { kind: "future", revision: current };
   if (revision < 0) {
-    const nothing = new HistoryHasher(compactRevision, revision, null);
-    return { kind: "hash", hash: nothing.finish(), current };
+    const emptyHasher = new HistoryHasher(compactRevision, revision, null);
+    return { kind: "hash", hash: emptyHasher.finish(), current };
   }
   const hashedRevision = revision === 0 ? current : revision;
   // A compaction that is scheduled meanwhile must not remove records or index entries that this hash needs.
   const pin = core.pins.pin(Math.max(0, compactRevision));
   try {
-    const keeps = await keptBelow(core, compactRevision, hashedRevision);
-    const hasher = new HistoryHasher(compactRevision, hashedRevision, keeps);
+    const filter = await keptBelow(core, compactRevision, hashedRevision);
+    const hasher = new HistoryHasher(compactRevision, hashedRevision, filter);
     await scan(core, hashedRevision, hasher, signal);
     return { kind: "hash", hash: hasher.finish(), current };
   } finally {
@@ -195,20 +200,20 @@ async function scan(
   const view = backend.view();
   const rows = view.iterate(recordKeyOf(0), recordKeyOf(revision + 1));
   try {
-    let until = scheduler.now() + SLICE_MS;
+    let sliceEndMs = scheduler.now() + SLICE_MS;
     let batch = await rows.next(ROWS_MAX, BYTES_MAX);
     while (batch.length > 0) {
       signal.throwIfAborted();
-      const coming = rows.next(ROWS_MAX, BYTES_MAX); // Reads ahead while the last batch is hashed.
-      coming.catch(() => {});
+      const nextBatch = rows.next(ROWS_MAX, BYTES_MAX); // Reads ahead while this batch is hashed.
+      nextBatch.catch(() => {});
       for (const [recordKey, value] of batch) {
         hasher.add(recordKey.subarray(1), checkedPayload(recordKey, value));
       }
-      if (scheduler.now() >= until) {
+      if (scheduler.now() >= sliceEndMs) {
         await scheduler.turn();
-        until = scheduler.now() + SLICE_MS;
+        sliceEndMs = scheduler.now() + SLICE_MS;
       }
-      batch = await coming;
+      batch = await nextBatch;
     }
   } finally {
     await rows.close();

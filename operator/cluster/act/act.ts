@@ -59,6 +59,7 @@ const HANDLERS: Handlers = {
   wait: async () => {},
   settled: async () => {},
 
+  // Kubernetes objects:
   journal: (actor, { document }) => writeJournal(actor, document),
   bootFiles: writeBootFiles,
   async apply(actor, { objects }) {
@@ -91,6 +92,7 @@ const HANDLERS: Handlers = {
   finalizer: ({ kube, observed }, { present }) =>
     setFinalizer(kube, QUORATE_CLUSTER, observed.cluster, FINALIZER, present),
 
+  // Certificates:
   createCa: ({ kube, observed }) => kube.create(SECRET, createdCa(observed).object),
   async rotateCa({ kube, observed }, { stage }) {
     const { object } = rotatedCa(observed, stage);
@@ -107,18 +109,9 @@ const HANDLERS: Handlers = {
     await actor.kube.apply(resource, object);
   },
 
+  // Authentication:
   savePasswords: (actor, { passwords }) => savePasswords(actor, passwords),
-  async choosePassword(actor) {
-    const { admin, observed } = actor;
-    const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
-    // The operator saves each password that root may have. The user's Secret can yield several candidates, for example its text
-    // with and without a line ending. Keep only one of them: the one that root has, or else the first, which is the most likely.
-    // Saved passwords that came from earlier Secrets are kept too.
-    const candidates = savedPasswordsFrom(observed.secrets.get(rootSecretName(observed)), saved);
-    const chosen = (await admin.rootPasswordAmong(candidates)) ?? candidates[0];
-    const kept = saved.filter((each) => each === chosen || !candidates.includes(each));
-    await savePasswords(actor, kept);
-  },
+  choosePassword,
   // The cluster does not show whether `enableAuth`, `compact`, or `defragment` was done, so they write the journal `afterwards`.
   async enableAuth(actor, { afterwards }) {
     const { password } = rootPasswordIn(actor.observed, rootSecretName(actor.observed));
@@ -130,6 +123,7 @@ const HANDLERS: Handlers = {
     for (const name of names) await admin.removeUser({ name, ownRole: roleOf(name) });
   }),
 
+  // Requests to the members:
   memberAdd: destructive(({ admin }, { peerUrl }) => admin.addLearner(peerUrl)),
   memberMove: destructive(({ admin }, { id, peerUrl }) => admin.updatePeerUrl(id, peerUrl)),
   // If the member refuses because the learner is behind, the next reconcile tries again.
@@ -147,9 +141,11 @@ const HANDLERS: Handlers = {
     await writeJournal(actor, afterwards);
   },
 
+  // Deletions:
   deletePod: destructive(async ({ kube, admin, observed }, action) => {
     const { name, uid, resourceVersion, vacated: removedPeerUrl } = action;
-    // With a peer URL, the deletion is forced. The member might then go on running, so it must have left the member list.
+    // The action has the member's peer URL if it must not wait for the node to confirm that the pod has stopped. After such a
+    // forced deletion, the member might go on running, so it must have left the member list.
     if (removedPeerUrl !== undefined) await assertMemberRemoved(admin, removedPeerUrl);
     await kube.delete(POD, refTo(observed, name), {
       preconditions: { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) },
@@ -238,13 +234,13 @@ async function assertUnchanged({ kube, observed }: Actor): Promise<void> {
   const { cluster, journal, statefulSet } = observed;
   const { name } = cluster.metadata;
   const live = await kube.get<QuorateCluster>(QUORATE_CLUSTER, refTo(observed, name));
-  const isSame =
+  const isClusterUnchanged =
     live !== null &&
     live.metadata.uid === cluster.metadata.uid &&
     live.metadata.generation === cluster.metadata.generation &&
     (live.metadata.deletionTimestamp === undefined) ===
       (cluster.metadata.deletionTimestamp === undefined);
-  if (!isSame) throw conflict(`the cluster ${name}`);
+  if (!isClusterUnchanged) throw conflict(`the cluster ${name}`);
   const liveJournal = await kube.get(CONFIG_MAP, refTo(observed, clusterNames(name).journal));
   const liveVersion = liveJournal?.metadata.resourceVersion ?? null;
   const observedVersion = (journal ?? observed.unusableJournal)?.resourceVersion ?? null;
@@ -255,6 +251,20 @@ async function assertUnchanged({ kube, observed }: Actor): Promise<void> {
 
 function conflict(what: string): KubeError {
   return new KubeError("conflict", `${what} has changed since it was read`);
+}
+
+/**
+ * Narrows down the saved passwords, which are all those that root may have. The user's Secret can be read in several ways, so it
+ * may have contributed several candidates, such as "pw" and "pw\n". Only one of them stays: the one that root has, or else the
+ * first, which is the most likely. Saved passwords that came from earlier Secrets stay too.
+ */
+async function choosePassword(actor: Actor): Promise<void> {
+  const { admin, observed } = actor;
+  const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
+  const candidates = savedPasswordsFrom(observed.secrets.get(rootSecretName(observed)), saved);
+  const chosen = (await admin.rootPasswordAmong(candidates)) ?? candidates[0];
+  const kept = saved.filter((each) => each === chosen || !candidates.includes(each));
+  await savePasswords(actor, kept);
 }
 
 async function savePasswords(actor: Actor, passwords: readonly string[]): Promise<void> {

@@ -35,6 +35,10 @@ import type { Exit } from "../model/exit.ts";
 /** An annotation of the QuorateCluster. A change of its value starts a rotation. */
 export const ROTATE_ANNOTATION = "quorate.io/rotate-authority";
 
+/**
+ * Begins the operation for a phase, or returns null if none is due. A rotation in progress gets its next phase once the overlap
+ * has passed. Otherwise, a new rotation starts if the annotation asks for one, or if it is time to renew the CA.
+ */
 export function planCaRotationStart(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const asked = observed.cluster.metadata.annotations?.[ROTATE_ANNOTATION] ?? null;
@@ -53,8 +57,8 @@ export function planCaRotationStart(view: ClusterView): Action | null {
     return begin(view, { type: "RotateAuthority", step: phase.step });
   }
   const current = parse(textOf(caSecretOf(view), "tls.crt") ?? "");
-  const isDue = current !== null && observed.now >= renewalTime(current);
-  if (!isAsked && !isDue) return null;
+  const isRenewalDue = current !== null && observed.now >= renewalTime(current);
+  if (!isAsked && !isRenewalDue) return null;
   return begin(view, { type: "RotateAuthority", step: "TrustBoth" }, { rotated: asked });
 }
 
@@ -81,6 +85,7 @@ export function nextRotationPhase(
     return certificate === null ? 0 : signedAt(certificate) + overlap;
   };
   const next = textOf(secret, "next.crt");
+  // The first overlap begins when the new CA is created.
   if (next !== null) return { step: "SignWithNew", at: overlapEndOf(next) };
   if (textOf(secret, "previous.crt") === null) return null;
   // The second overlap begins when the new CA starts to sign. The client certificate was reissued then, so it tells that time.
@@ -95,6 +100,10 @@ function caSecretOf({ observed }: ClusterView): Secret | undefined {
   return observed.secrets.get(clusterNames(observed.cluster.metadata.name).authority);
 }
 
+/**
+ * Plans a step of a phase. Each phase changes the Secret unless it shows that change already, and then waits until all members
+ * report the result. `SignWithNew` also checks first that every member trusts the new CA.
+ */
 export function planCaRotationStep(
   view: ClusterView,
   operation: Operation<"RotateAuthority">,
@@ -115,7 +124,7 @@ export function planCaRotationStep(
     case "TrustNewAlone":
       if (hasPrevious) return { kind: "rotateCa", stage: "retire" };
       return (
-        awaitTrust(view, "still trusts the old CA", hasNoOlderCa(view)) ??
+        awaitTrust(view, "still trusts the old CA", buildOldCaGoneCheck(view)) ??
         finish(view, "Done", "every member trusts only the new CA")
       );
     default:
@@ -130,15 +139,18 @@ type TrustCheck = (trusted: readonly string[], leaf: ManagedCertificate) => bool
  * Returns a check that a listener no longer trusts the old CA. That CA is already gone from the Secret, so the check counts:
  * the listener must not trust more CAs than the bundle that it should have loaded contains.
  */
-function hasNoOlderCa(view: ClusterView): TrustCheck {
+function buildOldCaGoneCheck(view: ClusterView): TrustCheck {
   return (trusted, leaf) =>
     trusted.length <= splitBundle(bundleOf(view.observed, leaf) ?? "").length;
 }
 
-/** Returns a wait until every pod trusts the CA whose certificate is `authority`, and then null. */
-function awaitTrustIn(view: ClusterView, authority: string | null): Action | null {
-  const print = fingerprint(authority ?? "") ?? "";
-  return authority === null
+/**
+ * Returns a wait until every pod trusts the new CA, and then null. `nextCa` is the Secret's `next.crt`. It is null if the new CA
+ * has been promoted already, and then there is nothing to wait for.
+ */
+function awaitTrustIn(view: ClusterView, nextCa: string | null): Action | null {
+  const print = fingerprint(nextCa ?? "") ?? "";
+  return nextCa === null
     ? null
     : awaitTrust(view, "does not trust the new CA yet", (trusted) => trusted.includes(print));
 }
@@ -177,6 +189,7 @@ function awaitTrust(view: ClusterView, what: string, passes: TrustCheck): Action
   return null;
 }
 
+/** Returns a wait until every pod reports the server and peer certificates that the Secrets have now, and then null. */
 function awaitCertificates(view: ClusterView): Action | null {
   const [server, peer] = managedCertificatesOf(view).map(({ secret }) => {
     const certificate = textOf(view.observed.secrets.get(secret), "tls.crt");

@@ -65,11 +65,11 @@ export function planCorruptionRepairStep(
   operation: Operation<"RepairCorruption">,
 ): Action {
   if (!view.observed.alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
-  // The operation may have cleared the alarms itself (see `planDivergentMember`). It then continues until the divergent member
-  // has left the member list.
-  const mayDivergentStillBeMember =
-    view.memberList === null || isMember(view, operation.divergentId ?? null);
-  if (corruptAlarms(view).length === 0 && !mayDivergentStillBeMember)
+  // It is not enough that the alarms are gone, because the operation may have cleared them itself (see `planDivergentMember`).
+  // The member list must also be readable, and must not have the divergent member, if one was recorded.
+  const isDivergentGone =
+    view.memberList !== null && !isMember(view, operation.divergentId ?? null);
+  if (corruptAlarms(view).length === 0 && isDivergentGone)
     return finish(view, "Done", "all members have the same history");
   if (planReplacementStart(view) !== null)
     return finish(view, "Abandoned", "a member that has lost its data must be replaced first");
@@ -87,7 +87,10 @@ export function planCorruptionRepairStep(
   return compareHistories(view, operation, members);
 }
 
-/** Members that need a replacement have lost their data. But one whose claim is being deleted has its data while it runs. */
+/**
+ * Whether the slot has a member whose history is compared. A member that needs a replacement is left out, because it has
+ * lost its data. The exception is a voter whose claim is being deleted, and which still answers: it has its data until it stops.
+ */
 function hasDataToCompare(view: ClusterView, slot: MemberSlot): boolean {
   if (slot.member === null) return false;
   if (needsReplacement(view, slot) === null) return true;
@@ -98,6 +101,12 @@ function isMember({ memberList }: ClusterView, id: string | null): boolean {
   return id !== null && memberList?.some((member) => member.id === id) === true;
 }
 
+/**
+ * Groups the members by their hashes, once all hashes are known and comparable. There are three outcomes:
+ * - No group is a majority. The repair fails, and the administrator must decide.
+ * - A member is outside the majority. It is replaced.
+ * - All members agree. The alarms are then cleared one by one.
+ */
 function compareHistories(
   view: ClusterView,
   operation: Operation<"RepairCorruption">,
@@ -123,19 +132,21 @@ function compareHistories(
     return proceed(view, operation, { step: "Choose", revision: null });
   const [largest = []] = [...membersByHash.values()].toSorted((a, b) => b.length - a.length);
   const isMajority = largest.length * 2 > (view.memberList?.length ?? 0);
-  if (!isMajority)
-    return finish(
-      view,
-      "Failed",
-      `the members have different histories, and no history has a majority: ${[...membersByHash.values()].map((group) => group.map(({ name }) => name).join(" and ")).join(" against ")}. ` +
-        `Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}`,
-    );
+  if (!isMajority) return finish(view, "Failed", noMajorityMessage([...membersByHash.values()]));
   const divergent = members.find((slot) => !largest.includes(slot));
   if (divergent !== undefined) return planDivergentMember(view, operation, divergent, largest);
   const [alarm] = corruptAlarms(view);
   return alarm === undefined
     ? finish(view, "Done", "all members have the same history")
     : { kind: "disarm", alarm };
+}
+
+function noMajorityMessage(groups: readonly (readonly MemberSlot[])[]): string {
+  const sides = groups.map((group) => group.map(({ name }) => name).join(" and "));
+  return (
+    `the members have different histories, and no history has a majority: ${sides.join(" against ")}. ` +
+    `Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}`
+  );
 }
 
 /**

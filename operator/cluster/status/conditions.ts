@@ -140,9 +140,9 @@ function unansweredMessage(view: ClusterView): string {
   const why = observed.memberList.known ? "" : `: ${observed.memberList.why}`;
   if (hasLeader(view))
     return `the operator cannot read the member list, although a member knows a leader${why}`;
-  const isExpected =
+  const shouldHaveQuorum =
     expectsQuorum(view) && journal.size > 0 && !hasTrait(journal.operation, "startsOrStops");
-  return `the cluster has no quorum${why}${isExpected ? `; ${REMEDIES.bringBackMembers()}` : ""}`;
+  return `the cluster has no quorum${why}${shouldHaveQuorum ? `; ${REMEDIES.bringBackMembers()}` : ""}`;
 }
 
 function hasLeader({ slots }: ClusterView): boolean {
@@ -187,25 +187,23 @@ function buildStalled(
   const stalling = problems.filter((problem) => problem.isStalling);
   if (stalling[0] !== undefined)
     return condition("Stalled", true, stalling[0].reason, messageOf(stalling));
-  // Nothing is stalled. The rest only chooses the message.
-  const isWell = problems.length === 0 && degraded.status === "False";
-  if (isWell && spaceLow.status === "True")
-    return condition(
-      "Stalled",
-      false,
-      "None",
-      "the operator can continue, but see the SpaceLow condition",
-    );
+  return condition("Stalled", false, "None", notStalledMessage(problems, degraded, spaceLow));
+}
+
+function notStalledMessage(
+  problems: readonly Problem[],
+  degraded: Observation,
+  spaceLow: Observation,
+): string {
+  if (problems.length === 0 && degraded.status === "False")
+    return spaceLow.status === "True"
+      ? "the operator can continue, but see the SpaceLow condition"
+      : "no action needed";
   const what =
     problems.length === 0
       ? "some members are unhealthy (see the Degraded condition)"
       : messageOf(problems);
-  return condition(
-    "Stalled",
-    false,
-    "None",
-    isWell ? "no action needed" : `this may resolve on its own: ${what}`,
-  );
+  return `this may resolve on its own: ${what}`;
 }
 
 function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
@@ -242,10 +240,10 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
 function impairmentAdvice(view: ClusterView, slot: MemberSlot): string {
   if (!slot.isImpaired) return "";
   const { name } = view.observed.cluster.metadata;
-  const look = `. For the cause, see kubectl quorate doctor ${name}`;
+  const seeDoctor = `. For the cause, see kubectl quorate doctor ${name}`;
   return canRemove(view, slot)
-    ? `${look}. If its volume is at fault, an empty member can take its place: ${REMEDIES.replaceMember(name, slot.name)}`
-    : look;
+    ? `${seeDoctor}. If its volume is at fault, an empty member can take its place: ${REMEDIES.replaceMember(name, slot.name)}`
+    : seeDoctor;
 }
 
 function buildUpdated(view: ClusterView | null): ClusterCondition<"Updated"> {
@@ -308,6 +306,14 @@ function buildTopology(
     : condition("TopologySatisfied", true, "Spread", "no zone has a majority of the voters");
 }
 
+/**
+ * Returns the condition TLSReady, from the first of these that applies:
+ * 1. Certificates are being issued or awaited, by the current action or by one that is stuck.
+ * 2. A supplied certificate was rejected.
+ * 3. A certificate has expired.
+ * 4. The cluster accepts plaintext, or is migrating to or from TLS (`tls-condition.ts`).
+ * 5. The certificates are valid.
+ */
 function buildTls(
   view: ClusterView | null,
   { action, setbacks, problems }: Outcome,
@@ -360,7 +366,13 @@ function buildValidTls(view: ClusterView | null): ClusterCondition<"TLSReady"> {
   return condition("TLSReady", true, "ReplacingAuthority", `two CAs are trusted, ${then} ${at}`);
 }
 
-/** Returns the condition QuorumLost. The condition is only a report, and the administrator decides what to do. */
+/**
+ * Returns the condition QuorumLost. The condition is only a report, and the administrator decides what to do.
+ * - False, "None": the cluster has a quorum, or is not expected to take writes because it is frozen, not started, or scaled to 0.
+ * - False, "Transient": no quorum answers, but a member knows a leader, or `LOST_AFTER_MS` has not passed yet.
+ * - True, "Transient": that time has passed, but a missing or pending pod may still start and bring the quorum back.
+ * - True, "Suspected": that time has passed although all pods are there, or too many voters have empty disks.
+ */
 function buildQuorumLost(
   observed: ObservedState,
   view: ClusterView | null,
@@ -387,15 +399,15 @@ function buildQuorumLost(
       ? Date.parse(previousAvailable.lastTransitionTime)
       : observed.now;
   // If too many voters have empty disks, the quorum cannot come back, so there is no reason to wait for `LOST_AFTER_MS`.
-  const isEmptied = emptiedMajority(view).length > 0;
-  if (hasLeader(view) || (!isEmptied && observed.now - unavailableSinceMs < LOST_AFTER_MS))
+  const hasTooManyEmptyDisks = emptiedMajority(view).length > 0;
+  const isTooEarly = !hasTooManyEmptyDisks && observed.now - unavailableSinceMs < LOST_AFTER_MS;
+  if (hasLeader(view) || isTooEarly)
     return condition(
       "QuorumLost",
       false,
       "Transient",
       "no quorum answers at the moment, but the quorum is not considered lost yet",
     );
-  // A pod that is missing or pending may still start and bring the quorum back. That changes only the reason, not the status.
   const hasPendingPod = view.slots.some(
     ({ pod }) => pod === null || pod.status?.phase === "Pending",
   );
@@ -407,7 +419,7 @@ function buildQuorumLost(
   return condition(
     "QuorumLost",
     true,
-    hasPendingPod && !isEmptied ? "Transient" : "Suspected",
-    `${isEmptied ? "too many voters have empty disks" : "a majority of the voters are not responding"}; ${hint}`,
+    hasPendingPod && !hasTooManyEmptyDisks ? "Transient" : "Suspected",
+    `${hasTooManyEmptyDisks ? "too many voters have empty disks" : "a majority of the voters are not responding"}; ${hint}`,
   );
 }
