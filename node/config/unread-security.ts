@@ -1,6 +1,7 @@
 /**
  * Finds security settings that the member does not read, so that a user does not rely on protection that is missing. For example,
  * the scripts in Bitnami's image read several such variables, which remain in a deployment after its image was replaced.
+ * `sources.ts` calls this at each start. `quorate` then warns of such settings, and `etcd` fails.
  */
 import { editDistance } from "../../src/base/nearest.ts";
 import { currentName } from "../../src/process/flag-parser.ts";
@@ -40,7 +41,12 @@ export function flagOfVariable(name: string): string | null {
 
 /**
  * Returns the problem if the environment variable `name` with the value `text` is an ignored security setting, or null if it is
- * harmless. `values` are the flags in effect, and `file` is the configuration file that they come from, if there is one.
+ * harmless. `values` are the flags in effect, and `file` is the configuration file that they come from, if there is one. Three
+ * kinds of variables are found:
+ * - Those with which Bitnami's image turns on authentication: ALLOW_NONE_AUTHENTICATION=no, and ETCD_ROOT_PASSWORD or similar.
+ * - Those that stand for a security flag, but are not read. Either the name is slightly wrong, as in ETCD_CA_FILE, or there is a
+ *   configuration file, with which even a variable with the right name is ignored.
+ * - Those that resemble no flag, but try to turn on a feature, such as ETCD_ENABLE_TLS=true.
  */
 export function unreadVariable(
   name: string,
@@ -53,27 +59,29 @@ export function unreadVariable(
     problem: `${name} asks for authentication, but does not turn it on`,
     remedy: ENABLE_AUTH_REMEDY,
   };
-  // Bitnami's image turns on authentication with ALLOW_NONE_AUTHENTICATION=no and a root password, such as ETCD_ROOT_PASSWORD.
   if (name === "ALLOW_NONE_AUTHENTICATION") return OFF.test(text) ? asksForAuth : null;
-  // A variable such as ETCD_CFG_CERT_FILE stands for --cert-file too, although the member never reads it.
-  const writtenFlag = flagOfVariable(name)?.replace(/^cfg-/, "");
-  if (writtenFlag === undefined) return null;
+  // Both ETCD_CERT_FILE and ETCD_CFG_CERT_FILE stand for --cert-file, but the member reads only the first, exact name.
+  const exactFlag = flagOfVariable(name);
+  if (exactFlag === null) return null;
+  const writtenFlag = exactFlag.replace(/^cfg-/, "");
   if (/^root-(pass|pwd)/.test(writtenFlag)) return asksForAuth;
-  // With a configuration file, even a variable with the right name is ignored.
-  const isRead = file === null && FLAG_NAMES.has(flagOfVariable(name) ?? "");
+
+  const isRead = file === null && FLAG_NAMES.has(exactFlag);
   if (isRead) return null;
-  const flag = guessMeantFlag(writtenFlag);
-  if (flag !== null) {
-    // In Bitnami's image, NAME_FILE names a file with the value of NAME.
-    const isValueInFile = writtenFlag === `${flag}-file`;
+  const meantFlag = guessMeantFlag(writtenFlag);
+  if (meantFlag !== null) {
+    // In Bitnami's image, NAME_FILE names a file with the value of NAME. That value is not known here.
+    const isValueInFile = writtenFlag === `${meantFlag}-file`;
     const wantedValue = isValueInFile ? null : text;
-    return unreadSetting(name, flag, wantedValue, values, file);
+    return unreadSetting(name, meantFlag, wantedValue, values, file);
   }
-  // The variable resembles no flag. It may still try to turn on a feature, as ETCD_ENABLE_TLS=true does.
+
+  // The variable resembles no flag, but it may try to turn on authentication or TLS.
   if (!ON.test(text)) return null;
   const feature = FEATURE_SWITCH.exec(writtenFlag)?.[1];
   if (feature === undefined) return null;
   if (!["tls", "ssl"].includes(feature)) return asksForAuth;
+  // TLS is on with either --auto-tls or --cert-file.
   return isOn(values, "auto-tls") ? null : unreadSetting(name, "cert-file", null, values, file);
 }
 
@@ -116,8 +124,9 @@ export function describeUnread(found: readonly (Unread | null)[]): string[] {
 function guessMeantFlag(writtenFlag: string): string | null {
   // Before etcd 3.4, `trusted-ca-file` was named `ca-file`.
   const current = writtenFlag.replace(/^(peer-)?ca-file$/, "$1trusted-ca-file");
-  const names = [current, current.replace(/-file$/, ""), `${current}-file`];
-  const exact = names.find((name) => FLAG_NAMES.has(name));
+  // The name may also have a "-file" too many, or lack one.
+  const candidates = [current, current.replace(/-file$/, ""), `${current}-file`];
+  const exact = candidates.find((name) => FLAG_NAMES.has(name));
   if (exact !== undefined) return currentName(ACCEPTED_FLAGS, exact);
   const nearest = nearestFlag(writtenFlag);
   // A flag of 5 to 8 characters allows one typo, and a longer flag allows two.
@@ -134,7 +143,7 @@ function isInEffect(flag: string, wantedValue: string | null, values: Values): b
     wantedValue !== null && (OFF.test(wantedValue) || wantedValue === defaultValue);
   if (asksForNothing) return true;
   // Setting a trusted CA makes the member require client certificates, so `trusted-ca-file` implies `client-cert-auth`, and
-  // likewise for peers. Any other boolean flag is implied only by itself.
+  // likewise for peers. For any other flag, `implyingFlag` is the flag itself.
   const implyingFlag = flag.replace(/client-cert-auth$/, "trusted-ca-file");
   if (isOn(values, implyingFlag) && kind === "boolean") return true;
   // For a file, any value protects the member. For a list or a version, the value must match, since another one may allow more.
@@ -142,6 +151,7 @@ function isInEffect(flag: string, wantedValue: string | null, values: Values): b
   return isAnyEnough ? isOn(values, flag) : values.get(flag) === wantedValue;
 }
 
+/** Whether the flag has a value other than an empty one or one that means "off". So a flag that names a file is on. */
 function isOn(values: Values, flag: string): boolean {
   return !OFF.test(values.get(flag) ?? "");
 }

@@ -41,6 +41,7 @@ const ALARM_NAMES: Readonly<Record<number, string>> = {
 export function status(context: MaintenanceContext, call: UnaryCall): void {
   const { machine } = context;
   const raft = context.raftStatus();
+  // The errors list each alarm in the form in which etcd prints it, which ends with a space.
   const errors = machine.alarms
     .list()
     .map(({ memberId, alarm }) => `memberID:${memberId} alarm:${ALARM_NAMES[alarm] ?? alarm} `);
@@ -68,14 +69,16 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
 }
 
 /**
- * Returns the storage version. As in etcd, it shows a downgrade's target only once the older release can open this member's data.
- * That release reads only store format 1, which has no value files.
+ * Returns the storage version, which is normally the cluster version. A downgrade lowers the cluster version first. As in etcd,
+ * the storage version follows only once the older release can open this member's data, and until then is that of this release
+ * (`CLUSTER_VERSION`). The older release reads only store format 1, which has no value files.
  */
 function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string {
   const awaitsConversion = machine.versions.downgrade.enabled && storeFormat.format > 1;
   return awaitsConversion ? CLUSTER_VERSION : clusterVersionOf(machine);
 }
 
+/** Lists, raises, or clears alarms. All three go through the log. */
 export const alarm: Unary = (context, call, message, principal) => {
   const { action, alarm: type, memberId } = decodeAlarmRequest(message);
   // The store keeps the type in one byte. A larger type would overwrite another alarm in the store, but not in memory.
@@ -83,23 +86,28 @@ export const alarm: Unary = (context, call, message, principal) => {
     fail(call, { code: "invalidArgument", text: `quorate: ${type} is not the type of an alarm` });
     return;
   }
-  // A switch freezes a cluster with a special alarm. Members with an older release would not understand it.
   const isFreezing = action === AlarmAction.activate && isFreeze({ alarm: type, memberId });
-  // A member that was never connected has an unknown release, and does not block the switch.
-  const includesNeverConnected = false;
-  const membersToUpgrade = isFreezing
-    ? membersWithout(context, ENTRY_RULES.follow, includesNeverConnected)
-    : [];
+  const membersToUpgrade = isFreezing ? membersThatCannotFreeze(context) : [];
   if (membersToUpgrade.length > 0) {
     const text = `quorate: a switch needs members that know what it freezes: upgrade ${membersToUpgrade.join(", ")} first`;
     failWith(call, new QuorateError("failedPrecondition", text));
     return;
   }
-  // Listing alarms goes through the log too, but needs no permission. An entry is rejected if its caller is not a user, so for a
-  // certificate that names no user, the member proposes the listing as its own request.
+  // Listing alarms needs no permission, so it must also work with a certificate whose name is not a user. A log entry under such
+  // a name would be rejected, so the member then proposes the listing as its own request.
   const origin = action === AlarmAction.get ? originForAnyCaller(context, principal) : principal;
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
 };
+
+/**
+ * A switch to another cluster freezes this one with a special alarm. Returns the names of the members whose release is too old to
+ * understand that alarm.
+ */
+function membersThatCannotFreeze(context: MaintenanceContext): readonly string[] {
+  // A member that was never connected has an unknown release, and does not block the switch.
+  const includesNeverConnected = false;
+  return membersWithout(context, ENTRY_RULES.follow, includesNeverConnected);
+}
 
 function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "alarm") return;

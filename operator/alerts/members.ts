@@ -8,14 +8,20 @@
 import { CONTAINER } from "../cluster/model/names.ts";
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 
-/** Whether each member answers its scrapes. `up` needs its own selector, because targets other than members have it too. */
+/**
+ * Whether each member answers its scrapes. `MEMBERS` cannot be used here, because every target has the metric `up`, and `MEMBERS`
+ * also matches other targets. So a member is recognized by the name of its container, or else by the name of its job, which must
+ * not be the operator's.
+ */
 const UP = `up{container="${CONTAINER}"} or up{job=~".*(etcd|quorate).*", job!="quorate-operator", container!="operator"}`;
 
 export const MEMBER_ALERTS: readonly Alert[] = [
+  // The members, their quorum, and replication.
   {
     alert: "QuorateMembersDown",
     severity: "warning",
     for: "20m",
+    // Either a member does not answer its scrapes, or the others keep failing to send to some peer, which the label `To` names.
     expr: `
       min without (instance, pod, quorate_io_role) (
         ${UP}
@@ -58,6 +64,7 @@ export const MEMBER_ALERTS: readonly Alert[] = [
     alert: "QuorateHighNumberOfLeaderChanges",
     severity: "warning",
     for: "5m",
+    // `0 * absent(…)` supplies a 0 while the counter has no series, so that the increase counts from 0 once it appears.
     expr: `
       increase((
         max without (instance, pod, quorate_io_role) (etcd_server_leader_changes_seen_total{${MEMBERS}})
@@ -102,10 +109,13 @@ export const MEMBER_ALERTS: readonly Alert[] = [
       "The logs of the leader and of the member give the reason: often the member's disk is full, the network fails, or " +
       "another snapshot is still being sent.",
   },
+
+  // Clusters that follow another cluster, and switches between two clusters.
   {
     alert: "QuorateStandbyBehind",
     severity: "warning",
     for: "10m",
+    // With `unless … < 60` in place of `>= 60`, the alert also fires if the lag is unknown.
     expr: `
       max without (instance, pod, quorate_io_role, state) (quorate_follow_state{${MEMBERS}, state="following"}) == 1
         unless min without (instance, pod, quorate_io_role) (quorate_follow_lag_seconds{${MEMBERS}}) < 60`,
@@ -152,6 +162,8 @@ export const MEMBER_ALERTS: readonly Alert[] = [
       "It refuses watches and linearizable reads. Move its clients, and delete it or make it follow the cluster that takes " +
       "writes.",
   },
+
+  // Members that are impaired, or whose data is wrong.
   {
     alert: "QuorateMembersDiffer",
     severity: "critical",
@@ -202,8 +214,8 @@ export const MEMBER_ALERTS: readonly Alert[] = [
 ];
 
 /**
- * Returns the query for `up` of the cluster's members. It matches the member's container, and series without the label
- * `container`. That leaves out sidecars, which say nothing about a member.
+ * Returns the query for `up` of the cluster's members. It matches the member's container, and, through the empty alternative
+ * after `|`, series without the label `container`. That leaves out sidecars, which say nothing about a member.
  */
 function upOf({ pods }: MonitoredCluster): string {
   return `up{${pods},container=~"${CONTAINER}|"}`;

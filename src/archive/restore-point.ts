@@ -34,11 +34,24 @@ export type Shortfall =
   | { readonly kind: "afterEnd" }
   | Untimed;
 
+/**
+ * Keeps only the marks around the target. For example, for a restore to 10:15:
+ *
+ * ```
+ * entry  time
+ * 70     10:00    #markBefore: the restore ends with this entry
+ * 72     unknown  #lastUntimedMark: if entry 71 or 72 wrote a key, 10:15 cannot be restored
+ * 75     10:30    #markAfter: the log has passed the target
+ * 76     10:31    #secondMarkAfter: needed only to check a pause
+ * ```
+ */
 export class RestorePoint {
   readonly #target: RestoreTarget;
+  /** The index of the last entry that was added, or at first of the snapshot's last entry. */
   #lastAddedIndex: number;
   /** The highest revision that the store can have after the last entry: each entry adds at most one. */
   #revisionMax: number;
+  /** The last mark that was added, wherever it is relative to the target. */
   #lastMark: Mark | null = null;
   /** The last mark that is not after the target. */
   #markBefore: Mark | null = null;
@@ -105,7 +118,10 @@ export class RestorePoint {
     return this.#markAfter;
   }
 
-  /** The last entry to apply. For a revision it is an upper bound: the restore ends with the entry that reaches the revision. */
+  /**
+   * The last entry to apply, which is meaningful only if there is no `shortfall`. For a revision it is an upper bound: the
+   * restore ends with the entry that reaches the revision.
+   */
   get lastIndex(): number {
     if (this.#target.kind !== "time") return this.#markAfter?.index ?? this.#lastAddedIndex;
     return this.#markBefore?.index ?? 0;
@@ -124,18 +140,21 @@ export class RestorePoint {
   }
 
   #shortfallAtTime(unixMs: number): Shortfall | null {
-    const [from, to] = [this.#markBefore, this.#markAfter];
-    if (from === null) return { kind: to === null ? "afterEnd" : "beforeSnapshot" };
-    if (from.unixMs === unixMs) return null;
+    const [before, after] = [this.#markBefore, this.#markAfter];
+    if (before === null) return { kind: after === null ? "afterEnd" : "beforeSnapshot" };
+    // A mark at exactly the target time settles it, whatever follows.
+    if (before.unixMs === unixMs) return null;
     // Entries without a time matter only if they changed the revision. The entries of an election or a restart change no key.
-    const hasUntimedWrites = (this.#lastUntimedMark?.revision ?? 0) > from.revision;
-    if (hasUntimedWrites) return { kind: "untimed", from, to };
-    if (to === null) return { kind: "afterEnd" };
-    // A clock that is ahead can fake a pause. Suppose that it jumps from 10:00 to 11:00, `to` is written, and the clock is set
-    // back. Marks never go back, so the archiver gives the next mark 11:00 too. That repeated time shows that the entries up to
-    // `to` may have been written long before 11:00, and so before the target.
-    const mayBeFalsePause = this.#isTargetInPause && this.#secondMarkAfter?.unixMs === to.unixMs;
-    return mayBeFalsePause ? { kind: "untimed", from, to: null } : null;
+    const hasUntimedWrites = (this.#lastUntimedMark?.revision ?? 0) > before.revision;
+    if (hasUntimedWrites) return { kind: "untimed", from: before, to: after };
+    if (after === null) return { kind: "afterEnd" };
+    // A clock that is ahead can fake a pause:
+    // 1. At 10:00, the clock jumps to 11:00, and `after` gets that time.
+    // 2. The clock is set back. Marks never go back, so the archiver gives the next mark 11:00 too.
+    // So if `#secondMarkAfter` repeats the time of `after`, the entries up to `after` may have been written long before 11:00,
+    // and before the target.
+    const mayBeFalsePause = this.#isTargetInPause && this.#secondMarkAfter?.unixMs === after.unixMs;
+    return mayBeFalsePause ? { kind: "untimed", from: before, to: null } : null;
   }
 
   /** Whether the marks around the target time are so far apart that they imply a pause. */

@@ -113,6 +113,7 @@ type LeaderMessage = Extract<
 
 export class Raft {
   readonly #core: Core;
+  /** The hard and soft state as of the last Ready. The next Ready includes each only if the core's state differs from it. */
   #hardState: HardState;
   #softState: SoftState;
 
@@ -194,6 +195,7 @@ export class Raft {
   /** Whether `ready()` has something for the caller to do. In rare cases this is true although there is nothing. */
   hasReady(): boolean {
     const core = this.#core;
+    // `dirty` means that the role may have messages that `ready()` has yet to build.
     if (core.dirty || core.send.length > 0 || core.log.hasUnwritten()) return true;
     if (core.sendAfterSync.length > 0 && !core.log.isBlocked) return true;
     if (core.reads.length > 0 || core.readsLost.length > 0 || core.log.hasCommitted()) return true;
@@ -204,21 +206,27 @@ export class Raft {
   ready(): Ready {
     const core = this.#core;
     const { log, role } = core;
+    // Builds the messages that were put off until the end of the turn, so that several inputs can share one.
     if (role.kind === "leader") flushLeader(core, role);
     else if (role.kind === "follower") flushFollower(core, role);
     this.#answerHeartbeat();
     core.dirty = false;
+
     // The log is blocked if a leader has replaced entries whose write to disk is still in progress. Until that write ends, new
     // entries and the messages that wait for a sync are held back.
     const isHeldBack = log.isBlocked;
     const { append, snapshot } = isHeldBack ? NOTHING_UNWRITTEN : log.takeUnwritten();
     const committed = log.takeCommitted();
     if (role.kind === "leader") onHandedOut(role, committed);
+
+    // The Ready has null for a state that has not changed since the last one.
     const oldHardState = this.#hardState;
     if (this.#hardStateChanged()) this.#hardState = this.#currentHardState();
     const hardState = oldHardState === this.#hardState ? null : this.#hardState;
     const softState = this.#softStateChanged() ? this.#currentSoftState() : null;
     if (softState !== null) this.#softState = softState;
+
+    // A new commit index alone needs no sync, because the member can learn it again after a crash.
     const termOrVoteChanged = core.term !== oldHardState.term || core.vote !== oldHardState.vote;
     const ready: Ready = {
       append,
@@ -233,6 +241,8 @@ export class Raft {
       softState,
       snapshot,
     };
+
+    // The arrays that were handed out now belong to the caller. The core keeps the empty ones, to save allocations.
     if (core.send.length > 0) core.send = [];
     if (!isHeldBack && core.sendAfterSync.length > 0) core.sendAfterSync = [];
     if (core.reads.length > 0) core.reads = [];
@@ -302,7 +312,7 @@ export class Raft {
       this.#onEarlierTerm(message);
       return;
     }
-    this.#react(message);
+    this.#dispatch(message);
   }
 
   /** Handles the newer term of a message. Returns whether the message needs further processing. */
@@ -314,13 +324,15 @@ export class Raft {
         // A member that hears a live leader ignores other candidates (thesis, section 4.2.3), unless the leader requested the
         // election.
         if (!message.transfer && this.#hearsLeader()) {
-          // A pre-vote request names the term after its sender's. If the sender's own term is newer than ours, the leader is
-          // being replaced, and what we still hear from it may be old messages that were queued on a slow link. So this member
-          // stops following the leader, and answers the request.
+          // There is one more exception. A pre-vote request names the term after its sender's. With this member in term 5:
+          // - A request for term 6 comes from a member in term 5, and is ignored.
+          // - A request for term 7 comes from a member in term 6, so the leader is being replaced. What this member still hears
+          //   from the leader may be old messages that were queued on a slow link. So it moves to term 6, and answers.
           const senderTerm = (message.term - 1) as Term;
           if (message.kind === "vote" || senderTerm === core.term) return false;
           becomeFollower(core, senderTerm, NO_MEMBER);
         }
+        // A pre-vote request only asks about its term, so the member does not enter that term.
         if (message.kind === "vote") becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case "preVoteReply":
@@ -339,6 +351,10 @@ export class Raft {
     }
   }
 
+  /**
+   * Whether this member leads, or has heard from its leader within the election timeout. Always false without `checkQuorum`, and
+   * once the leader counts as "dead" because connections to it are refused (`failover.ts`).
+   */
   #hearsLeader(): boolean {
     const core = this.#core;
     const { checkQuorum, electionTicks } = core.config;
@@ -373,7 +389,7 @@ export class Raft {
   }
 
   /** Handles a message of the current term, or a pre-vote message, which may name the next. */
-  #react(message: Message): void {
+  #dispatch(message: Message): void {
     const core = this.#core;
     switch (message.kind) {
       case "vote":
@@ -406,12 +422,12 @@ export class Raft {
         if (core.role.kind === "follower") onReadIndexReply(core, core.role, message);
         return;
       default:
-        if (core.role.kind === "leader") this.#reactAsLeader(core.role, message);
+        if (core.role.kind === "leader") this.#dispatchAsLeader(core.role, message);
     }
   }
 
   /** Handles messages that only a leader answers. Other members drop them. */
-  #reactAsLeader(leader: LeaderRole, message: LeaderMessage): void {
+  #dispatchAsLeader(leader: LeaderRole, message: LeaderMessage): void {
     const core = this.#core;
     switch (message.kind) {
       case "appendReply":
@@ -451,9 +467,9 @@ export class Raft {
     if (index <= core.membershipIndex) return;
     assert(index <= core.log.handedOut, "a membership belongs to an entry that was handed out");
     assertMembership(membership);
-    const bootstrap = core.membership.voters.length === 0;
+    const isFirstMembership = core.membership.voters.length === 0;
     assert(
-      bootstrap || votersChanged(core.membership, membership) <= 1,
+      isFirstMembership || votersChanged(core.membership, membership) <= 1,
       "the voters change one at a time",
     );
     core.setMembership(index, membership);

@@ -1,12 +1,17 @@
 /**
  * Decides the next action from the observed state. A decision is a function that returns an action, a wait, or null if it has
- * nothing to do. The decisions below are asked in order of importance. The first action that a decision returns is carried out,
- * and then everything is read and decided again. An operation is work of several steps that the journal records, and only one
- * runs at a time.
+ * nothing to do. The first action that a decision returns is carried out, and then everything is read and decided again. An
+ * operation is work of several steps that the journal records, and only one runs at a time.
  *
- * Nothing that waits may block repairs, scaling, or passwords forever. So a decision that waits lets the later decisions act. An
- * operation begins only when its first step is possible, and makes room for others if it waits too long. An action that does not
- * work (`model/setbacks.ts`) is skipped, together with everything that depends on that action.
+ * For a cluster that has a journal, and is neither deleted nor paused, `plan` asks the decisions in this order:
+ * 1. Those that adopt the journal, maintain the finalizer, and accept a new spec.
+ * 2. `ALWAYS`, which keeps objects and the journal up to date.
+ * 3. `planFrozen`, for a frozen cluster.
+ * 4. If an operation runs, its next step. Otherwise `BETWEEN_OPERATIONS`, which has the repairs, and then `AT_REST`.
+ *
+ * Nothing that waits may block repairs, scaling, or passwords forever. So in `BETWEEN_OPERATIONS`, a decision that waits lets the
+ * later ones act. An operation begins only when its first step is possible, and makes room for others if it waits too long. An
+ * action that does not work (`model/setbacks.ts`) is skipped, together with everything that depends on that action.
  *
  * A disruption is an operation that disturbs working members, such as a rollout. Disruptions are not allowed while an object that
  * pods need cannot be written, because a pod that starts might lack its template, its certificates, or its peers.
@@ -125,7 +130,7 @@ interface Upkeep {
  */
 export type Admit = (action: Action) => Action;
 
-/** The decisions that are asked first, even during an operation. */
+/** The decisions that are asked whether or not an operation runs, before its next step. */
 const ALWAYS: readonly Upkeep[] = [
   { decide: planPodObjects, holdsUp: blockedWithoutPodObjects },
   { decide: planOwnedObjects, holdsUp: "nothing" },
@@ -238,12 +243,12 @@ export function plan(observed: ObservedState, admit: Admit = (action) => action)
   const adoption = planJournalAdoption(view);
   if (adoption !== null) return admitUnlessWait(admit, adoption);
   const walk: PlanWalk = { view, admit, skipped: null, disruptionBlocker: null };
-  const upkeep =
+  const upkeepAction =
     firstActionOrWait(
       [() => planFinalizer(observed), planSpecAcceptance, planFollowedCluster],
       walk,
     ) ?? planUpkeep(walk);
-  if (upkeep !== null) return upkeep;
+  if (upkeepAction !== null) return upkeepAction;
   const whileFrozen = planFrozen(view);
   if (whileFrozen !== null)
     return waitIfDisruptionBlocked(walk, whileFrozen) ?? admitUnlessWait(admit, whileFrozen);
@@ -283,6 +288,7 @@ function planUpkeep(walk: PlanWalk): Action | null {
 /** Returns the next action of the running operation. If the operation has to wait, other decisions may act or interrupt it. */
 function planDuringOperation(walk: PlanWalk, operation: Operation): Action {
   const { view } = walk;
+  // `wanted` is the operation's own next step, and `next` is what remains of it: the part that may be done now, or a wait.
   const wanted = keepingCopies(view, operation, planOperation(view, operation));
   // While disruptions are not allowed, a disruptive operation may still write the journal, so that the operation can end.
   const isDisruption =
@@ -294,23 +300,30 @@ function planDuringOperation(walk: PlanWalk, operation: Operation): Action {
   if (next.kind !== "wait") return next;
   // The operation has an action, but that action does not work or is a disruption that is not allowed now.
   const isStuck = wanted.kind !== "wait";
-  // The decisions that may act while the operation waits. Some of them end the operation.
+  // A leadership transfer that does not work counts as an attempt, so that the operation goes on without it after several. Going
+  // to the same step again raises the operation's `attempts`.
+  const countFailedTransfer: Decision = () =>
+    wanted.kind === "moveLeader" && hasTrait(operation, "transferIsOptional")
+      ? proceed(view, operation, { step: operation.step })
+      : null;
+  // From here on, `next` is a wait. These decisions may act in the meantime.
   const meanwhile: readonly Decision[] = [
-    // Counts a failed leadership transfer as an attempt: going to the same step again raises the operation's `attempts`.
-    () =>
-      wanted.kind === "moveLeader" && hasTrait(operation, "transferIsOptional")
-        ? proceed(view, operation, { step: operation.step })
-        : null,
+    countFailedTransfer,
+    // Interrupts the operation for a newer spec.
     () => planSpecPreemption(view, operation, next),
+    // These three help a restore along, or end it.
     () => planImageFallback(view, operation, next),
     () => (isStuck ? planStuckCheck(view, operation, next) : null),
     () => planRestoreTimeout(view, operation, next),
+    // These two interrupt the operation for something more urgent.
     () => planRecoveryPreemption(view, operation, next),
     () => planRepairPreemption(view, operation, next),
+    // These three act alongside the operation.
     planForcedDeletion,
     planClaimChange,
     () => planPasswordDuringOperation(view, operation),
-    // A stuck operation makes room before its deadline only if its wait is `stalled`, which means that waiting will not help.
+    // Interrupts an operation that is past its deadline, to make room for other work. A stuck operation makes room earlier if its
+    // wait is `stalled`, which means that waiting will not help.
     () => planTurnOfAnother(view, operation, next, isStuck && next.stalled),
   ];
   return firstActionOrWait(meanwhile, walk) ?? withDeadline(view, operation, next);
@@ -321,11 +334,12 @@ function waitIfDisruptionBlocked(
   { view, disruptionBlocker }: PlanWalk,
   action: Action,
 ): Wait | null {
-  const next = action.kind === "journal" ? action.document.operation : null;
-  const begins = next !== null && next.id !== view.journal.operation?.id;
-  return begins && (hasTrait(next, "disruptive") || replacesWorkingMember(view, next))
-    ? disruptionBlocker
-    : null;
+  // An operation begins with a write of the journal that records it under a new ID.
+  const operation = action.kind === "journal" ? action.document.operation : null;
+  const isNewOperation = operation !== null && operation.id !== view.journal.operation?.id;
+  if (!isNewOperation) return null;
+  const isDisruption = hasTrait(operation, "disruptive") || replacesWorkingMember(view, operation);
+  return isDisruption ? disruptionBlocker : null;
 }
 
 /**

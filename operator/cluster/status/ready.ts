@@ -27,6 +27,16 @@ import { REMEDIES } from "../model/remedies.ts";
 
 type Ready = ClusterCondition<"Ready">;
 
+/**
+ * Returns Ready. The first of these cases that applies gives the reason:
+ * 1. The cluster hibernates, or is frozen.
+ * 2. It has a problem (`problems.ts`).
+ * 3. No operation runs, and it has no quorum, or has impaired members. During an operation, the last case applies instead.
+ * 4. It is healthy, and has carried out its spec. Besides hibernation, this is the only case in which Ready is True.
+ * 5. Work remains. The reason is what the operator waits for, or else the type of the operation, or else "InProgress".
+ *
+ * `action` is what this reconcile has decided, and `available` is the condition Available.
+ */
 export function buildReady(
   view: ClusterView,
   action: Action,
@@ -38,41 +48,39 @@ export function buildReady(
   if (spec.replicas === 0) return buildHibernating(view, problems);
   if (isFrozen(observed))
     return condition("Ready", false, "Frozen", waiting?.message ?? "the cluster takes no writes");
-  const healthy = healthyMembersText(view);
+  const healthText = healthyMembersText(view);
   const [problem] = problems;
   if (problem !== undefined) {
     // A rejected spec decides the reason. The user may have changed the spec to solve the other problems, and must learn that the
     // change had no effect.
     const reason = journal.accepted.refusal === null ? problem.reason : "SpecRefused";
-    return condition("Ready", false, reason, `${healthy}; ${messageOf(problems)}`);
+    return condition("Ready", false, reason, `${healthText}; ${messageOf(problems)}`);
   }
-  if (available.status === "False" && journal.operation === null && journal.clusterId !== null)
-    return condition("Ready", false, "NoQuorum", `${healthy}; ${available.message}`);
+  const hasOperation = journal.operation !== null;
+  // The journal gets the cluster's ID when the first member has started. Before that, there is no quorum to lose.
+  const hasStarted = journal.clusterId !== null;
+  if (available.status === "False" && !hasOperation && hasStarted)
+    return condition("Ready", false, "NoQuorum", `${healthText}; ${available.message}`);
   const impaired = view.slots.filter(({ isImpaired }) => isImpaired).map(({ name }) => name);
-  if (impaired.length > 0 && journal.operation === null)
+  if (impaired.length > 0 && !hasOperation)
     return condition(
       "Ready",
       false,
       "MembersImpaired",
-      `${healthy}; members that are much slower than the others: ${impaired.join(", ")}`,
+      `${healthText}; members that are much slower than the others: ${impaired.join(", ")}`,
     );
   const isFullyHealthy =
     view.voters.length === spec.replicas &&
     healthyVoters(view) === spec.replicas &&
     (valueOf(observed.alarms) ?? []).length === 0;
-  if (
-    isFullyHealthy &&
-    journal.operation === null &&
-    isSpecAccepted(view) &&
-    isAtRest(view, action)
-  )
+  if (isFullyHealthy && !hasOperation && isSpecAccepted(view) && isAtRest(view, action))
     return buildAtRest(view, action);
   const reason = waiting?.reason ?? journal.operation?.type ?? "InProgress";
   return condition(
     "Ready",
     false,
     reason,
-    waiting === null ? healthy : `${healthy}; ${waiting.message}`,
+    waiting === null ? healthText : `${healthText}; ${waiting.message}`,
   );
 }
 
@@ -98,6 +106,7 @@ function isAtRest(view: ClusterView, action: Action): boolean {
   return view.observed.alarms.known;
 }
 
+/** Whether the previous status has Ready True for the current generation. */
 function wasReady({ observed: { cluster } }: ClusterView): boolean {
   const before = findCondition(cluster.status?.conditions, "Ready");
   return (
@@ -123,7 +132,7 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
   const reason = isPaused ? "Paused" : "AllMembers";
   const message = isPaused ? `${healthy}; ${action.message}` : healthy;
   // `hasOutdatedPod` compares a pod with the StatefulSet's template, which proves nothing until that template has the current
-  // spec.
+  // spec. If Ready was already True for this generation, an earlier reconcile has checked that.
   const isTemplateCurrent = wasReady(view) || hasCurrentTemplate(view);
   const isRolledOut = isTemplateCurrent && !view.slots.some((slot) => hasOutdatedPod(view, slot));
   if (isRolledOut) return condition("Ready", true, reason, message);
@@ -174,10 +183,10 @@ function buildHibernating(view: ClusterView, problems: readonly Problem[]): Read
   const { size } = view.observed.pods;
   if (size > 0)
     return condition("Ready", false, "StoppingPods", `${zero}: ${size} pods have not stopped yet`);
-  const holds = isSpecAccepted(view) && problems.length === 0;
+  const isReady = isSpecAccepted(view) && problems.length === 0;
   return condition(
     "Ready",
-    holds,
+    isReady,
     "Hibernating",
     `${zero}: the pods have stopped, and the volumes are kept`,
   );

@@ -47,7 +47,10 @@ import { serve, SERVE_FLAGS } from "./serve.ts";
 import { ArchiveState, type ArchiveStatus } from "./state.ts";
 import { verifyArchive } from "./verify-archive.ts";
 
-/** What a command returns; null if it has no result to print. Only a `TransferResult` has the property `kind`. */
+/**
+ * What a command returns: an `ArchiveStatus` for `status`, null if there is no result to print, and otherwise a `TransferResult`,
+ * which may be a failure. Only a `TransferResult` has the property `kind`, and only a failure has `message`.
+ */
 type Outcome = TransferResult | ArchiveStatus | null;
 
 /** The flags of all commands that end by themselves. */
@@ -73,22 +76,25 @@ const status = command(
     help: "prints the time range that can be restored from the archive",
     flags: { ...CLUSTER_ID, ...COMMON },
   },
-  async (options, { signal, now }) => {
+  async (options, { signal, now: wallClock }) => {
     using store = await openStore(options);
     const archive = archiveIn(store, options);
     const histories = await archive.inventory(signal);
     // A history is the archived log of one cluster, and a span is a period of it that can be restored without a gap.
     const spans = await findSpans(archive, histories, options["cluster-id"], signal);
-    // This command reuses the status of a running archiver. There, the lag is the greater of the archiver's uptime and the age of
-    // the archive's end, until the archiver has caught up. Only the age matters here, so `now`, the clock for the uptime, stays
-    // at 0.
-    const state = new ArchiveState({ now: () => 0, wall: now });
-    const last = spans.at(-1);
+    // `ArchiveState` computes the status, as in a running archiver that has just started. Its lag is then the greater of the
+    // archiver's uptime and the age of the archive's end. A clock that stands still makes the uptime 0, which leaves the age.
+    const stoppedClock = (): number => 0;
+    const state = new ArchiveState({ now: stoppedClock, wall: wallClock });
+    const lastSpan = spans.at(-1);
     // Treats the last span as current, so that the status takes its revision and the lag from that span.
     const isCurrent = true;
     state.onSpans(spans, isCurrent);
-    state.index = last?.run.last ?? 0;
-    state.onProof(last === undefined ? null : await archive.lastProof(last.history.folder, signal));
+    // `run` is the span's range of log indexes.
+    state.index = lastSpan?.run.last ?? 0;
+    state.onProof(
+      lastSpan === undefined ? null : await archive.lastProof(lastSpan.history.folder, signal),
+    );
     return state.status();
   },
 );
@@ -204,7 +210,8 @@ export async function run(args: readonly string[], io: ProcessIo): Promise<numbe
 
 /**
  * Runs a one-time command, and resolves with the exit code: 0 for success, 1 for a failure, or 2 if a retry cannot help. `args`
- * are the arguments after "archive". The result is printed as JSON, except on a terminal.
+ * are the arguments after "archive". The result is printed as JSON, or as text on a terminal. The file of --result always gets
+ * the JSON.
  */
 export async function runArchive(
   args: readonly string[],
@@ -216,25 +223,25 @@ export async function runArchive(
   let outcome: Outcome;
   try {
     const given = scanOptions(rest);
-    resultFile = resultFileOf(given);
+    resultFile = checkedResultFile(given);
     outcome = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORT_MESSAGES);
   } catch (thrown) {
     outcome = toFailure(thrown);
   }
   if (outcome === null) return 0;
-  const text = "kind" in outcome ? encodeResult(outcome) : JSON.stringify(outcome);
-  // Only a failure has a `message`. It goes to standard error on a terminal, and also for `extract`, whose standard output is the
-  // input of another command.
+  const json = "kind" in outcome ? encodeResult(outcome) : JSON.stringify(outcome);
+  // A failure's message goes to standard error on a terminal, and also for `extract`, whose standard output is the input of
+  // another command.
   if ("message" in outcome && (isTerminal || name === "extract")) io.log(outcome.message);
-  else io.print(isTerminal ? outcomeText(outcome) : text);
-  if (resultFile !== null) writeFileSync(resultFile, text);
+  else io.print(isTerminal ? outcomeText(outcome) : json);
+  if (resultFile !== null) writeFileSync(resultFile, json);
   return "kind" in outcome ? exitCodeOf(outcome, "archive") : 0;
 }
 
 /**
  * Returns the path of --result, after checking that it is writable. A wrong path must not fail a command after its work is done.
  */
-function resultFileOf(given: Given): string | null {
+function checkedResultFile(given: Given): string | null {
   const path = resultPathOf(given);
   try {
     if (path === null) return null;
