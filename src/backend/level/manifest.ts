@@ -243,10 +243,12 @@ class Edit {
           this.#varint();
           this.#lengthPrefixedBytes();
           break;
-        case EditTag.deletedFile:
-          // The values are the level, and then the file number.
-          tablesByLevel.get(this.#varint())?.delete(this.#varint());
+        case EditTag.deletedFile: {
+          const level = this.#varint();
+          const fileNumber = this.#varint();
+          tablesByLevel.get(level)?.delete(fileNumber);
           break;
+        }
         case EditTag.newFile:
           this.#addFile(tablesByLevel);
           break;
