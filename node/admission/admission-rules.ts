@@ -56,7 +56,8 @@ interface Accusation {
   readonly hasServed: boolean;
   /**
    * The peer has reported a sighting of this member's current run before. If `seen` names another run, that run therefore came
-   * after this one, and is newer than this disk.
+   * after this one, and is newer than this disk. For example, while this process was cut off, a second process started on a copy
+   * of its disk, and the peer accepted that one as the member.
    */
   readonly knowsThisRun: boolean;
 }
@@ -130,8 +131,8 @@ function isKeptOutForGood(state: AdmissionState): boolean {
 /**
  * Returns the effect of an accusation. The member is suspended, except in two cases, in which the accusation is dismissed:
  *
- * - It is too late. A suspension keeps a member with lost data from completing a quorum. Once the member has done so, a
- *   suspension would only cost the cluster its quorum.
+ * - It is too late. A suspension is meant to keep a member with lost data from completing a quorum. If this process has already
+ *   done so (`hasServed`), a suspension would undo nothing, and would only cost the cluster its quorum.
  * - The member is the sole voter, and is not suspended yet. It has no other voter to catch up with.
  */
 function answerAccusation(accusation: Accusation): AdmissionEffect {
@@ -139,8 +140,9 @@ function answerAccusation(accusation: Accusation): AdmissionEffect {
   const isSoleVoter = [...own.voters, ...votersOf(theirs, own)].every((id) => id === self);
   const peerHasMoreEntries =
     kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-  // Even for a member that has served, it is not too late if the peer has further entries, which can still be saved, or if the
-  // peer has seen a run that came after this one.
+  // A member that has served is still suspended in two cases:
+  // - The peer has the same history and a longer log, so its further entries can still be saved.
+  // - The peer has seen a later run (`knowsThisRun`), so this disk has become outdated while this process was running.
   const isTooLate = hasServed && !peerHasMoreEntries && !knowsThisRun;
   const isSuspended = own.suspension !== 0n;
   const isDismissed = isTooLate || (isSoleVoter && !isSuspended);
@@ -153,8 +155,8 @@ function answerAccusation(accusation: Accusation): AdmissionEffect {
  *
  * - If the side is a majority and yields to no peer, the member is let in.
  * - If the side is not a majority, the member is kept out.
- * - If the side is a majority but must yield, the member is kept out and also suspended. Without the suspension, the side would
- *   keep serving, even after a restart.
+ * - If the side is a majority but must yield, the member is kept out and also suspended, because only a suspension is saved on
+ *   disk. Without it, the side could restart while that peer is unreachable, form a quorum again, and serve its own history.
  *
  * A member that is kept out for a conflicting entry stays out in every case.
  */
@@ -176,8 +178,11 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
 }
 
 /**
- * Whether this member must yield to the peer. It must if it has lost data that the peer has seen, and its side is not a majority
- * of the peer's voters.
+ * Whether this member must yield to the peer. It must if both of these hold:
+ *
+ * - It has lost data that the peer has seen. Either its disk is behind the peer's sighting (`hasForgotten`), or its log has grown
+ *   past the sighting again, but with other entries than those that the peer saw it apply (`hasReplaced`).
+ * - Its side is not a majority of the peer's voters.
  *
  * The peer's voters count because an older disk has an older membership. For example, a cluster has grown from three voters to
  * five, and two members restart from copies that know only the first three. The two are a majority of the voters that they know,

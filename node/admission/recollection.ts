@@ -122,8 +122,8 @@ export class Recollection {
   suspend(seenRun: number): void {
     const stored = this.#suspension;
     const highestUsedRun = Math.max(seenRun, this.#runs.count);
-    // A stored suspension is enough if its run number is still above every one that the member is known to have used. An earlier
-    // release may have stored a peer's real sighting instead of a made-up one, and that is always replaced.
+    // A stored suspension is enough if its run number is still above every one that the member is known to have used. Release
+    // 0.1.0 (743dfa22) stored a peer's real sighting of the member instead of a made-up one. Such a sighting is always replaced.
     const isStoredEnough = stored?.runId === NO_RUN_ID && stored.run > highestUsedRun;
     if (isStoredEnough) return;
     const run = Math.max(highestUsedRun, stored?.run ?? 0) + SKIPPED_RUNS;

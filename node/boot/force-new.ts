@@ -98,8 +98,8 @@ export function recordForceFlag(dataDir: DataDir, options: ForceOptions | null):
 }
 
 /**
- * Returns whether --force-new-cluster must be ignored, and warns if so. That is the case if the member is the only one already,
- * or if the flag is left over from an earlier start. A boot ticket is never ignored here.
+ * Returns whether --force-new-cluster must be ignored, and warns if so. That is the case if the member is already the only one
+ * and is not suspended, or if the flag is left over from an earlier start. A boot ticket is never ignored here.
  */
 function shouldIgnoreFlag({ dataDir, logger }: ForceParts, options: ForceOptions): boolean {
   if (options.nonce !== null) return false;

@@ -6,10 +6,10 @@
  * Renewals are not written to the log, and another member may have become the leader without this member knowing. So this member
  * asks a quorum to confirm that it still leads (`linearize`) in two cases, which are tracked separately:
  *
- * - Before it renews a lease, unless an earlier renewal has just had a confirmation. Any newer leader was elected after that
- *   confirmation, and then gave the lease its TTL plus an election timeout. That ends later than the TTL that this member
- *   promises, so the renewal holds even though the new leader never hears of it. A lease does not expire while its renewal waits
- *   for the confirmation, or for this member's disk.
+ * - Before it renews a lease, unless an earlier renewal has just had a confirmation and the other conditions in `renew` hold. Any
+ *   newer leader was elected after that confirmation, and then gave the lease its TTL plus an election timeout. That ends later
+ *   than the TTL that this member promises, so the renewal holds even though the new leader never hears of it. A lease does not
+ *   expire while its renewal waits for the confirmation, or for this member's disk.
  * - After a stall, which is more than half an election timeout in which neither `tick` nor `renew` ran. A newer leader may have
  *   renewed leases in that time, so no lease expires here until the confirmation has succeeded or failed.
  */

@@ -110,7 +110,7 @@ export class Proposals {
     return this.#bytes;
   }
 
-  /** Bytes of clients' requests that the server may still accept. Not positive once `ROOM_SHARE` of the budget is used. */
+  /** Bytes of large requests that the server may still accept. Not positive once `ROOM_SHARE` of the budget is used. */
   get roomBytes(): number {
     return this.#budgetBytes * ROOM_SHARE - this.#bytes;
   }

@@ -1,7 +1,15 @@
 /**
  * Releases old parts of the log when nothing needs them, which frees their WAL files. A restart does not need them once the store
- * is flushed to disk and its key index has a checkpoint, which is a saved copy. Followers may need them for longer, and so may
- * readers: clients, such as standbys, that read the log under a name.
+ * is flushed to disk. Followers may need them for longer, and so may readers: clients, such as standbys, that read the log under
+ * a name.
+ *
+ * The log keeps less when space is short:
+ * - If the log's disk is low on space (`disk.isLogDiskLow`), it keeps no extra entries for readers.
+ * - If the store's disk is full (`disk.isFull`), or there is no space for the next WAL file (`wal.full`), it keeps none for
+ *   followers either. `#isOutOfSpace` stands for either of these two.
+ *
+ * This file also starts the store's flushes, and the checkpoints of its key index. A checkpoint is a saved copy that only makes a
+ * restart faster, so the release of entries never waits for one.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -48,7 +56,7 @@ export class LogRetention {
   readonly #checkpoints: IndexCheckpoints;
   #flushing: Promise<void> | null = null;
   #nowMs = 0;
-  #isDiskFull = false;
+  #isOutOfSpace = false;
   #retriedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RetentionOptions) {
@@ -71,11 +79,11 @@ export class LogRetention {
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    // `wal.full` means that there is no space for the next WAL file. That counts as a full disk, even if the current file still
-    // has room. Writes are rejected in this state, so the current file may never fill up.
-    this.#isDiskFull = this.#disk.isFull || this.#wal.full;
+    // `wal.full` counts even if the current WAL file still has room. Writes are rejected in this state, so that file may never
+    // fill up.
+    this.#isOutOfSpace = this.#disk.isFull || this.#wal.full;
     this.#release();
-    if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
+    if (!this.#isOutOfSpace) this.#checkpoints.tick(nowMs);
     if (buffer.flushDue(nowMs)) void this.#flush();
     // While the WAL is full, keep trying to create its next file, and flush the store so that more entries can be released.
     if (!this.#wal.full || nowMs - this.#retriedAtMs < RETRY_MS) return;
@@ -111,12 +119,14 @@ export class LogRetention {
    */
   #release(): void {
     const { durableIndex, appliedIndex } = this.#machine().buffer;
+    // First, release the entries that nothing needs, however small the log is.
     const firstForFollowers = appliedIndex - this.#catchUpEntries;
     const firstForReaders = this.#firstForReaders(durableIndex);
     const firstNeeded = Math.min(durableIndex, firstForFollowers, firstForReaders);
     if (firstNeeded > this.#wal.firstIndex()) this.#wal.release(firstNeeded as Index);
-    // While the log is above its size limit, also release what only followers and readers need, but never beyond `durableIndex`.
-    const sizeLimit = this.#isDiskFull ? 0 : this.#bytesMax;
+    // Second, release entries that only followers and readers need, but never beyond `durableIndex`. With a size limit,
+    // `release` stops as soon as the log fits.
+    const sizeLimit = this.#isOutOfSpace ? 0 : this.#bytesMax;
     this.#wal.release(durableIndex as Index, sizeLimit);
   }
 

@@ -87,7 +87,10 @@ export class Link {
   #url = "";
   #route: Route | null = null;
   #stream: ClientStream | null = null;
-  /** The number of retries so far, from which the pause before the next one grows. */
+  /**
+   * The number of retries in a row, from which the pause before the next one grows. It returns to 0 when the peer accepts a
+   * stream, and when the peer cuts a pause short by opening a stream of its own.
+   */
   #retries = 0;
   /** Set while the link has no stream, and waits to open the next one. */
   #retryTimer: NodeJS.Timeout | null = null;

@@ -4,6 +4,13 @@
  * A compaction removes old records, but their space stays in the files. The remaining records are the live ones. Two operations
  * reclaim the unused space. Tidying frees it in single value files. Defragmentation rewrites the whole store, which LevelDB and
  * `Backend.compact` call compacting.
+ *
+ * The store has three sizes:
+ * - `liveBytes` is the size of the live records.
+ * - `fileBytes` is the size of the files when they were last measured. `bytes` adds the writes since then.
+ * - `quotaUsedBytes` is what counts toward the quota. It is normally the same as `liveBytes`.
+ *
+ * The unused space is `fileBytes` minus `liveBytes`.
  */
 import { systemScheduler } from "../runtime/scheduler.ts";
 import type { BackendBuffer } from "../../src/backend/buffer.ts";
@@ -11,17 +18,17 @@ import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { DiskSpace } from "./disk-space.ts";
 
 const POLL_MS = 10;
-/** Less unused space than this is not worth a defragmentation. */
+/** Less unused space than this is normally not worth a defragmentation. */
 const UNUSED_BYTES_MIN = 16 * 1024 * 1024;
-/** On a disk with less than 4 GiB free, the minimum is lower than `UNUSED_BYTES_MIN`: it is this share of the free space. */
-const UNUSED_SHARE_MIN = 1 / 256;
-/** Even when space is short, a defragmentation must free at least this share of the bytes that it copies. */
-const FREED_SHARE_MIN = 1 / 8;
+/** Lowers `UNUSED_BYTES_MIN` on a disk with less than 4 GiB free. For example, with 1 GiB free, the minimum is 4 MiB. */
+const UNUSED_TO_FREE_DISK_RATIO = 1 / 256;
+/** On a full disk or near the quota, a defragmentation must still free more than one byte for every eight that it copies. */
+const FREED_TO_COPIED_RATIO_MIN = 1 / 8;
 /**
- * The files may exceed even a small quota by this much. A burst of writes can leave that much unused space before it is
- * reclaimed.
+ * The allowance is how far the files may exceed the quota before writes are rejected. It is as large as the quota, but at least
+ * this large, because a burst of writes can leave this much unused space before it is reclaimed.
  */
-const EXCESS_BYTES_MIN = 256 * 1024 * 1024;
+const ALLOWANCE_BYTES_MIN = 256 * 1024 * 1024;
 
 /** The size of the store's files, and how many bytes had been written to the store at that time. */
 interface Sample {
@@ -71,8 +78,8 @@ export class StoreSpace {
    *   also 2 GiB, so files of 4 GiB fill the quota even if they have few live records.
    */
   get quotaUsedBytes(): number {
-    const excessBytes = Math.max(this.#quotaBytes, EXCESS_BYTES_MIN);
-    return Math.max(1, this.#machine().buffer.liveBytes, this.bytes - excessBytes);
+    const allowanceBytes = Math.max(this.#quotaBytes, ALLOWANCE_BYTES_MIN);
+    return Math.max(1, this.#machine().buffer.liveBytes, this.bytes - allowanceBytes);
   }
 
   /** What the quota leaves for writes. */
@@ -116,21 +123,24 @@ export class StoreSpace {
     if (store.isCompacting || this.#defragmenting !== null) return false;
     const hasNewRemovals = store.counts.compactedRecords !== this.#compactedRecordsAtDefrag;
     if (!hasNewRemovals) return false;
-    const unused = this.#sample.fileBytes - buffer.liveBytes;
-    const unusedFloor = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
+    const unusedBytes = this.#sample.fileBytes - buffer.liveBytes;
+    const unusedBytesMin = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_TO_FREE_DISK_RATIO);
     // A defragmentation copies all live records, so it should free more than it copies. On a full disk, a fraction is enough.
     const threshold = disk.isFull
-      ? buffer.liveBytes * FREED_SHARE_MIN
-      : Math.max(buffer.liveBytes, unusedFloor);
-    return unused > threshold || this.#isWorthItNearQuota(unused);
+      ? buffer.liveBytes * FREED_TO_COPIED_RATIO_MIN
+      : Math.max(buffer.liveBytes, unusedBytesMin);
+    return unusedBytes > threshold || this.#isDueNearQuota(unusedBytes);
   }
 
   /**
-   * Whether a defragmentation is due because the files approach the quota. Removed records must take more than half of the room
-   * that the quota would have without them. For example, if the quota is 1,000 MiB and 600 MiB would remain, they must take more
-   * than 200 MiB. They must also be enough to be worth the copying (`FREED_SHARE_MIN`).
+   * Whether a defragmentation is due because the files approach the quota. Unlike `quotaUsedBytes`, this compares the whole files
+   * with the quota, without an allowance. Unused space is thus normally reclaimed long before it would count toward the quota.
+   *
+   * Removed records must take more than half of the room that the quota would have without them. For example, if the quota is
+   * 1,000 MiB and 600 MiB would remain, they must take more than 200 MiB. They must also be enough to be worth the copying
+   * (`FREED_TO_COPIED_RATIO_MIN`).
    */
-  #isWorthItNearQuota(unusedBytes: number): boolean {
+  #isDueNearQuota(unusedBytes: number): boolean {
     const { buffer } = this.#machine();
     const deletedAtDefrag = this.#deletedBytesAtDefrag.get(buffer);
     // Without an earlier defragmentation, all unused space is assumed to come from removed records.
@@ -138,9 +148,12 @@ export class StoreSpace {
       deletedAtDefrag === undefined ? Infinity : deletedBytesOf(buffer) - deletedAtDefrag;
     // The rest of the unused space is the overhead of the format, which no defragmentation frees.
     const freeableBytes = Math.min(unusedBytes, deletedSinceDefrag);
-    const remainingBytes = this.#sample.fileBytes - freeableBytes;
-    const roomAfterDefrag = this.#quotaBytes - remainingBytes;
-    return freeableBytes > Math.max(roomAfterDefrag / 2, remainingBytes * FREED_SHARE_MIN);
+    const fileBytesAfterDefrag = this.#sample.fileBytes - freeableBytes;
+    const roomAfterDefrag = this.#quotaBytes - fileBytesAfterDefrag;
+    return (
+      freeableBytes >
+      Math.max(roomAfterDefrag / 2, fileBytesAfterDefrag * FREED_TO_COPIED_RATIO_MIN)
+    );
   }
 
   /** Defragments the whole store while it stays in use. Concurrent calls share the work. */

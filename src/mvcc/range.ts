@@ -6,7 +6,7 @@
  *
  * For example, take 100 keys, a limit of 10, and a filter. The walk selects the first 10 matches. The 11th match shows that there
  * are `more`. The walk then only counts the remaining keys. It skips that if the caller wants no count, or if the index already
- * knows it. Without a filter, a count of 100 is enough to show that there are `more`, so no 11th match is needed.
+ * knows it. If there is no filter and a count is wanted, no 11th match is needed: the count of 100 shows that there are `more`.
  *
  * A walk reads at a position (`main`, `sub`): it sees all changes up to the change number `sub` of the write at revision `main`.
  */

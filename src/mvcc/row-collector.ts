@@ -1,6 +1,7 @@
 /**
- * Turns the rows (keys) that a range request selects into encoded fields of the response. `reader.ts` passes in each row, and
- * then calls `load`.
+ * Turns the rows (keys) that a range request selects into encoded fields of the response. The walk of the index (`range.ts`)
+ * passes each row to `select`. If the rows must be sorted first, `reader.ts` passes them to `add` or `addAll` instead. In both
+ * cases, `reader.ts` then calls `load` for any rows that are still missing.
  *
  * A row needs its record, which is the encoded KeyValue. A record is identified by `main`, the revision of its write, and `sub`,
  * the number of the change within that write. It is in one of three places:

@@ -65,7 +65,8 @@ export function isOfOtherCluster(
  *
  * `wantedRevision` is the newest revision about which the archive may still tell more. For example, it is 899 if the store is
  * complete from revision 900 on, with all times and authors. Of stretches with snapshots at 1000, 800, and 500, the first is then
- * skipped and the second is read. That lowers `wantedRevision` to 800 or less. The third is read only if more is still wanted.
+ * skipped, provided that an archived log leads up to its snapshot. The second is read, which lowers `wantedRevision` to 800 or
+ * less. The third is read only if more is still wanted.
  */
 export async function withArchived(
   stored: StoredChanges,

@@ -7,7 +7,8 @@
  * also calls `version`. The value and the lease are only in the version's record, which may be on the disk.
  *
  * A caller takes a transaction through these steps of an `Executor`. Only the last one changes the store:
- * 1. `branch` evaluates the compares. If they may need records, `loadBranch` does so instead.
+ * 1. `branch` evaluates the compares. `loadBranch` must do so instead if `needsRecords` is true for the request, which means that
+ *    it compares a value or a lease, or has a put that keeps one.
  * 2. `check` finds the errors that the chosen operations would cause.
  * 3. `loadKeptContent` loads the records for the puts that keep a key's value or lease, if there are any.
  * 4. `run` executes the operations. A read-only transaction that bypasses the log uses `read` instead.

@@ -9,8 +9,8 @@
  * - A batch is the rows of one message to the client. Batches are taken from the current window while the following window is
  *   being read.
  *
- * For example, the first batch has 1,000 rows of 1 KiB, and its window has just these rows. With an `aheadBytes` of 8 MiB, each
- * later window then has about 8,000 rows, which is enough for eight such batches.
+ * While batches are small, a window has just the rows of one batch. Later windows are larger. For example, after a batch of 1,000
+ * rows of 1 KiB, and with an `aheadBytes` of 8 MiB, a window has about 8,000 rows, which is enough for eight such batches.
  */
 import { giveBuffer } from "../../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../../src/base/bytes.ts";

@@ -8,8 +8,8 @@
  *   beside the old data, and `Replace` exchanges the two
  * - the relay Job, for backups that are stored on a claim. It mounts that claim, and serves its files to Jobs on other nodes
  *
- * The actions are declared in ../model/action.ts. Their `origin` is where the snapshot is stored. It is null if the claim was
- * created from a VolumeSnapshot (`copy`), and so already has the data.
+ * The actions are declared in ../model/action.ts. Their `origin` is where the snapshot is stored. It is null if the claim already
+ * has the data: in the stage `Replace`, and if the claim was created from a VolumeSnapshot (`copy`).
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";

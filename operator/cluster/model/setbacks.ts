@@ -174,9 +174,12 @@ export class Setbacks {
 }
 
 /**
- * Returns why an action that is still needed is set aside, or null if it may be tried at once. One failure is enough if the
- * caller has given a wait for it, if Kubernetes has refused the request, or if the members have only just connected. In any other
- * case, it takes `ATTEMPTS_MAX` attempts.
+ * Returns why an action that is still needed is set aside, or null if it may be tried at once. That normally takes `ATTEMPTS_MAX`
+ * attempts, but one failure is enough in these cases:
+ * - The caller has given a wait for the failure.
+ * - Kubernetes has refused the request.
+ * - The cluster has rejected the request as unhealthy, within `CONNECTING_MS` of the first attempt. The members have then
+ *   probably only just connected.
  */
 function whySetAside({ action, count, failure, firstAt, lastAt }: Attempts): Wait | null {
   if (failure?.wait !== undefined) return failure.wait;

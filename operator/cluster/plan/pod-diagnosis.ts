@@ -41,7 +41,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   return describeContainer(view, slot, pod);
 }
 
-/** Returns why the member is unhealthy although nothing keeps its pod from running. */
+/** Returns why the member is unhealthy, from the state of its container (such as ImagePullBackOff) or of the member itself. */
 function describeContainer(view: ClusterView, slot: MemberSlot, pod: Pod): string {
   const { boot } = slot;
   if (boot === null && lacksMemory(view, slot)) return "it ran out of memory";

@@ -4,11 +4,16 @@
  *
  * A restore in place, which is a restore into an existing cluster, has two stages with one Job each. `Build` writes the restored
  * data beside the old data, and can be canceled. `Replace` exchanges the two. If the operation has no `stage`, one Job does both.
- * That is the case in a new cluster, and with release 0.1.0, which has no stages.
+ * That is the case in a new cluster, and with release 0.1.0, which has no stages. A stage is not the `step`, which every
+ * operation has: the step names the progress of the whole restore, and the stage selects the Job.
  *
- * `restore.ts` calls `planRestoreJob` at each reconcile, once the StatefulSet is scaled to zero. The `source` of a restore is
- * what the user has asked for, and its `origin` is where that data was found. A relay is another Job, which serves a claim with
- * backups to nodes that cannot mount it.
+ * `restore.ts` calls `planRestoreJob` at each reconcile, once the StatefulSet is scaled to zero. A relay is another Job, which
+ * serves a claim with backups to nodes that cannot mount it.
+ *
+ * Three values describe the data to restore:
+ * - `operation.source` is what the user has asked for, such as the name of a backup.
+ * - A lookup (`FoundSnapshot`) is the result of searching for that source. While there is no Job, it is in `jobState.source`.
+ * - An `origin` is the location that a lookup has found. `withOrigin` decides whether it is recorded as `operation.origin`.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
@@ -65,58 +70,60 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
     return failAndRestartMembers(view, operation, TASK_DELETED);
   if (mayStillServe(view, operation))
     return wait("AwaitPodsGone", `${observed.pods.size} pods have not stopped yet`);
-  const { restore } = observed;
-  if (restore === null) return wait("AwaitJob", "the restore Job has not been read yet");
+  const { restore: jobState } = observed;
+  if (jobState === null) return wait("AwaitJob", "the restore Job has not been read yet");
   if (claim !== undefined && isTerminating(claim))
     return wait("AwaitDiskGone", "the old claim of the first member is still being deleted");
-  return planByJobState(view, operation, claim, restore);
+  return planByJobState(view, operation, claim, jobState);
 }
 
 /**
- * Creates the Job, waits for it, or handles its result. `claim` is the first member's, and `restore` is the observed state of the
- * Job, which is "absent" if there is no Job.
+ * Creates the Job, waits for it, or handles its result. `claim` is the first member's. `jobState` is "absent" if there is no Job.
  */
 function planByJobState(
   view: ClusterView,
   operation: Operation<"Restore">,
   claim: Claim | undefined,
-  restore: RestoreProgress,
+  jobState: RestoreProgress,
 ): Action {
   const { stage } = operation;
   // The stage `Replace` needs no origin, because the built data is on the volume.
-  if (restore.kind === "absent" && stage === "Replace") return { kind: "restoreJob", origin: null };
-  if (restore.kind === "absent")
+  if (jobState.kind === "absent" && stage === "Replace")
+    return { kind: "restoreJob", origin: null };
+  if (jobState.kind === "absent")
     return planFromSource(
       view,
       operation,
       claim,
-      followedSource(view, operation) ?? restore.source,
+      lookUpFollowed(view, operation) ?? jobState.source,
     );
   // A Job whose claim is gone is deleted. The next reconcile then looks up the source, and creates the claim again.
   if (claim === undefined) return { kind: "deleteRestoreJob" };
-  switch (restore.kind) {
+  switch (jobState.kind) {
     // The Job has succeeded, but its result is lost, so the Job has to run again.
     case "lost":
       return { kind: "deleteRestoreJob" };
     case "running": {
-      const note = restore.note === "" ? "" : `: ${restore.note}`;
+      const note = jobState.note === "" ? "" : `: ${jobState.note}`;
       return (
-        planSwitchToRelay(view, operation, restore, "deleteRestoreJob") ??
+        planSwitchToRelay(view, operation, jobState, "deleteRestoreJob") ??
         wait("AwaitJob", `the snapshot is being restored${note}`)
       );
     }
-    // An attempt has failed, but another container keeps its pod running. The Job tries again once that pod is deleted.
+    // An attempt has failed, but its pod is held: a sidecar keeps it running. The Job tries again once that pod is deleted.
     case "held":
-      return { kind: "deletePod", ...restore.pod };
+      return { kind: "deletePod", ...jobState.pod };
     case "failed":
-      return planFailedJob(view, operation, restore);
+      return planFailedJob(view, operation, jobState);
     case "succeeded":
       // Recording the stage `Replace` is the point of no return: the restore can no longer be canceled.
       if (stage === "Build")
         return proceed(view, operation, { step: "ReplaceData", stage: "Replace" });
-      return planCopyAnnotationRemoval(claim) ?? raiseFences(view, operation, restore.result);
+      return (
+        planCopyAnnotationRemoval(claim) ?? recordRestoredCluster(view, operation, jobState.result)
+      );
     default:
-      return unreachable(restore);
+      return unreachable(jobState);
   }
 }
 
@@ -147,10 +154,8 @@ function planFailedJob(
   return { kind: "deleteRestoreJob" };
 }
 
-/**
- * Returns the followed cluster as the source, with the spec's current settings. Returns null if the restore has another source.
- */
-function followedSource(
+/** Looks up the followed cluster, with the spec's current settings. Returns null if the restore has another source. */
+function lookUpFollowed(
   { observed: { followed } }: ClusterView,
   { source }: Operation<"Restore">,
 ): FoundSnapshot | null {
@@ -164,7 +169,7 @@ function followedSource(
 
 /** Whether the spec has other settings for the followed cluster than the last Job. */
 function hasNewFollowSettings(view: ClusterView, operation: Operation<"Restore">): boolean {
-  const current = followedSource(view, operation);
+  const current = lookUpFollowed(view, operation);
   return current?.kind === "found" && !isSameJson(current.origin, operation.origin);
 }
 
@@ -173,21 +178,21 @@ function planFromSource(
   view: ClusterView,
   operation: Operation<"Restore">,
   claim: Claim | undefined,
-  source: FoundSnapshot,
+  lookup: FoundSnapshot,
 ): Action {
-  switch (source.kind) {
+  switch (lookup.kind) {
     case "volume":
-      return planCopiedClaim(view, operation, claim, source.copy);
+      return planCopiedClaim(view, operation, claim, lookup.copy);
     case "found":
       return claim === undefined
         ? { kind: "createClaim", ordinal: 0, copy: null }
-        : withOrigin(view, operation, source.origin, "restoreJob");
+        : withOrigin(view, operation, lookup.origin, "restoreJob");
     case "refused":
-      return giveUp(view, operation, source.reason, source.message);
+      return giveUp(view, operation, lookup.reason, lookup.message);
     case "missing":
-      return stalled(source.reason, source.message);
+      return stalled(lookup.reason, lookup.message);
     default:
-      return unreachable(source);
+      return unreachable(lookup);
   }
 }
 
@@ -204,7 +209,8 @@ function planCopiedClaim(
   if (operation.inPlace) return giveUp(view, operation, "BackupUnusable", ONLY_INTO_NEW_CLUSTER);
   if (claim === undefined) return { kind: "createClaim", ordinal: 0, copy };
   const { name, uid = "", annotations } = claim.metadata;
-  // The Job needs no origin, because the copied data is on the volume.
+  // The Job needs no origin, because the copied data is on the volume. `vacated: null` deletes the claim without first checking
+  // that its member has left the member list, which a new cluster does not have yet.
   return annotations?.[COPY_ANNOTATION] === copy.name
     ? { kind: "restoreJob", origin: null }
     : { kind: "deleteClaim", name, uid, vacated: null };
@@ -253,10 +259,11 @@ function giveUp(
 }
 
 /**
- * Records the restored cluster in the journal. Each member gets a fence, which says which disk the member may run with. From then
- * on, the fences keep out members with older data.
+ * Records the restored cluster in the journal, and gives each member a `fence`: the incarnation and the IDs that the data on its
+ * disk must match. This does not fence the member yet. Only a member that starts with other data, such as that from before the
+ * restore, is fenced and serves nothing.
  */
-function raiseFences(
+function recordRestoredCluster(
   view: ClusterView,
   operation: Operation<"Restore">,
   result: RestoredCluster,
@@ -286,8 +293,7 @@ export function incarnationOf(journal: Journal, { inPlace }: Operation<"Restore"
 /**
  * Returns the action that creates the Job `kind`, which reads the snapshot at `origin`.
  *
- * A restore in place first records `origin` in the journal, and all its Jobs then use that record. This way, the file that was
- * verified is the one that is restored, and a Job can be created again even if the QuorateBackup is deleted.
+ * In two cases, it first returns an action that records `origin` in the journal. The Jobs then use that record.
  */
 export function withOrigin(
   view: ClusterView,
@@ -295,17 +301,20 @@ export function withOrigin(
   origin: SnapshotLocation,
   kind: "checkJob" | "restoreJob",
 ): Action {
-  // The settings for a followed cluster may change between Jobs. They are recorded each time, for `hasNewFollowSettings`.
+  // A followed cluster is recorded whenever its settings change, so that `hasNewFollowSettings` knows those of the last Job.
   if ("followed" in origin && !isSameJson(origin, operation.origin))
     return proceed(view, operation, { step: operation.step, origin });
+  // Any other origin is recorded only once, and only for a restore in place. This way, the file that was verified is the one that
+  // is restored, and a Job can be created again even if the QuorateBackup is deleted.
   if (operation.inPlace && operation.origin === null)
     return proceed(view, operation, { step: operation.step, origin });
   return planRelay(view, operation, origin) ?? { kind, origin: operation.origin ?? origin };
 }
 
 /**
- * Deletes a Job of `heldJobs`: one that has done its work, but whose pod would keep the first member's volume. If a restore still
- * needs the Job's result, the Job stays until the restore has recorded that result.
+ * Deletes a held Job. Such a Job has done its work, but its pod still holds on to a volume: either a sidecar keeps the pod
+ * running, or the stopped pod blocks the deletion of a claim. If a restore still needs the Job's result, the Job stays until the
+ * restore has recorded that result.
  */
 export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const { operation } = journal;
@@ -334,6 +343,7 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
   // Only an abandoned restore leaves the first member's disk in doubt, because it may or may not have replaced the data.
   const wasRestoreAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
   const purposesToDelete = ["build", "relay", ...(wasRestoreAbandoned ? ["restore"] : [])];
+  // Despite its name, `deleteHeldJob` deletes any Job, whether or not it is held.
   return observed.jobs
     .filter(
       (job) =>

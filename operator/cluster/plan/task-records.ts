@@ -8,7 +8,8 @@
  * - An annotation on the task, which says that the operator has accepted it. A restored copy of the task has it too.
  *
  * For a new task, `planTaskRecords` first writes the record. Then `mayBegin` lets the task run, and `planTaskTraces` writes the
- * other two traces. A replay gets no record with its own UID, and `findReplayFailure` fails it.
+ * other two traces. A replay gets no record with its own UID before it has ended, so it cannot begin, and `findReplayFailure`
+ * fails it.
  */
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";

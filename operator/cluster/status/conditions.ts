@@ -308,7 +308,8 @@ function buildTopology(
 
 /**
  * Returns the condition TLSReady, from the first of these that applies:
- * 1. Certificates are being issued or awaited, by the current action or by one that is stuck.
+ * 1. Certificates are being issued or awaited, by the current action or by one that is stuck. A current action that issues them
+ *    does not count while the pinned transport is Plaintext.
  * 2. A supplied certificate was rejected.
  * 3. A certificate has expired.
  * 4. The cluster accepts plaintext, or is migrating to or from TLS (`tls-condition.ts`).

@@ -174,8 +174,10 @@ export class Tidier {
       await work();
     } catch (error) {
       if (file === null || !isReadError(error)) throw error;
-      // A failed read can mark a file as faulty. Then it is worth trying again at once, because a faulty file is rewritten
-      // without its neighbors, and none of its dead records are read. Otherwise the file is skipped for a while.
+      // A failed read marks its value file as faulty. If that mark is new, the loop in `run` tries again at once, because the
+      // next attempt reads less: a faulty file is not joined with its neighbors, and its reads no longer span the dead records
+      // between live ones (`view.ts`). That attempt succeeds if the bad sector has only dead records. If it fails too, there is
+      // no new mark, and the file is skipped for a while.
       const hasNewFault = filesWithoutFault.some(({ isFaulty }) => isFaulty);
       if (hasNewFault) return;
       this.#skippedUntil.set(file, this.#runs + SKIPPED_RUNS);
@@ -215,7 +217,8 @@ export class Tidier {
       return { file, work: copy };
     }
     // Dropping the last file also compacts LevelDB, to remove the summaries that the copies have overwritten. LevelDB keeps
-    // whatever an open view can see, so this step waits until the views from the time of the copy are closed.
+    // whatever an open view can see, so the views from the time of the copy must be closed first. Until then no step is due: the
+    // current run ends, and a later run checks again.
     if (files.all.length === 1 && this.#copied.views.some((view) => reader.views.has(view)))
       return null;
     const drop = async (): Promise<void> => {
@@ -238,6 +241,7 @@ export class Tidier {
     if (isRoutine && file === active && file.deadBytes < fileBytes * SMALL_SHARE) return false;
     // A file that was left unsealed has no index on disk. It is rewritten, because each start has to read all of it.
     if (file !== active && !file.isSealed) return true;
+    // `index.bytes` is not the size of the index, but that of the records which it lists, both live and dead.
     return file.deadBytes > file.index.bytes * DEAD_SHARE[effort];
   }
 
@@ -301,8 +305,12 @@ export class Tidier {
     const { main, sub } = positionOf(found.from);
     // The last file that begins at or before the first record found.
     const previous = fileUpTo(files.all, main, sub);
-    // Files must not overlap. If the records begin within the range of an existing file, which happens only after an interrupted
-    // conversion, that file is rewritten with them. Otherwise they get a new file, which ends before the following one.
+    // Files must not overlap, so the range to rewrite depends on where `found` begins. With files for the revisions 10 to 20 and
+    // 50 to 60:
+    // - Records from 15 to 30 begin within the first file, which happens only after an interrupted conversion. That file's range,
+    //   10 to 20, is rewritten, and the new file replaces it.
+    // - Records from 30 to 55 begin between the files. They get a file of their own, whose range ends before 50.
+    // In both cases, the search continues at the end of the range, and so finds the remaining records again.
     const isWithinPrevious =
       previous !== undefined && Buffer.compare(found.from, rangeOf([previous]).end) < 0;
     const replacedFiles = isWithinPrevious ? [await this.#ensureSealed(previous)] : [];

@@ -39,7 +39,7 @@ export class MemberWatch {
   /** The entry at which the cluster was found frozen; null if it is not. */
   #frozenIndex: number | null = null;
   /** The errors in the member's last status response. A freeze is reported as one of them. */
-  #errors: readonly string[] = [];
+  #lastStatusErrors: readonly string[] = [];
   /** The member's time at the last ping, if neither the archiver's nor the object store's clock agreed; otherwise null. */
   #wrongClockMs: number | null = null;
 
@@ -57,7 +57,10 @@ export class MemberWatch {
     return this.#answered.promise;
   }
 
-  /** Whether a ping has succeeded. The first ping always ends with `#askIfFrozen`, which sets `#freezeCheckedIndex`. */
+  /**
+   * Whether a ping has succeeded, including the question whether the cluster is frozen. The first ping always asks that, so
+   * `#freezeCheckedIndex` is 0 until then.
+   */
   get hasAnswered(): boolean {
     return this.#freezeCheckedIndex > 0;
   }
@@ -89,8 +92,9 @@ export class MemberWatch {
         "the cluster is frozen, so its archive ends here: archive the cluster that has taken over from it",
       );
     if (this.#wrongClockMs === null) return null;
-    // The message also names a jump, because `Clocks` ignores one for a while, so that two equal times can still disagree. A jump
-    // is a change of more than half of `SKEW_MS_MAX`, which the division by 2000 gives in seconds.
+    // The two times in the message can be equal. If the archiver's clock has just jumped to the member's time, `Clocks` still
+    // goes by the time before the jump for a while. So the message names a jump as another cause. The smallest jump is half of
+    // `SKEW_MS_MAX`, and dividing by 2000 gives that in seconds.
     return new TransferError(
       "Misconfigured",
       `the clock of ${reader.endpoint} shows ${timeText(this.#wrongClockMs)} and that of the archiver ${timeText(time.wall())}, or one of them just jumped by more than ${SKEW_MS_MAX / 2000} s: until they agree, changes can be restored only by revision`,
@@ -126,22 +130,24 @@ export class MemberWatch {
     );
   }
 
-  /** Asks for the cluster's last committed index. Rejects if the member cannot tell. */
+  /** Asks for the cluster's last committed index, and updates this object from the answer. Rejects if the member cannot tell. */
   async #ping(): Promise<PingAnswer> {
     const { reader, clocks, time } = this.#options;
     const atMs = time.now();
     const index = await reader.ping();
+    // 1. Check the member's clock.
     const memberMs = reader.unixMs;
     const isClockWrong = memberMs !== NOT_REPORTED && !clocks.confirms(memberMs, atMs);
     this.#wrongClockMs = isClockWrong ? memberMs : null;
-    // The cluster is idle if it has committed nothing since the previous ping.
+    // 2. Remember the ping for `confirms`. The cluster is idle if it has committed nothing since the previous ping.
     const isIdle = this.#pings.at(-1)?.index === index;
     this.#rememberPing(index, atMs, isIdle);
     const isFirst = !this.hasAnswered;
-    // The log does not show a freeze: it stands still, or grows by logins and rejected writes. So ask whenever the index changes.
+    // 3. Check for a freeze whenever the index has changed. The log itself does not show a freeze: it stands still, or grows by
+    //    logins and rejected writes.
     if (this.#freezeCheckedIndex !== index) await this.#askIfFrozen(index);
-    // The archiver uses a ping's `unixMs` to record that nothing was written after `index` until that time. Only the first ping
-    // and those of an idle cluster get this time, and only if there is neither a freeze nor a wrong clock.
+    // 4. Choose the answer's `unixMs`, with which the archiver records that nothing was written after `index` until that time.
+    //    Only the first ping and those of an idle cluster get this time, and only if there is neither a freeze nor a wrong clock.
     const getsWallTime = (isIdle || isFirst) && this.obstacle === null;
     if (!getsWallTime) return { index, atMs, unixMs: null };
     // Without the member's time, use the time on which the archiver and the object store agree, if they do.
@@ -163,11 +169,14 @@ export class MemberWatch {
     const status = await client.maintenance.status({ endpoint: reader.endpoint, signal });
     const { errors, raftAppliedIndex } = status;
     const isFrozen = reportsFreeze(errors);
-    // Each freeze has its own error text. If the last status had the same text, the freeze has lasted, and `#frozenIndex` stays.
-    // Another text is a new freeze, which gets a new index, because the cluster may have accepted writes between the two.
-    const isSameFreeze = reportsFreeze(errors.filter((text) => this.#errors.includes(text)));
+    // The error text of a freeze has a random ID. So if an error that both this status and the last one have names a freeze, that
+    // freeze has lasted, and `#frozenIndex` stays. Otherwise the cluster is either not frozen, or was frozen again. A new freeze
+    // gets a new index, because the cluster may have accepted writes between the two.
+    const isSameFreeze = reportsFreeze(
+      errors.filter((text) => this.#lastStatusErrors.includes(text)),
+    );
     if (!isSameFreeze) this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
-    this.#errors = errors;
+    this.#lastStatusErrors = errors;
     this.#freezeCheckedIndex = index;
   }
 }

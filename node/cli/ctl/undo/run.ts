@@ -259,7 +259,8 @@ async function write(
     return revision;
   });
   for await (const steps of spool.batches()) {
-    // A step stays in this map, and is saved to the file, if it gets no outcome or the store has no room for its value.
+    // A step stays in this map, and is saved to the file, if it gets no outcome, if it exceeds the size limit of a request
+    // (`tooLarge`), or if the store has no room for its value (`noSpace`).
     const stepsToSave = new Map(steps.map((step) => [step.key, step]));
     const onOutcome = ({ key }: Step, outcome: Outcome): void => {
       tally.add(outcome, key);
