@@ -69,7 +69,7 @@ const FLAGS = {
   "leader-election-retry-period": duration("2s", "time between two attempts to acquire or renew the lease", POSITIVE),
   "metrics-host": text("", "address on which to serve probes and metrics; defaults to all addresses"),
   "metrics-port": integer(8080, "port on which to serve /livez, /readyz and /metrics", { min: 0, max: 65_535 }),
-  workers: integer(4, "number of objects of each kind to reconcile at the same time", { min: 1, max: 100 }),
+  workers: integer(4, "number of objects of each kind, other than clusters, to reconcile at the same time", { min: 1, max: 100 }),
   "image-repository": text("", "image repository for members, without a tag; defaults to the operator's image"),
   "pull-default-image": boolean(false, `let members and Jobs pull ${DEFAULT_REPOSITORY}; set only if your own mirror serves it`),
   "cluster-domain": text("", "DNS domain of the Kubernetes cluster; defaults to the domain in /etc/resolv.conf"),
