@@ -11,8 +11,8 @@ const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
 export const ENTRIES_PER_TABLE: number = 4 * 256;
 
 /**
- * Builds the tables for `shift`. The entry at `power * TABLE + position * 256 + byte` is the result of shifting by 2^power bytes
- * a CRC that has `byte` at `position` and zeros elsewhere.
+ * Builds the tables for `shift`. The entry at `power * ENTRIES_PER_TABLE + position * 256 + byte` is the result of shifting by
+ * 2^power bytes a CRC that has `byte` at `position` and zeros elsewhere.
  */
 export function buildShiftTables(polynomial: number): Int32Array {
   const built = new Int32Array(POWERS * ENTRIES_PER_TABLE);
