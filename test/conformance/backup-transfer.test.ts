@@ -19,6 +19,7 @@ import { Client } from "../../src/client/client.ts";
 import { BackupWorld, UID, failure } from "./support/backup-world.ts";
 import { Cluster, freePorts, USUAL } from "../support/cluster.ts";
 import { startTransfer, transfer } from "./support/transfer.ts";
+import { PATIENT } from "../support/patient.ts";
 
 describe("transfer backup", { timeout: 300_000 }, () => {
   let world: BackupWorld;
@@ -83,7 +84,7 @@ describe("transfer backup", { timeout: 300_000 }, () => {
     const lone = await Cluster.start({ product: "quorate", members: 1 });
     try {
       const { clientUrl: endpoints } = lone.member(0);
-      const client = new Client({ endpoints: [endpoints] });
+      const client = new Client({ endpoints: [endpoints], ...PATIENT });
       await client.auth.addUser("root", "second");
       await client.auth.addRole("root");
       await client.auth.grantRole("root", "root");

@@ -8,6 +8,7 @@ import { Cluster } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { region, shows, startBrowser, startConsole, withPage } from "./support/browser.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const WIDGETS = "/registry/example.com/widgets/";
 const HTML = `<img src=x onerror="alert(1)">`;
@@ -22,7 +23,7 @@ describe("the console's Usage page", { concurrency: 2 }, () => {
     const flags = [`--quota-backend-bytes=${64 << 20}`, limits];
     const cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     t.after(async () => cluster.stop());
-    await using client = new Client({ endpoints: [cluster.endpoints] });
+    await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
     await using served = await startConsole(cluster.endpoints);
     await client.kv.put("/registry/pods/test/web", Buffer.alloc(90_000));
     await client.kv.put(`${WIDGETS}prod/first`, Buffer.alloc(500_000));
@@ -51,7 +52,7 @@ describe("the console's Usage page", { concurrency: 2 }, () => {
   it("reads the keys of an etcd only after a click", async (t) => {
     const cluster = await Cluster.start({ product: "etcd", members: 1 });
     t.after(async () => cluster.stop());
-    await using client = new Client({ endpoints: [cluster.endpoints] });
+    await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
     await client.kv.put("app/large", Buffer.alloc(1_000_000));
     const sentValues = async (): Promise<number> => {
       const metrics = await scrape(cluster.member(0).clientUrl);

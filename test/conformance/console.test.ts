@@ -16,6 +16,7 @@ import {
   startConsole,
   withPage,
 } from "./support/browser.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const HTML = `<img src=x onerror="alert(1)"><script>alert(2)</script>`;
 const HTML_NAME = `<img src=x onerror="alert(3)">`;
@@ -273,7 +274,7 @@ describe("the console", { concurrency: 2 }, () => {
     it("shows what an etcd tells, says what it does not, and keeps the last figures when its server ends", async (context) => {
       const cluster = await Cluster.start({ product: "etcd", members: 1 });
       context.after(async () => cluster.stop());
-      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
       await using served = await startConsole(cluster.endpoints);
       await withPage(browser, served.url, async (page) => {
         await shows(row(page, "Members"), "m0", "leader");
@@ -302,7 +303,7 @@ describe("the console", { concurrency: 2 }, () => {
         flags: ["--bcrypt-cost=4"],
       });
       context.after(async () => cluster.stop());
-      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
       await client.kv.put("app/name", "web");
       await client.kv.put("vault/pin", "1234");
       for (const name of ["root", "reader"]) {

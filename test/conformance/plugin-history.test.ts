@@ -14,6 +14,7 @@ import { type Finished, run, until } from "../support/tools.ts";
 import { Archiver } from "../support/archiver.ts";
 import { S3Server } from "./support/s3.ts";
 import { withQuorate } from "./support/twins.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const QUORATE = "/apis/quorate.io/v1alpha1/namespaces/data";
 const CORE = "/api/v1/namespaces/data";
@@ -63,7 +64,7 @@ it("kubectl quorate history reads compacted versions from the cluster's archive"
     const archive = new Archiver(cluster, { args, environment });
     context.after(archive.launch());
     await archive.untilRestorable();
-    await using client = new Client({ endpoints: [clientUrl] });
+    await using client = new Client({ endpoints: [clientUrl], ...PATIENT });
     const { revision } = await client.kv.put("color", "red");
     await client.kv.put("color", "blue");
     await client.kv.compact(revision + 1, { physical: true });

@@ -15,6 +15,7 @@ import { succeed, tool, until } from "../support/tools.ts";
 import { contentOf, expectUndo, undo } from "../support/undo.ts";
 import { ControlPlane } from "./support/kubernetes.ts";
 import { withQuorate } from "./support/twins.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const REQUEST_BYTES_MAX = 100_000;
 
@@ -276,7 +277,7 @@ it("undo brings back objects that kube-apiserver then serves and updates", async
     const objects = (): Promise<string> =>
       kubectl("get deployments -o jsonpath={.items[*].metadata.uid}{.items[*].spec}");
     try {
-      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
       await kubectl("create namespace prod");
       for (const name of ["db", "web"]) await kubectl(`create deployment ${name} --image=${name}`);
       const wanted = await objects();

@@ -9,6 +9,7 @@ import { readUsage } from "../../src/reports/usage.ts";
 import { Cluster, type Product } from "../support/cluster.ts";
 import { succeed, tool } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const RESOURCES = ["pods", "minions", "example.com/widgets"];
 
@@ -22,7 +23,7 @@ async function reportOf(...args: string[]): Promise<UsageReport> {
 async function reportsOf(product: Product): Promise<[UsageReport, UsageReport]> {
   const cluster = await Cluster.start({ product, members: 1 });
   try {
-    await using client = new Client({ endpoints: [cluster.endpoints] });
+    await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
     for (let round = 0; round < 30; round++) {
       const key = (at: number): string => `/registry/${RESOURCES[at % 3]}/n${round % 20}/${at}`;
       const puts = Array.from({ length: 100 }, (_, at) => op.put(key(at), "v".repeat(20 * at)));
@@ -68,7 +69,7 @@ describe("usage of etcd", () => {
   it("goes on if a compaction removes the revision of the scan", async (t) => {
     const cluster = await Cluster.start({ product: "etcd", members: 1 });
     t.after(async () => cluster.stop());
-    await using client = new Client({ endpoints: [cluster.endpoints] });
+    await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
     for (let round = 0; round < 12; round++) {
       const puts = Array.from({ length: 100 }, (_, at) => op.put(`/a/${round}/${at}`, "v"));
       await client.kv
@@ -92,7 +93,7 @@ describe("usage of etcd", () => {
       flags: ["--unsafe-no-fsync"],
     });
     t.after(async () => cluster.stop());
-    await using client = new Client({ endpoints: [cluster.endpoints] });
+    await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
     const small = Array.from({ length: 30_000 }, (_, at) => `/a/${String(at).padStart(5, "0")}`);
     const odd = ["\0", "/a", "/a/0\xff", "/a/0\xff\xff", "/a0", "\xff", "\xff\xff"];
     const keys = [...small, ...odd, ...small.slice(0, 3_000).map((key) => `\xff\xff${key}`)];
@@ -124,7 +125,7 @@ describe("usage of etcd", () => {
     const flags = ["--quota-backend-bytes=20000"];
     const cluster = await Cluster.start({ product: "etcd", members: 1, flags });
     t.after(async () => cluster.stop());
-    await using client = new Client({ endpoints: [cluster.endpoints] });
+    await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
     const status = { ...(await client.maintenance.status()), dbSizeQuota: 0 };
     t.mock.method(client.maintenance, "status", async () => status);
     const { findings } = await diagnose(client, { sinceUnixMs: 0 });

@@ -11,6 +11,7 @@ import type { TreeLevel } from "../../src/reports/key-tree.ts";
 import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";
+import { PATIENT } from "../support/patient.ts";
 
 let cluster: Cluster;
 let client: Client;
@@ -67,7 +68,7 @@ const numbered = (prefix: string, count: number) =>
 
 before(async () => {
   cluster = await Cluster.start({ product: "quorate", members: 1 });
-  client = new Client({ endpoints: [cluster.endpoints] });
+  client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
   const keys = [
     ..."a a/ a/b/c a/b/d a/c a0 secret/x".split(" "),
     ...numbered("a/many/", 1200),

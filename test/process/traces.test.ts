@@ -14,6 +14,7 @@ import { Cluster, freePorts, type Member, refusingEndpoint } from "../support/cl
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 import { putMany, STABLE, withClient, withMembers } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 /** A long election timeout leaves room for the pause of a profile. */
 const PROFILES = ["--enable-pprof", "--bcrypt-cost=4", ...STABLE];
@@ -57,7 +58,7 @@ describe("a member whose collector", () => {
       await withClient(member, (client) => putMany(client, "k", 400));
       await until("the warning", 20_000, () => logOf(member).includes("spans were dropped"));
       assert.equal(await statusOf(`${member.clientUrl}/debug/pprof/heap`), 404);
-      await using client = new Client({ endpoints: [member.endpoint] });
+      await using client = new Client({ endpoints: [member.endpoint], ...PATIENT });
       await assert.rejects(client.kv.put("k", "v", { lease: 1n }), /lease not found/);
       const { vitals } = await readEvents(client, { vitalsOnly: true });
       assert.ok((vitals[0]?.traffic.failedCalls ?? 0) > 0);

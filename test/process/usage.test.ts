@@ -16,6 +16,7 @@ import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { awaitCaughtUp, awaitLeader, withMembers } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 type Figures = Record<string, [keys: number, live: number, history: number | null]>;
 
@@ -81,7 +82,7 @@ describe("usage", { concurrency: true }, () => {
   it("agrees with an exact count after writes, a compaction and restarts, and keeps the growth", async () => {
     await withMembers(1, [], async (cluster) => {
       const member = cluster.member(0);
-      await using client = new Client({ endpoints: [member.endpoint] });
+      await using client = new Client({ endpoints: [member.endpoint], ...PATIENT });
       const check = async (from: number): Promise<UsageReport> => {
         const report = await readUsage(client, { wait: true });
         assert.deepEqual(figuresOf(report), await exactCount(client, from));
@@ -163,7 +164,7 @@ describe("usage", { concurrency: true }, () => {
       flags,
     });
     await cluster.use(async () => {
-      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
       await put(client, "/old/", 12, 100_000);
       const isCounted = async (): Promise<boolean> =>
         (await readUsage(client)).sinceUnixMs !== null;
@@ -187,7 +188,7 @@ describe("usage", { concurrency: true }, () => {
     await withMembers(3, flags, async (cluster) => {
       const leader = await awaitLeader(cluster);
       const behind = cluster.members.find((member) => member !== leader) as Member;
-      await using client = new Client({ endpoints: [leader.endpoint] });
+      await using client = new Client({ endpoints: [leader.endpoint], ...PATIENT });
       await put(client, "/small/", 50, 10);
       await behind.stop("SIGKILL");
       await client.kv.delete({ prefix: "/small/1" });
@@ -201,7 +202,7 @@ describe("usage", { concurrency: true }, () => {
       );
       const exact = await exactCount(client, 1);
       for (const member of cluster.members) if (member !== behind) await member.stop("SIGKILL");
-      await using alone = new Client({ endpoints: [behind.endpoint] });
+      await using alone = new Client({ endpoints: [behind.endpoint], ...PATIENT });
       assert.deepEqual(figuresOf(await readUsage(alone, { wait: true })), exact);
     });
   });

@@ -19,6 +19,7 @@ import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { awaitLeader, STABLE, withMembers } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const WIDGETS = "/registry/example.com/widgets/";
 
@@ -83,7 +84,10 @@ describe("writers", { concurrency: true }, () => {
       1,
       ["--prefix-limits=/full/=1KiB", "--quota-backend-bytes=100000"],
       async (cluster) => {
-        await using client = new Client({ endpoints: [(await awaitLeader(cluster)).endpoint] });
+        await using client = new Client({
+          endpoints: [(await awaitLeader(cluster)).endpoint],
+          ...PATIENT,
+        });
         const { kv } = client;
         await kv.put("/full/1", Buffer.alloc(2_000));
         await assert.rejects(kv.put("/full/2", "v"), /space exceeded/);
@@ -178,7 +182,7 @@ describe("writers", { concurrency: true }, () => {
 
   it("that fill the store cause a warning, which ends with the flood", async () => {
     await withMembers(1, [`--quota-backend-bytes=${64 << 20}`], async (cluster) => {
-      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await using client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
       const words = ["ctl", "usage", `--endpoints=${cluster.endpoints}`];
       let keys = 0;
       const isWarned = async (): Promise<boolean> => {

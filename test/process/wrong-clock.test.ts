@@ -12,6 +12,7 @@ import { HistoryCommand } from "../support/history.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { STABLE } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const PRELOAD = new URL("../support/wrong-clock-preload.ts", import.meta.url).href;
 const HOUR_MS = 3_600_000;
@@ -23,7 +24,7 @@ async function start(t: TestContext) {
   const env = ["env", `NODE_OPTIONS=--import=${PRELOAD}`, `CLOCK_FILE=${file}`];
   const options = { members: 1, flags: STABLE, command: [...env, ...commandOf("quorate")] };
   const cluster = await Cluster.start({ product: "quorate", ...options });
-  const client = new Client({ endpoints: [cluster.endpoints] });
+  const client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
   t.after(async () => {
     client.close();
     await cluster.stop();

@@ -18,6 +18,7 @@ import {
   s3Arguments,
   transfer,
 } from "./transfer.ts";
+import { PATIENT } from "../../support/patient.ts";
 
 const VALUE_BYTES = 64 * 1024;
 export const UID = "7d0f3a52-65d6-4a0c-9b0e-0f5b4a1c2d3e";
@@ -74,6 +75,7 @@ export class BackupWorld {
     return new Client({
       endpoints: members.map(({ clientUrl }) => clientUrl),
       tls: { ca: file("ca.crt"), cert: file("tls.crt"), key: file("tls.key") },
+      ...PATIENT,
     });
   }
 

@@ -9,6 +9,7 @@ import { Auth } from "../../../../../../src/api/gen/methods.ts";
 import { Client } from "../../../../../../src/client/client.ts";
 import { command } from "../../../../node/cli/command-io.ts";
 import { withMembers } from "../../../../../process/support.ts";
+import { PATIENT } from "../../../../../support/patient.ts";
 
 describe("quorate ctl --auth-jwt-token", () => {
   it("makes calls as the user of the token, and reports an invalid token", async () => {
@@ -23,7 +24,7 @@ describe("quorate ctl --auth-jwt-token", () => {
       for (const words of ["put a 1", "user add root:pw", "user grant-role root root"]) {
         assert.equal((await ctl(...words.split(" "))).code, 0, words);
       }
-      const client = new Client({ endpoints: [endpoint] });
+      const client = new Client({ endpoints: [endpoint], ...PATIENT });
       assert.equal((await ctl("auth", "enable")).code, 0);
       const user = { name: "root", password: "pw" };
       const { token } = await client.call(Auth.authenticate, user, "read");

@@ -20,6 +20,7 @@ import { openValueFiles } from "../../../../../support/value-files.ts";
 import { databaseOf, withDigest } from "../../../../node/cli/offline/fixture.ts";
 import { sourceOf } from "../../../../src/bbolt/fixture.ts";
 import { MachineFixture } from "../../../../src/state-machine/fixture.ts";
+import { PATIENT } from "../../../../../support/patient.ts";
 
 const DEADLINE_EXCEEDED = 4;
 const DATA_LOSS = 15;
@@ -63,7 +64,7 @@ describe("Maintenance.Snapshot", () => {
     const fixture = await MachineFixture.open();
     for (let at = 0; at < 60; at++) fixture.put(`key${at}`, "v".repeat(5_000));
     await serving(fixture, 1000, async ({ endpoint }) => {
-      await using client = new Client({ endpoints: [endpoint] });
+      await using client = new Client({ endpoints: [endpoint], ...PATIENT });
       const found = new Set<string>();
       for await (const { logIndex, logTerm } of client.maintenance.snapshot())
         found.add(`${logIndex} in term ${logTerm}`);
@@ -82,7 +83,7 @@ describe("Maintenance.Snapshot", () => {
       return sealed;
     };
     await serving(fixture, 1000, async ({ endpoint }) => {
-      await using client = new Client({ endpoints: [endpoint] });
+      await using client = new Client({ endpoints: [endpoint], ...PATIENT });
       const pieces: Uint8Array[] = [];
       for await (const { bytes } of client.maintenance.snapshot()) pieces.push(Buffer.from(bytes));
       const reading = await (await EtcdFile.open(sourceOf(Buffer.concat(pieces)))).read();
@@ -111,7 +112,7 @@ describe("Maintenance.Snapshot", () => {
     await files.above.compact(Uint8Array.of(0), null);
     assert.equal(files.above.values.sizeOf(3, 0), -1);
     await serving(fixture, 10_000, async ({ endpoint }) => {
-      await using client = new Client({ endpoints: [endpoint] });
+      await using client = new Client({ endpoints: [endpoint], ...PATIENT });
       const pieces: Uint8Array[] = [];
       for await (const { bytes } of client.maintenance.snapshot()) pieces.push(Buffer.from(bytes));
       assert.ok(Buffer.concat(pieces).equals(expected));
