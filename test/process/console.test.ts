@@ -8,7 +8,6 @@ import type { OpenedVersion, Versions } from "../../node/console/api.ts";
 import { Values } from "../../node/console/values.ts";
 import { Client, op } from "../../src/client/client.ts";
 import type { TreeLevel } from "../../src/reports/key-tree.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";
 import { PATIENT } from "../support/patient.ts";

@@ -8,12 +8,12 @@ import { Client } from "../../src/client/client.ts";
 import type { ShownEvent } from "../../src/reports/events-report.ts";
 import { readEvents } from "../../src/reports/events.ts";
 import { type Survey, surveyMembers } from "../../src/reports/members.ts";
-import { PATIENT } from "../released/programs.ts";
 import { commandOf, Cluster, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { succeed, until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { awaitLeader, withMembers, QUICK } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 function clientOf({ members }: Cluster, name: string | null = null): Client {
   const user = name === null ? undefined : { name, password: "password" };

@@ -4,11 +4,11 @@ import { describe, it } from "node:test";
 import { FollowState } from "../../src/api/gen/command.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, QUICK, STABLE } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 /** Starts two clusters, of which the second follows the first. */
 async function withBoth({ members, sourceFlags = [], meanwhile = async () => {} }, body) {

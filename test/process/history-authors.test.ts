@@ -8,12 +8,12 @@ import { planRebuildRequest, writeRebuildRequest } from "../../node/storage/rebu
 import { History } from "../../src/api/gen/methods.ts";
 import { Client, compare, op } from "../../src/client/client.ts";
 import { readHistory } from "../../src/reports/history.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import { STABLE } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const key = Buffer.from("config");
 

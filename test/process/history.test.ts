@@ -7,7 +7,6 @@ import { timeText } from "../../src/base/time-text.ts";
 import { Client } from "../../src/client/client.ts";
 import { readHistory } from "../../src/reports/history.ts";
 import type { HistoryReport } from "../../src/reports/history-report.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { HistoryCommand, outline } from "../support/history.ts";
 import { StoredHistory } from "../support/stored-archive.ts";
@@ -15,6 +14,7 @@ import { until } from "../support/tools.ts";
 import { MachineFixture } from "../unit/src/state-machine/fixture.ts";
 import { Archiver } from "../support/archiver.ts";
 import { STABLE } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const NOON = Date.parse("2026-12-19T12:00:00Z");
 

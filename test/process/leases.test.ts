@@ -10,13 +10,13 @@ import { readEvents } from "../../src/reports/events.ts";
 import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { readLocks } from "../../src/reports/locks.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { signalTo } from "./client/support.ts";
 import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "./lease-users.ts";
 import { awaitLeader } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 async function start(members: number): Promise<LeaseUsers> {
   return new LeaseUsers(

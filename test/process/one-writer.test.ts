@@ -9,7 +9,6 @@ import { FollowState } from "../../src/api/gen/command.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
 import { Client, CompactedError } from "../../src/client/client.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import {
   awaitEqual,
@@ -24,6 +23,7 @@ import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { STABLE } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const ONE = { product: "quorate", members: 1, flags: STABLE } as const;
 const NOSPACE = { action: AlarmAction.activate, alarm: AlarmType.nospace, memberId: 1n };

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Client, compare, op } from "../../src/client/client.ts";
-import { PATIENT } from "../released/programs.ts";
 import type { Member } from "../support/cluster.ts";
 import { startStandby } from "../support/following.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, STABLE, withMembers } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const FLAGS = [...STABLE, "--prefix-limits=/jobs/=40KiB,/jobs/small/=1KiB"];
 const NO_SPACE = { code: "resourceExhausted", message: /mvcc: database space exceeded/ };

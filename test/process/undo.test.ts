@@ -8,7 +8,6 @@ import { dirname } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { Client } from "../../src/client/client.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster, MAIN } from "../support/cluster.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { Terminal } from "../support/terminal.ts";
@@ -16,6 +15,7 @@ import { run, until } from "../support/tools.ts";
 import { contentOf, expectUndo, undo, type UndoReport } from "../support/undo.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { STABLE } from "./support.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const VALUE = "a value that only a write sends";
 

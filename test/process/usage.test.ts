@@ -10,7 +10,6 @@ import { usageRequest } from "../../src/api/gen/usage.ts";
 import { Client, op } from "../../src/client/client.ts";
 import type { UsageReport } from "../../src/reports/usage-report.ts";
 import { readUsage } from "../../src/reports/usage.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";

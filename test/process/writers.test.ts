@@ -13,7 +13,6 @@ import type { UsageReport } from "../../src/reports/usage-report.ts";
 import { readUsage } from "../../src/reports/usage.ts";
 import type { WritersReport } from "../../src/reports/writers-report.ts";
 import { readWriters } from "../../src/reports/writers.ts";
-import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";

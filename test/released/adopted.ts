@@ -14,7 +14,8 @@ import { Client, compare, op } from "../../src/client/client.ts";
 import { commandOf, freePorts, Member } from "../support/cluster.ts";
 import { succeed, until } from "../support/tools.ts";
 import { type State, stateOf } from "./copies.ts";
-import { PATIENT, type Place, pack, startAll } from "./programs.ts";
+import { type Place, pack, startAll } from "./programs.ts";
+import { PATIENT } from "../support/patient.ts";
 
 export const LEASE = 7004n;
 /** It has one version from etcd, and then one from each of `AUTHORS`. */

@@ -10,7 +10,8 @@ import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { Client } from "../../src/client/client.ts";
 import { freePorts, OPERATOR } from "../support/cluster.ts";
 import { Running, until } from "../support/tools.ts";
-import { LIFETIME_MS, PATIENT, type Place, pack, quorate, startAll } from "./programs.ts";
+import { LIFETIME_MS, type Place, pack, quorate, startAll } from "./programs.ts";
+import { PATIENT } from "../support/patient.ts";
 
 export type Archive = "plain" | "encrypted";
 

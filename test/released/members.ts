@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { Client } from "../../src/client/client.ts";
 import { freePorts } from "../support/cluster.ts";
-import { type Members, PATIENT, pack, startAll } from "./programs.ts";
+import { type Members, pack, startAll } from "./programs.ts";
+import { PATIENT } from "../support/patient.ts";
 
 const NAMES = ["a", "b", "c"];
 /** No other test listens on these loopback addresses. */

@@ -2,9 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { commandOf, Member } from "../support/cluster.ts";
 import { succeed } from "../support/tools.ts";
+import { PATIENT } from "../support/patient.ts";
 
 export const LIFETIME_MS = 600_000;
-export const PATIENT = { timeoutMs: 120_000, attemptTimeoutMs: 60_000 };
 
 export interface Place {
   readonly name: string;

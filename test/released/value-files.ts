@@ -12,7 +12,8 @@ import { DataDir } from "../../node/storage/data-dir.ts";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { clientOf, type State, stateOf } from "./copies.ts";
-import { PATIENT, type Place, pack, startAll } from "./programs.ts";
+import { type Place, pack, startAll } from "./programs.ts";
+import { PATIENT } from "../support/patient.ts";
 
 export const OBJECTS = 40;
 

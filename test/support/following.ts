@@ -7,7 +7,6 @@ import { Client } from "../../src/client/client.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { Cluster, stabilized } from "./cluster.ts";
 import { until } from "./tools.ts";
-import { PATIENT } from "./patient.ts";
 
 export interface StandbyOptions {
   readonly members?: number;
@@ -63,9 +62,10 @@ async function succeeds(...args: readonly string[]): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
+/** Its calls may take long, since the machine may be busy. */
 export function clientOf(cluster: Cluster): Client {
   const endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
-  return new Client({ endpoints, ...PATIENT });
+  return new Client({ endpoints, timeoutMs: 60_000, attemptTimeoutMs: 15_000 });
 }
 
 export async function followStatus(client: Client): Promise<FollowStatusResponse> {
