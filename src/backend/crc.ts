@@ -4,11 +4,9 @@
  *
  * Combining lets a caller derive the CRC of many records from their stored CRCs, and check all of them with one call into zlib.
  */
-import { buildShiftTables, shift, shiftOnce, ENTRIES_PER_TABLE } from "../base/crc-shift.ts";
+import { buildShiftTables, shift, shiftOnce, FOUR_BYTES } from "../base/crc-shift.ts";
 
 const tables: Int32Array = buildShiftTables(0xedb88320);
-/** Offset of the table for a shift by four bytes. */
-const FOUR_BYTES = 2 * ENTRIES_PER_TABLE;
 
 /** Returns what `crc` contributes to the CRC after `bytes` further bytes, as a signed integer. */
 export function shiftCrc(crc: number, bytes: number): number {

@@ -8,12 +8,11 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 
 import { type Crc, folding } from "./crc-fold.ts";
-import { buildShiftTables, shift, shiftOnce, ENTRIES_PER_TABLE } from "./crc-shift.ts";
+import { buildShiftTables, shift, shiftOnce, ENTRIES_PER_TABLE, FOUR_BYTES } from "./crc-shift.ts";
 
 /** The tables for the polynomial of CRC-32C, in reflected bit order. */
 const tables: Int32Array = buildShiftTables(0x82f63b78);
 /** Offsets within `tables`. The table at `n * ENTRIES_PER_TABLE` shifts by 2^n bytes. */
-const FOUR_BYTES = 2 * ENTRIES_PER_TABLE;
 const SIXTEEN_BYTES = 4 * ENTRIES_PER_TABLE;
 /** Below this length, creating the `DataView` for `addBlocks` costs more than it saves. */
 const BLOCKWISE_BYTES_MIN = 128;
