@@ -36,7 +36,6 @@ import {
   openStoppedEtcd,
   type StoppedEtcd,
 } from "../etcd-database/stopped-etcd.ts";
-import { ETCD_WAL_ENTRY } from "../etcd-database/wal.ts";
 import { DataDir, type Identity, NO_FENCE } from "../storage/data-dir.ts";
 import { DiskError, explainDisk } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
@@ -46,6 +45,7 @@ import {
   databaseOf,
   ETCD_LOCK,
   freeName,
+  moveEtcdWalAside,
   needsAdoption,
   raiseFence,
   removeFence,
@@ -288,7 +288,7 @@ async function finish(dataDir: DataDir, keptName: string): Promise<void> {
   if (statSync(etcdSnapPath(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
     rmSync(etcdSnapPath(dataDir), { recursive: true });
   replaceFileNow(etcdSnapPath(dataDir), SNAP_NOTE);
-  moveFiles(wal, join(wal, keptName), (name) => ETCD_WAL_ENTRY.test(name));
+  moveEtcdWalAside(wal, keptName);
   moveFiles(join(wal, NEW_LOG), wal, () => true);
   for (const path of [join(wal, NEW_LOG), join(member, ETCD_LOCK)])
     rmSync(path, { recursive: true, force: true });

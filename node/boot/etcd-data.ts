@@ -16,8 +16,9 @@ import { codeOf, QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { syncDirectoryNow } from "../../src/process/sync-directory.ts";
 import type { Config } from "../config/config.ts";
-import { walFilesOf } from "../etcd-database/wal.ts";
+import { ETCD_WAL_ENTRY, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
+import { moveFiles } from "./move-files.ts";
 
 /**
  * The subdirectory of etcd's data directory into which users have migrated. Release 0.1.0 (commit 743dfa22), which had no
@@ -142,6 +143,11 @@ export function raiseFence(wal: string): void {
 export function removeFence(wal: string): void {
   rmSync(join(wal, FENCE), { recursive: true, force: true });
   syncDirectoryNow(wal);
+}
+
+/** Moves etcd's files in `wal` into its subdirectory `keptName`. The fence is named like such a file, but stays. */
+export function moveEtcdWalAside(wal: string, keptName: string): void {
+  moveFiles(wal, join(wal, keptName), (name) => name !== FENCE && ETCD_WAL_ENTRY.test(name));
 }
 
 /**

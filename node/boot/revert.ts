@@ -28,15 +28,15 @@ import type { Config } from "../config/config.ts";
 import { EtcdDatabase } from "../etcd-database/database.ts";
 import { EtcdExport } from "../etcd-database/export.ts";
 import { buildSnapFile } from "../etcd-database/snap-file.ts";
-import { buildWalFile, ETCD_WAL_ENTRY, FIRST_WAL_FILE, walFilesOf } from "../etcd-database/wal.ts";
+import { buildWalFile, FIRST_WAL_FILE, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir, LOG_FILE, MEMBER_ENTRY } from "../storage/data-dir.ts";
 import { readPeers } from "../storage/peers-file.ts";
 import { replayLog } from "../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import {
   databaseOf,
-  FENCE,
   freeName,
+  moveEtcdWalAside,
   raiseFence,
   refuseTwoStores,
   removeFence,
@@ -132,9 +132,8 @@ function finish(dataDir: DataDir, keptName: string): void {
     // etcd keeps its database in `member/snap`. Whatever has that name now is either the file that Quorate left when it took over
     // etcd's data, or the remains of an etcd that failed to start.
     rmSync(etcdSnapPath(dataDir), { recursive: true, force: true });
-    // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside. The fence is
-    // named like such a file, but must stay.
-    moveFiles(wal, join(wal, keptName), (name) => name !== FENCE && ETCD_WAL_ENTRY.test(name));
+    // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside.
+    moveEtcdWalAside(wal, keptName);
     renameSync(newSnap, etcdSnapPath(dataDir));
     syncDirectoryNow(member);
   }

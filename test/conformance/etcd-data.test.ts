@@ -103,6 +103,17 @@ describe("the directory of a single etcd", () => {
     }
   });
 
+  it("leaves a copy of etcd's files on which etcd starts", async () => {
+    await using site = await copyOfOriginal();
+    await site.start("quorate");
+    await using copy = await Site.open();
+    const [from, to] = [site, copy].map(({ member }) => join(member.dataDir, "member"));
+    cpSync(join(from, "kept-etcd.1"), join(to, "snap"), { recursive: true });
+    cpSync(join(from, "wal/kept-etcd.1"), join(to, "wal"), { recursive: true });
+    await copy.start("etcd");
+    assert.deepEqual(await contentOf(copy.member), content);
+  });
+
   it("gives new members all data, of Quorate after the adoption and of etcd after a revert", async () => {
     await using site = await copyOfOriginal();
     for (const product of ["quorate", "etcd"] as const) {
