@@ -17,7 +17,7 @@ export interface LeaseDifference {
 }
 
 /** The most requests that are sent to etcd at a time. */
-const CONCURRENT_REQUESTS_MAX = 64;
+export const CONCURRENT_REQUESTS_MAX = 64;
 /**
  * The TTL, in seconds, for a lease that an event names but that has already ended in etcd. The value hardly matters, because one
  * of the next revisions deletes the keys of such a lease.

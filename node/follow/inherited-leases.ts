@@ -10,13 +10,12 @@ import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Client } from "../../src/client/client.ts";
 import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
+import { CONCURRENT_REQUESTS_MAX } from "./etcd-leases.ts";
 
 const CHECK_EVERY_MS = 250;
 const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 8_000 };
 /** etcd is asked about a lease once the lease has fewer than this many seconds left here. */
 const DUE_SECONDS = 3;
-/** The most requests that are sent to etcd at a time. */
-const CONCURRENT_REQUESTS_MAX = 64;
 
 /** Resolves once all leases that came from etcd have ended here, or the signal is aborted. Never rejects. */
 export async function keepInheritedLeases(
