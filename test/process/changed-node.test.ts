@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
+import { PATIENT } from "../support/patient.ts";
 import { issue, newAuthority, Pki } from "../support/tls.ts";
 
 /** Unlike an argument, the variable also reaches the threads. */
 const PRELOAD = `NODE_OPTIONS=--import=${import.meta.resolve("../support/changed-node-preload.ts")}`;
 const command = ["env", PRELOAD, ...commandOf("quorate")];
-const PATIENT = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
 
 async function writeAndRead(client: Client): Promise<void> {
   const [key, value] = [randomBytes(32), randomBytes(900_000)];

@@ -6,6 +6,7 @@ import { putRequest } from "../../src/api/gen/kv.ts";
 import { KV } from "../../src/api/gen/methods.ts";
 import { Client, op, toBytes } from "../../src/client/client.ts";
 import { RELEASES } from "../released/releases.ts";
+import { PATIENT } from "../support/patient.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD } from "./released-build.ts";
 import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
@@ -13,7 +14,6 @@ import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
 const ROOT = { name: "root", password: "r" };
 /** May write the key `k`, and read nothing. */
 const WRITER = { name: "writer", password: "w" };
-const PATIENT = { timeoutMs: 60_000, attemptTimeoutMs: 20_000 };
 
 async function prepare(client: Client): Promise<void> {
   for (let at = 0; at < 5; at++) await client.kv.put("k", `${at}`);

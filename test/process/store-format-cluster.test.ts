@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { Client } from "../../src/client/client.ts";
 import { findLeader } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
+import { PATIENT } from "../support/patient.ts";
 import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD } from "./released-build.ts";
@@ -18,7 +19,6 @@ const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
 const SETTLE_MS = 500;
 /** Members decide once a second. */
 const DECIDED_MS = SETTLE_MS + 2_000;
-const PATIENT = { timeoutMs: 60_000, attemptTimeoutMs: 20_000 };
 
 async function write(client: Client): Promise<void> {
   const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
