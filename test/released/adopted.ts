@@ -1,6 +1,6 @@
 /**
- * One member that has adopted etcd's directory, with the authors of its keys and with the events that 0.2.0 has added. Only the
- * recording needs etcd.
+ * One member that has adopted etcd's directory, with the authors of its keys and with the events that later releases have added. Only
+ * the recording needs etcd.
  */
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
@@ -33,6 +33,8 @@ const RARE_EVENTS: readonly NewEvent[] = [
   { kind: "backlog", cause: "proposals", bytes: 950, limitBytes: 1_000 },
   { kind: "invalidTlsFiles", cause: "peer" },
   { kind: "damageFound", cause: "" },
+  { kind: "stuckClient", cause: "futureRevision", address: "192.0.2.1", user: "ann", count: 90 },
+  { kind: "failedCalls", cause: "gaveUpWaiting", count: 2, method: "Lock/Lock", user: "ann" },
 ];
 
 export type StoredEvent = Readonly<Record<string, string>>;

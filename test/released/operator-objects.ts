@@ -8,14 +8,23 @@ import { Watches } from "../model/operator/fake-api/watches.ts";
 import { runSchedule } from "../model/operator/schedule.ts";
 import {
   abandonReplacement,
+  moveVolumes,
   replaceWithSurge,
+  restoreDeletedUsers,
   restoreThroughRelay,
   upgradeWithLimits,
 } from "./operator-scenes.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 const RUNS = 66;
-const SCENES = [abandonReplacement, replaceWithSurge, upgradeWithLimits, restoreThroughRelay];
+const SCENES = [
+  abandonReplacement,
+  replaceWithSurge,
+  upgradeWithLimits,
+  restoreThroughRelay,
+  moveVolumes,
+  restoreDeletedUsers,
+];
 const SAMPLES = new URL("../../manifests/samples/", import.meta.url);
 
 /** Keeps the objects that have a field which no earlier one had. */

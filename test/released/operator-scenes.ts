@@ -4,7 +4,9 @@ import { KubeError } from "../../operator/kube/api.ts";
 import { PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
 import { SPARE_NODE } from "../model/operator/restores.ts";
 import { MINUTE, settled, started } from "../model/operator/settled.ts";
+import { createClass } from "../model/operator/theme-moves.ts";
 import { Topology } from "../model/operator/topology.ts";
+import { backUp, createUser, deleteUser } from "../model/operator/users.ts";
 import { at } from "./request-records.ts";
 
 /** A replacement cannot delete its claim, and is abandoned for a newer spec. Returns what the journal records of it. */
@@ -80,4 +82,30 @@ export function restoreThroughRelay(): Promise<void> {
     },
     { version: "1.3.0" },
   );
+}
+
+/** The members move to another StorageClass, and a fourth member stands in meanwhile. */
+export function moveVolumes(): Promise<void> {
+  return settled(1, async (sandbox) => {
+    createClass(sandbox, "fast");
+    sandbox.edit({ storage: { storageClassName: "fast" } });
+    await sandbox.time.run(MINUTE);
+    sandbox.task("move", { moveVolumes: {} });
+    const isDone = (): boolean => sandbox.taskStatus("move")?.phase === "Complete";
+    await sandbox.time.until("the members have moved", 30 * MINUTE, isDone);
+  });
+}
+
+/** A restore brings back one user that the operator removes again, and one that the status lists as an orphan. */
+export function restoreDeletedUsers(): Promise<void> {
+  return settled(1, async (sandbox) => {
+    await createUser(sandbox, "deleted");
+    await createUser(sandbox, "retained", { deletionPolicy: "Retain" });
+    backUp(sandbox);
+    for (const name of ["deleted", "retained"]) await deleteUser(sandbox, name);
+    const from = { pvc: { claimName: "shelf", path: "kv.db" } };
+    sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
+    const isDone = (): boolean => sandbox.taskStatus("back")?.phase === "Complete";
+    await sandbox.time.until("it is restored", 30 * MINUTE, isDone);
+  });
 }

@@ -1,4 +1,4 @@
-/** The objects in which the operator records that a task has run, and which data a backup stands for. */
+/** The objects in which the operator records that a task has run, which data a backup stands for, and which users it has deleted. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -15,6 +15,7 @@ import {
 import { ModelAdmins } from "../model/operator/model-admin.ts";
 import { CLUSTER, type Sandbox } from "../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../model/operator/settled.ts";
+import { createUser, deleteUser } from "../model/operator/users.ts";
 import { NAMESPACE } from "../model/operator/world.ts";
 
 export interface RequestRecords {
@@ -23,6 +24,8 @@ export interface RequestRecords {
   readonly backup: QuorateBackup;
   readonly backupMap: KubeObject | null;
   readonly snapshot: KubeObject;
+  /** Lists the user "web". Absent before 0.3.0. */
+  readonly deletedUsers?: KubeObject;
 }
 
 export function at(name: string): ObjectRef & { readonly namespace: string } {
@@ -69,12 +72,15 @@ export async function recordRequests(target: string): Promise<void> {
       spec,
     };
     store.create(QUORATE_BACKUP, backup, "person");
+    await createUser(sandbox, "web");
+    await deleteUser(sandbox, "web");
     const records: Record<keyof RequestRecords, unknown> = {
       backup: await runBackup(sandbox, "kept"),
       backupMap: store.get(CONFIG_MAP, at("kept-record")),
       snapshot: store.get(VOLUME_SNAPSHOT, at("kept")),
       task: store.get(QUORATE_TASK, at("back")),
       claim: store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${CLUSTER}-0`)),
+      deletedUsers: store.get(CONFIG_MAP, at(`${CLUSTER}-deleted-users`)),
     };
     writeFileSync(
       join(target, "requests.json.gz"),

@@ -1,59 +1,18 @@
 /** Users that a restore brings back after their QuorateUsers were deleted. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { QuorateUserSpec } from "../../../operator/api/gen/types.ts";
-import type { KubeObject, ObjectRef, Resource } from "../../../operator/kube/api.ts";
-import {
-  CONFIG_MAP,
-  PERSISTENT_VOLUME_CLAIM,
-  QUORATE_CLUSTER,
-  QUORATE_USER,
-  apiVersion,
-} from "../../../operator/kube/resources.ts";
+import { CONFIG_MAP, QUORATE_CLUSTER, QUORATE_USER } from "../../../operator/kube/resources.ts";
 import { recordDeletion } from "../../../operator/users/deletions.ts";
-import { reconcileUser } from "../../../operator/users/reconcile-user.ts";
+import { at } from "./problems.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 import { MINUTE, settled } from "./settled.ts";
+import { backUp, createUser, deleteUser, make, reconcile } from "./users.ts";
 import { NAMESPACE } from "./world.ts";
 
 const ONE = { replicas: 1 };
 const FILE = { pvc: { claimName: "shelf", path: "kv.db" } };
 
-const at = (name: string): ObjectRef => ({ namespace: NAMESPACE, name });
 const usersOf = ({ world }: Sandbox): string[] => [...world.users.keys()].toSorted();
-
-function make({ api }: Sandbox, resource: Resource, name: string, content: object = {}): void {
-  const metadata = { name, namespace: NAMESPACE };
-  const object: KubeObject = { apiVersion: apiVersion(resource), kind: resource.kind, metadata };
-  api.store.create(resource, { ...object, ...content }, "person");
-}
-
-async function reconcile(sandbox: Sandbox, name: string): Promise<void> {
-  const { kube, admins, recorder, now } = sandbox.reconciler();
-  while ((await reconcileUser({ kube, admins, recorder, wall: now }, at(name))).afterMs === 0);
-}
-
-async function createUser(
-  sandbox: Sandbox,
-  name: string,
-  more: Partial<QuorateUserSpec> = {},
-): Promise<void> {
-  const spec = { clusterRef: { name: CLUSTER }, credential: "Password", ...more };
-  make(sandbox, QUORATE_USER, name, { spec });
-  await reconcile(sandbox, name);
-}
-
-async function deleteUser(sandbox: Sandbox, name: string): Promise<void> {
-  sandbox.api.store.delete(QUORATE_USER, at(name));
-  await reconcile(sandbox, name);
-  // Kubernetes deletes the user's Secret.
-  await sandbox.time.run(1_000);
-}
-
-function backUp(sandbox: Sandbox): void {
-  make(sandbox, PERSISTENT_VOLUME_CLAIM, "shelf");
-  sandbox.restores.users = new Map(sandbox.world.users);
-}
 
 /** Resolves to the users at the moment when the operation ends. */
 async function restore(sandbox: Sandbox, from: object = FILE): Promise<string[]> {
