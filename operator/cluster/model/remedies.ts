@@ -85,6 +85,8 @@ export const REMEDIES = {
   moveVolumes: (cluster: string): string => `kubectl quorate move-volumes ${cluster}`,
   makeDataFit: (): string =>
     "choose a larger size, or delete keys and defragment; then run the task again",
+  makeRoomForMove: (): string =>
+    "Add a node, or set spec.scheduling.hosts to Preferred; then run the task again",
   deleteClaimBeforeMove: (): string =>
     "delete that claim if you do not need it, and run the task again",
   setAttributesClass: (): string => "Set storage.volumeAttributesClassName to another class",

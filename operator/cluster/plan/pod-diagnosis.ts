@@ -34,9 +34,15 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   if (isTerminating(pod)) return "its pod is being deleted";
   if (isFencedByUser(view.journal, slot.name))
     return boot?.phase === "Fenced" ? FENCED : `${FENCED}, and it has not stopped yet`;
+  // This comes before the scheduler's message, which the scheduler does not update while it waits for the volume.
+  if (awaitsProvisioner(slot))
+    return `its StorageClass has not provided a volume with the access mode ${slot.claim?.spec?.accessModes?.join() ?? ""}`;
   const unscheduled = unscheduledOf(pod);
-  if (unscheduled !== undefined)
-    return `its pod is not scheduled: ${unscheduled.message ?? unscheduled.reason ?? "no reason given"}`;
+  if (unscheduled !== undefined) {
+    const why = unscheduled.message ?? unscheduled.reason ?? "no reason given";
+    // The scheduler's message ends with a period, and callers continue the sentence.
+    return `its pod is not scheduled: ${why.replace(/\.$/, "")}`;
+  }
   if (isBeingRestored(pod)) return "its volume is being restored";
   return describeContainer(view, slot, pod);
 }
@@ -116,6 +122,12 @@ export function unscheduledOf({ status }: Pod): Condition | undefined {
   return status?.conditions?.find(
     (each) => each.type === "PodScheduled" && each.status === "False",
   );
+}
+
+/** Whether the scheduler has chosen a node for the pod, and is waiting for the volume to be created there. */
+export function awaitsProvisioner({ claim }: MemberSlot): boolean {
+  const node = claim?.metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  return node !== undefined && claim?.status?.phase === "Pending";
 }
 
 /** Time for Kubernetes to hand a new claim to a provisioner, or to bind it to a volume that exists. */

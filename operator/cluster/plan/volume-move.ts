@@ -31,9 +31,9 @@ import {
 } from "../model/proven-volumes.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { STEP_MS, endTask, write } from "../model/step.ts";
-import { isSurge, withSurge } from "../model/surge.ts";
+import { isSurge, unscheduledMs, withSurge } from "../model/surge.ts";
 import { beginReplacement } from "./member-repair.ts";
-import { describePod } from "./pod-diagnosis.ts";
+import { awaitsProvisioner, describePod } from "./pod-diagnosis.ts";
 import { TASK_DELETED } from "./restore-cancel.ts";
 import { planUnboundClaims } from "./unbound-claims.ts";
 import { isTemplateOutdated } from "./volume-growth.ts";
@@ -164,8 +164,7 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   if (slot === null || spec.replicas !== slot.ordinal)
     return "the number of members has changed during the move";
   // During a move, the surge is over only if `surge-end.ts` has given up on the surge member.
-  if (journal.surge?.isOver === true)
-    return `the additional member ${slot.name} could not join with a new volume of ${classText(specOf(observed.cluster).storage)}: ${describePod(view, slot)}`;
+  if (journal.surge?.isOver === true) return failedJoinText(view, slot);
   if (slot.claim !== null && !meetsDemand(slot.claim, specOf(observed.cluster).storage))
     return `spec.storage has changed, and no longer matches the volume of the additional member ${slot.name}`;
   const excess = excessDataText(view);
@@ -174,6 +173,16 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   return obstacle !== null && isIdleTooLong(view, move.startedAt)
     ? `the move has made no progress for ten minutes, because ${obstacle}`
     : null;
+}
+
+/** Returns why the surge member could not join. */
+function failedJoinText(view: ClusterView, slot: MemberSlot): string {
+  const storageClass = classText(specOf(view.observed.cluster).storage);
+  const cause = describePod(view, slot);
+  const text = `the additional member ${slot.name} could not join with a new volume of ${storageClass}: ${cause}`;
+  const isUnscheduled = unscheduledMs(view, slot) > 0 && !awaitsProvisioner(slot);
+  const needsOwnNode = isUnscheduled && view.spec.scheduling.hosts === "Required";
+  return needsOwnNode ? `${text}. ${REMEDIES.makeRoomForMove()}` : text;
 }
 
 /**

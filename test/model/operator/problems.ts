@@ -28,6 +28,7 @@ import { customKind } from "./fake-api/kinds.ts";
 import { identityOf } from "./identities.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 import { MINUTE, idOf, lineageOf } from "./settled.ts";
+import { Topology } from "./topology.ts";
 import { NAMESPACE } from "./world.ts";
 
 export type Step = (sandbox: Sandbox) => void | Promise<void>;
@@ -162,6 +163,12 @@ export const tooLargeToMove: Problem = {
     sandbox.world.sizes.set(idOf(sandbox, "kv-0"), 45);
     shrinkAndMove(sandbox);
   },
+};
+
+export const noNodeForMove: Problem = {
+  spec: { scheduling: { hosts: "Required" } },
+  atStart: (sandbox) => new Topology(sandbox, ["a1"]).start(),
+  later: shrinkAndMove,
 };
 
 export const retainedBeforeMove: Problem = {

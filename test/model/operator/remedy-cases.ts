@@ -395,6 +395,12 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: problems.tooLargeToMove, follow: move(edit(sizeOf("7Gi"))) },
       { problem: problems.tooLargeToMove, follow: move(shrinkData) },
     ],
+    makeRoomForMove: [
+      {
+        problem: problems.noNodeForMove,
+        follow: move(edit({ scheduling: { hosts: "Preferred" } })),
+      },
+    ],
     deleteClaimBeforeMove: [
       {
         problem: problems.retainedBeforeMove,

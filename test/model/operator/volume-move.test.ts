@@ -134,6 +134,20 @@ describe("a move to other volumes", () => {
       assert.deepEqual([livesOf(sandbox), quotasOf(sandbox)], [lives, shareOf(8)]);
     }));
 
+  it("names the access mode if the scheduler is waiting for the new volume", () =>
+    withEdit({ ...NEW, storageClassName: "missing" }, async (sandbox) => {
+      const selectNode = async () => {
+        await untilVolume(sandbox, 3, "missing 4Gi");
+        const metadata = { annotations: { "volume.kubernetes.io/selected-node": "node-kv-3" } };
+        sandbox.api.store.mergePatch(PERSISTENT_VOLUME_CLAIM, at("data-kv-3"), { metadata }, "k8s");
+      };
+      assert.match(
+        await move(sandbox, selectNode),
+        /^Failed: .*has not provided a volume with the access mode ReadWriteOnce/,
+      );
+      await atRest(sandbox);
+    }));
+
   it("fails and removes nothing if the data outgrow the new quota while the surge member joins", () =>
     withEdit(NEW, async (sandbox, lives) => {
       const grow = async () => {
