@@ -36,6 +36,8 @@ export function troublesOf(conditions: readonly Condition[], isHibernating: bool
     if (!Object.hasOwn(PROBLEM_STATUS, type)) return true;
     // A cluster with 0 members is unavailable on purpose.
     if (type === "Available" && isHibernating) return false;
+    // No other condition says that an update is waiting for its window.
+    if (type === "Reconciling") return reason === ("AwaitWindow" satisfies Reason);
     return status === PROBLEM_STATUS[type as ClusterConditionType] && !INTENDED_REASONS.has(reason);
   });
   return troubles.filter(

@@ -80,6 +80,12 @@ describe("kubectl quorate status", () => {
       assert.doesNotMatch(await stage.run("status", name), /CONDITION|MEMBER|Alarms|Operation/);
   });
 
+  it("says that an update is waiting for its window", async () => {
+    const conditions = conditionsOf("Reconciling False AwaitWindow it waits until Saturday");
+    await stage.addCluster("kv", {}, { conditions });
+    assert.match(await stage.run("status", "kv"), /AwaitWindow +it waits until Saturday/);
+  });
+
   it("names the members on outdated volumes, and the command that moves them", async () => {
     await stage.addCluster("kv", {}, { outdatedVolumes: ["kv-0", "kv-2"] });
     const line = /^Volumes +outdated on kv-0, kv-2: kubectl quorate move-volumes kv$/m;
