@@ -286,6 +286,11 @@ export const MEMBER = {
   "initial-cluster-token": flag.text(null, "token of the restored cluster"),
   "peer-urls": flag.text(null, "peer URLs of the member", URLS),
   "bump-revision": flag.integer(1_000_000_000, "number to add to the revision", { min: 0 }),
+  "min-revision": flag.integer(
+    0,
+    "lowest acceptable revision after the restore; --bump-revision is added as often as it takes to reach it",
+    { min: 0 },
+  ),
   incarnation: flag.integer(1, "incarnation (recovery epoch) of the restored member", { min: 0 }),
 };
 

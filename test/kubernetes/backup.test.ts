@@ -185,6 +185,14 @@ describe("a cluster with a store and a claim for backups", { skip: NO_S3 }, () =
     assert.equal(await box.ctl("get", "key/0", "--print-value-only"), "after");
     assert.ok((await revisionOf(box)) > before);
   });
+
+  it("is restored in place a second time, and its revision is higher again", async () => {
+    await box.ctl("put", "key/0", "after the first restore");
+    const before = await revisionOf(box);
+    assert.match(await plugin.run(...restoreWords(inStore)), /is done$/);
+    await cluster.ready(DONE_MS_MAX);
+    assert.ok((await revisionOf(box)) > before);
+  });
 });
 
 const DECAY = `

@@ -40,6 +40,8 @@ export interface RestoreJobInput extends RestoreTarget {
   readonly origin: SnapshotLocation | null;
   /** The name of the relay, a Job that serves a backup claim to other nodes. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
+  /** Whether the Job runs this operator's own `quorate-operator`. Any other may be from an earlier release. */
+  readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }
 
@@ -74,9 +76,19 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
       `--initial-cluster-token=${input.token}#${input.nonce}`,
       `--peer-urls=${peerUrl}`,
       `--incarnation=${input.incarnation}`,
+      ...revisionFlagsOf(input),
     ],
     attached: [...(origin === null ? [] : attachOrigin(origin, input)), volume],
   });
+}
+
+/**
+ * Earlier releases have no `--min-revision`. Their program gets that revision as its bump, which reaches the minimum too. The
+ * larger bump is not used for all programs, because it would double the revision with each restore of a recent backup.
+ */
+function revisionFlagsOf({ minRevision, isOwnProgram }: RestoreJobInput): string[] {
+  if (minRevision === undefined) return [];
+  return [`${isOwnProgram === true ? "--min-revision" : "--bump-revision"}=${minRevision}`];
 }
 
 function subcommandOf({ stage, origin }: RestoreJobInput): string {

@@ -132,6 +132,8 @@ export interface RestoreTarget extends JobBase {
   readonly token: string;
   /** The restored member's incarnation. From then on, a member whose data has a lower one serves nothing. */
   readonly incarnation: number;
+  /** The lowest acceptable revision after the restore. Absent if the usual bump is enough. */
+  readonly minRevision?: number | undefined;
 }
 
 /** The snapshot and the image that reads it. */

@@ -96,6 +96,7 @@ import {
 import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
 import { type ClusterView, buildView, mayServe, slotOf } from "../model/cluster-view.ts";
+import { planReachedRevision } from "./reached-revision.ts";
 import { planRestoreTimeout } from "./restore-cancel.ts";
 import { planStuckCheck } from "./restore-check.ts";
 import { planImageFallback } from "./restore-fallback.ts";
@@ -156,6 +157,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planLeftoverJobs, holdsUp: "nothing" },
   { decide: planUpgradedMembers, holdsUp: "nothing" },
   { decide: planPasswordRecord, holdsUp: "nothing" },
+  { decide: planReachedRevision, holdsUp: "nothing" },
   { decide: planAbandonedReplacementCleanup, holdsUp: "nothing" },
   { decide: planEarlyRolloutFailure, holdsUp: "nothing" },
   { decide: planUnfencing, holdsUp: "nothing" },

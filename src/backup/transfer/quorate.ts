@@ -34,6 +34,11 @@ export interface BuiltMember {
 const ERROR_CHARACTERS = 2_000;
 const EXIT_USAGE = 2;
 
+/** A cluster that follows another gets no bump, because it must continue with the revisions of the followed cluster. */
+export function bumpOf({ bumpRevision, follow }: RestoredMember): number {
+  return follow === undefined ? bumpRevision : 0;
+}
+
 /** Creates `dataDir` from the snapshot in `file`, completely or not at all. */
 export async function restoreMember(
   quorate: readonly string[],
@@ -43,8 +48,7 @@ export async function restoreMember(
   signal: AbortSignal,
   extraFlags: readonly string[] = [],
 ): Promise<BuiltMember> {
-  // A cluster that follows another gets no bump, because it must continue with the revisions of the followed cluster.
-  const bumpsRevision = member.bumpRevision > 0 && member.follow === undefined;
+  const bump = bumpOf(member);
   const args = [
     "snapshot",
     "restore",
@@ -57,7 +61,7 @@ export async function restoreMember(
     `--initial-advertise-peer-urls=${member.peerUrls}`,
     `--incarnation=${member.incarnation}`,
     ...(member.follow === undefined ? [] : [`--follow=${member.follow}`]),
-    ...(bumpsRevision ? [`--bump-revision=${member.bumpRevision}`, "--mark-compacted"] : []),
+    ...(bump > 0 ? [`--bump-revision=${bump}`, "--mark-compacted"] : []),
     ...extraFlags,
   ];
   return parseBuiltMember(await runQuorate(quorate, args, signal));

@@ -21,7 +21,7 @@ import { codeOf } from "../../base/errors.ts";
 import { replaceFile } from "../../process/replace-file.ts";
 import type { ObjectStore } from "../store.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
-import { type RestoredMember, restoreMember } from "./quorate.ts";
+import { type BuiltMember, type RestoredMember, bumpOf, restoreMember } from "./quorate.ts";
 import { type RestoreResult, TransferError } from "./result.ts";
 import { downloadSnapshot } from "./download.ts";
 import { spaceShortage } from "./space.ts";
@@ -60,6 +60,8 @@ export interface RestoreOptions {
   readonly inPlace: boolean;
   /** Stops once the marker says "built", so that the member can still start with its previous data. */
   readonly buildOnly?: boolean;
+  /** The lowest acceptable revision after the restore. It is ignored if the restore does not bump the revision. */
+  readonly minRevision?: number;
   /** Command line of the program `quorate`. */
   readonly quorate: readonly string[];
   readonly member: RestoredMember;
@@ -168,26 +170,39 @@ async function hasData(dataDir: string): Promise<boolean> {
 
 /** Builds the new data in the work directory. The previous data stay in place. */
 async function build(options: RestoreOptions): Promise<RestoreResult> {
-  const { snapshot, dataDir, signal, log } = options;
+  const { snapshot, dataDir, log } = options;
   const began = options.now();
   const work = workDirOf(options);
   await deleteWorkDirs(dataDir);
   await mkdir(work, { mode: 0o700 });
   const source = await fetchSource(options, work);
   log(`building the member ${options.member.name}`);
-  const restored = await restoreMember(
-    options.quorate,
-    source.path,
-    join(work, "data"),
-    options.member,
-    signal,
-    source.flags,
-  );
+  const restored = await buildMember(options, source, join(work, "data"));
   if (snapshot !== null) await rm(source.folder, { recursive: true, force: true });
   await syncDirectory(work);
   await syncDirectory(dirname(dataDir));
   const seconds = Math.ceil((options.now() - began) / 1000);
   return { kind: "restore", ...restored, sizeBytes: source.bytes, seconds };
+}
+
+/**
+ * Builds the member in `path`. If its revision is below `minRevision`, builds it again with a larger bump. The bump cannot be
+ * chosen beforehand, because only `quorate` finds out which revision the source has.
+ */
+async function buildMember(
+  { quorate, member, minRevision = 0, signal, log }: RestoreOptions,
+  source: SourceFiles,
+  path: string,
+): Promise<BuiltMember> {
+  const buildWith = (bumpRevision: number): Promise<BuiltMember> =>
+    restoreMember(quorate, source.path, path, { ...member, bumpRevision }, signal, source.flags);
+  const bump = bumpOf(member);
+  const built = await buildWith(bump);
+  if (bump === 0 || built.revision >= minRevision) return built;
+  log(`building the member again, because the cluster may have used revision ${built.revision}`);
+  await rm(path, { recursive: true });
+  const missingBumps = Math.ceil((minRevision - built.revision) / bump);
+  return await buildWith((1 + missingBumps) * bump);
 }
 
 interface SourceFiles {

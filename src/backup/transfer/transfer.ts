@@ -308,6 +308,7 @@ function destinationOf(
     nonce: required(options, "nonce"),
     inPlace: options["in-place"],
     buildOnly: options["build-only"],
+    minRevision: options["min-revision"],
     quorate: options.quorate,
     member: {
       name: required(options, "member"),

@@ -177,7 +177,7 @@ export class ModelAdmin implements Admin {
         raftTerm: lineage.term,
         raftIndex: self.disk.index,
         appliedIndex: self.disk.index,
-        revision: self.disk.index,
+        revision: self.disk.index + this.#world.revisionBump,
         dbSize: dbSize + (this.#world.overheadPercent ?? 0) * this.#world.percentBytes,
         // Above 100 percent all of the database is in use; otherwise almost nothing is.
         dbSizeInUse: percent > 100 ? dbSize : this.#world.percentBytes,

@@ -110,6 +110,8 @@ export class World {
   percentBytes = 0;
   /** What files take beyond `sizes`, in the same unit. Null if members are of a release whose quota limits the files. */
   overheadPercent: number | null = null;
+  /** What restores, recoveries, and promotions have added to the revision that members report. */
+  revisionBump = 0;
   /** The revision at which keys were deleted that fill the quota; null if none wait for a compaction. */
   deletedAt: number | null = null;
   readonly hindrances: Hindrances = new Hindrances(this);

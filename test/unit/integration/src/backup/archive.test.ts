@@ -202,20 +202,21 @@ describe("an archive", () => {
         (await captured(runTransfer, [...args, ...target, "--store=claim"])).result;
       const { kind, uri } = await transfer("verify");
       assert.deepEqual([kind, String(uri).includes("/two/5/base/")], ["verify", true]);
-      const dataDir = join(work.path, "data");
-      const done = await transfer(
+      const restore = [
         "restore",
-        `--data-dir=${dataDir}`,
-        "--nonce=a",
+        `--data-dir=${join(work.path, "data")}`,
         "--member=m0",
         "--initial-cluster=m0=http://127.0.0.1:1",
         "--initial-cluster-token=t",
         "--peer-urls=http://127.0.0.1:1",
         "--bump-revision=1000",
         `--quorate=${commandOf("quorate").join(" ")}`,
-      );
+      ];
+      const done = await transfer(...restore, "--nonce=a", "--min-revision=500");
       assert.equal(done["revision"], (revisions[3] ?? 0) + 1000, String(done["message"]));
       assert.deepEqual(readdirSync(work.path).toSorted(), ["data", "data.restored"]);
+      const again = await transfer(...restore, "--nonce=b", "--in-place", "--min-revision=2500");
+      assert.equal(again["revision"], (revisions[3] ?? 0) + 3000, String(again["message"]));
     });
 
     it("is built through a relay beside a member's data, which only a second command replaces", async (test) => {
