@@ -1815,7 +1815,7 @@ spec:
                         - message: "must be sha256: and 64 lowercase hexadecimal digits, as the registry shows it"
                           rule: self.matches('^sha256:[0-9a-f]{64}$')
                     pullPolicy:
-                      description: "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository ghcr.io/quorate/quorate, which the Quorate project does not own."
+                      description: "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository in the chart's default values, which the Quorate project does not own."
                       enum:
                         - IfNotPresent
                         - Always

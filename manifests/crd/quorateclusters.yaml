@@ -139,7 +139,7 @@ spec:
                         - IfNotPresent
                         - Always
                         - Never
-                      description: "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository ghcr.io/quorate/quorate, which the Quorate project does not own."
+                      description: "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository in the chart's default values, which the Quorate project does not own."
                     pullSecrets:
                       type: array
                       x-kubernetes-list-type: map

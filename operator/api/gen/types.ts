@@ -22,7 +22,7 @@ export interface ImageSpec {
   readonly digest?: string;
   /**
    * Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder
-   * repository ghcr.io/quorate/quorate, which the Quorate project does not own.
+   * repository in the chart's default values, which the Quorate project does not own.
    */
   readonly pullPolicy?: "IfNotPresent" | "Always" | "Never";
   /** Secrets for pulling the image. */
@@ -822,7 +822,7 @@ export interface DefaultedImageSpec {
   readonly digest?: string;
   /**
    * Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder
-   * repository ghcr.io/quorate/quorate, which the Quorate project does not own.
+   * repository in the chart's default values, which the Quorate project does not own.
    */
   readonly pullPolicy: "IfNotPresent" | "Always" | "Never";
   /** Secrets for pulling the image. */

@@ -83,7 +83,7 @@ export const image: ObjectNode = object(
       },
     ),
     pullPolicy: choice(
-      "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository ghcr.io/quorate/quorate, which the Quorate project does not own.",
+      "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository in the chart's default values, which the Quorate project does not own.",
       ["IfNotPresent", "Always", "Never"],
       { implied: "IfNotPresent" },
     ),
