@@ -86,7 +86,7 @@ export const REMEDIES = {
   makeDataFit: (): string =>
     "choose a larger size, or delete keys and defragment; then run the task again",
   makeRoomForMove: (): string =>
-    "Add a node, or set spec.scheduling.hosts to Preferred; then run the task again",
+    "Add a node, or set spec.scheduling.hosts to Preferred and wait until the members have restarted; then run the task again",
   deleteClaimBeforeMove: (): string =>
     "delete that claim if you do not need it, and run the task again",
   setAttributesClass: (): string => "Set storage.volumeAttributesClassName to another class",

@@ -6,8 +6,9 @@
  * at `/boot`, even without a quorum. It is null if the member does not answer.
  */
 import type { BootReport } from "../../../src/api/boot.ts";
+import { accessModeOf } from "../model/access-mode.ts";
 import type { Action } from "../model/action.ts";
-import type { Condition, ContainerState, Pod } from "../model/kube-types.ts";
+import type { Claim, Condition, ContainerState, Pod } from "../model/kube-types.ts";
 import { isBeingRestored, isOverdue, isTerminating, unreadySince } from "../model/kube-types.ts";
 import {
   type MemberSlot,
@@ -26,7 +27,7 @@ const OUTPUT_LENGTH_MAX = 600;
  * the pod and its node, then those of the container and the member.
  */
 export function describePod(view: ClusterView, slot: MemberSlot): string {
-  const { pod, boot } = slot;
+  const { pod, claim, boot } = slot;
   if (pod === null) return `it has no pod${podRejectionText(view, slot)}`;
   if (isOverdue(pod, view.observed.now))
     return `its pod was deleted, and ${pod.spec?.nodeName ?? "its node"} has not confirmed that the pod has stopped`;
@@ -35,8 +36,8 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   if (isFencedByUser(view.journal, slot.name))
     return boot?.phase === "Fenced" ? FENCED : `${FENCED}, and it has not stopped yet`;
   // This comes before the scheduler's message, which the scheduler does not update while it waits for the volume.
-  if (awaitsProvisioner(slot))
-    return `its StorageClass has not provided a volume with the access mode ${slot.claim?.spec?.accessModes?.join() ?? ""}`;
+  if (claim !== null && awaitsProvisioner(claim))
+    return `its claim ${claim.metadata.name}, which has the access mode ${accessModeOf(claim) ?? "none"}, has no volume yet`;
   const unscheduled = unscheduledOf(pod);
   if (unscheduled !== undefined) {
     const why = unscheduled.message ?? unscheduled.reason ?? "no reason given";
@@ -124,10 +125,10 @@ export function unscheduledOf({ status }: Pod): Condition | undefined {
   );
 }
 
-/** Whether the scheduler has chosen a node for the pod, and is waiting for the volume to be created there. */
-export function awaitsProvisioner({ claim }: MemberSlot): boolean {
-  const node = claim?.metadata.annotations?.["volume.kubernetes.io/selected-node"];
-  return node !== undefined && claim?.status?.phase === "Pending";
+/** Whether the scheduler has chosen a node for the claim's pod, and is waiting for the volume to be created there. */
+function awaitsProvisioner({ metadata, status }: Claim): boolean {
+  const node = metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  return node !== undefined && status?.phase === "Pending";
 }
 
 /** Time for Kubernetes to hand a new claim to a provisioner, or to bind it to a volume that exists. */

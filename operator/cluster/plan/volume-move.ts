@@ -31,9 +31,9 @@ import {
 } from "../model/proven-volumes.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { STEP_MS, endTask, write } from "../model/step.ts";
-import { isSurge, unscheduledMs, withSurge } from "../model/surge.ts";
+import { isSurge, withSurge } from "../model/surge.ts";
 import { beginReplacement } from "./member-repair.ts";
-import { awaitsProvisioner, describePod } from "./pod-diagnosis.ts";
+import { describePod } from "./pod-diagnosis.ts";
 import { TASK_DELETED } from "./restore-cancel.ts";
 import { planUnboundClaims } from "./unbound-claims.ts";
 import { isTemplateOutdated } from "./volume-growth.ts";
@@ -180,8 +180,7 @@ function failedJoinText(view: ClusterView, slot: MemberSlot): string {
   const storageClass = classText(specOf(view.observed.cluster).storage);
   const cause = describePod(view, slot);
   const text = `the additional member ${slot.name} could not join with a new volume of ${storageClass}: ${cause}`;
-  const isUnscheduled = unscheduledMs(view, slot) > 0 && !awaitsProvisioner(slot);
-  const needsOwnNode = isUnscheduled && view.spec.scheduling.hosts === "Required";
+  const needsOwnNode = view.spec.scheduling.hosts === "Required" && cause.includes("anti-affinity");
   return needsOwnNode ? `${text}. ${REMEDIES.makeRoomForMove()}` : text;
 }
 

@@ -73,7 +73,10 @@ export class Topology {
       .filter((node) => cluster.spec.scheduling?.hosts !== "Required" || !this.taken.includes(node))
       .toSorted((a, b) => pods(a.charAt(0)) - pods(b.charAt(0)) || pods(a) - pods(b));
     if (nodeName === undefined) {
-      const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }];
+      const message = "no node matches the pod anti-affinity rules.";
+      const conditions = [
+        { type: "PodScheduled", status: "False", reason: "Unschedulable", message },
+      ];
       return api.setStatus(POD, ref, { phase: "Pending", conditions });
     }
     this.#volumeNodes.set(claim?.metadata.uid, nodeName);

@@ -143,7 +143,7 @@ describe("a move to other volumes", () => {
       };
       assert.match(
         await move(sandbox, selectNode),
-        /^Failed: .*has not provided a volume with the access mode ReadWriteOnce/,
+        /^Failed: .*data-kv-3, which has the access mode ReadWriteOnce\w*, has no volume yet/,
       );
       await atRest(sandbox);
     }));
