@@ -22,6 +22,7 @@ import { AssertionError } from "../../src/base/assert.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { CANNOT_FORCE } from "../../src/api/boot.ts";
+import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
 import { type StoredMember, storedMember } from "../../src/api/gen/command.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { type HardState, type Index, NO_MEMBER, type Term } from "../../src/raft/types.ts";
@@ -32,7 +33,6 @@ import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { forcedClusterId } from "../storage/member-ids.ts";
 import { readSeen } from "../admission/runs.ts";
-import { BUMP_REVISION } from "../follow/promote.ts";
 import { copyAside, copyStore } from "./copy-aside.ts";
 import { type ForceRequest, readForceRequest, writeForceRequest } from "./force-request.ts";
 

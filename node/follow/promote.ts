@@ -6,6 +6,7 @@
  * continues at a much higher revision, and compacts everything before it.
  */
 import { toError } from "../../src/api/api-errors.ts";
+import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
 import { encodePromotion, FollowAction } from "../../src/api/gen/command.ts";
 import type { FollowPromoteResponse } from "../../src/api/gen/follow.ts";
@@ -18,8 +19,6 @@ import type { StandbyContext } from "./context.ts";
 import { findFreeze } from "./freeze.ts";
 import { proposeChange } from "./propose-change.ts";
 
-/** How far a promotion raises the revision. A thousand writes a second would not use this many revisions in a week. */
-export const BUMP_REVISION = 1_000_000_000;
 /** How long to wait for the followed cluster's answer. The wait is short, because that cluster is probably lost. */
 const ANSWER_MS_MAX = 1_000;
 

@@ -2,6 +2,7 @@
  * The flags of `quorate archive` and `quorate-operator transfer`, in the groups in which commands take them. Here, the store is
  * the bucket or directory that holds backups and archives.
  */
+import { BUMP_REVISION } from "../api/bump-revision.ts";
 import * as flag from "../process/flag.ts";
 
 const FILE = { placeholder: "FILE" };
@@ -285,7 +286,7 @@ export const MEMBER = {
   "initial-cluster": flag.text(null, "members of the restored cluster"),
   "initial-cluster-token": flag.text(null, "token of the restored cluster"),
   "peer-urls": flag.text(null, "peer URLs of the member", URLS),
-  "bump-revision": flag.integer(1_000_000_000, "number to add to the revision", { min: 0 }),
+  "bump-revision": flag.integer(BUMP_REVISION, "number to add to the revision", { min: 0 }),
   "min-revision": flag.integer(
     0,
     "lowest acceptable revision after the restore; --bump-revision is added as often as it takes to reach it",

@@ -47,6 +47,7 @@ import {
   isCanceled,
   failAndRestartMembers,
 } from "./restore-cancel.ts";
+import { withReachedRevision } from "./reached-revision.ts";
 import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
 
 /** The message for an attempt to restore a VolumeSnapshot in place. */
@@ -276,12 +277,13 @@ function recordRestoredCluster(
     boot[name] = { ticket: null, fence: { incarnation, clusterId, memberId: null } };
   boot[firstMemberOf(view)] = { ticket: null, fence: { incarnation, clusterId, memberId } };
   const restored = { clusterId, memberId, revision };
+  const reached = withReachedRevision(view.journal, revision);
   return proceed(
     view,
     operation,
     { step: "StartSeed", restored },
     // The restored data may have another password for root, so the password is set again.
-    { incarnation, clusterId, boot, rootPassword: null },
+    { incarnation, clusterId, boot, rootPassword: null, ...reached },
   );
 }
 

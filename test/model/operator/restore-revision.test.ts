@@ -10,17 +10,17 @@ const BILLION = 1_000_000_000;
 const ONE = { replicas: 1 };
 
 /** Resolves to the flags --min-revision and --bump-revision of the Job that builds the data. */
-async function restore(sandbox) {
+async function restore(sandbox, task = "back") {
   const { api, time } = sandbox;
-  backUp(sandbox);
+  if (task === "back") backUp(sandbox);
   let flags = [];
   sandbox.onAction = () => {
     const job = api.store.all(JOB).find((each) => purposeOf(each) === "restore");
     if (job !== undefined) flags = [flagOf(job, "min-revision"), flagOf(job, "bump-revision")];
   };
   const from = { pvc: { claimName: "shelf", path: "kv.db" } };
-  sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
-  await time.until("the end", 30 * MINUTE, () => sandbox.taskStatus("back")?.phase === "Complete");
+  sandbox.task(task, { restore: { from, acknowledgeDataLoss: true } });
+  await time.until("the end", 30 * MINUTE, () => sandbox.taskStatus(task)?.phase === "Complete");
   return flags;
 }
 
@@ -34,8 +34,16 @@ function assertAbove(flag) {
 }
 
 describe("a restore in place", () => {
-  it("asks for no revision if the cluster's revision is low", () =>
-    settled(1, async (sandbox) => assert.deepEqual(await restore(sandbox), ["", ""]), ONE));
+  it("asks for no revision at first, and for a higher one later, even without a record", () =>
+    settled(
+      1,
+      async (sandbox) => {
+        assert.deepEqual(await restore(sandbox), ["", ""]);
+        assert.equal(sandbox.journal.reachedRevision, undefined);
+        assert.deepEqual(await restore(sandbox, "again"), [`${1.5 * BILLION}`, ""]);
+      },
+      ONE,
+    ));
 
   it("asks for a revision above that of the cluster, even if no member reports it any more", () =>
     settled(
