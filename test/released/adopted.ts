@@ -1,6 +1,6 @@
 /**
- * One member that has adopted etcd's directory, with the authors of its keys and with the events that later releases have added. Only
- * the recording needs etcd.
+ * One member that has adopted etcd's directory, with the authors of its keys and with the events that later releases have added.
+ * Only the recording needs etcd.
  */
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";

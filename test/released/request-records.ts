@@ -1,4 +1,4 @@
-/** The objects in which the operator records that a task has run, which data a backup stands for, and which users it has deleted. */
+/** The objects in which the operator records finished tasks, the data that a backup stands for, and deleted users. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
