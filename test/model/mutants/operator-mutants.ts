@@ -80,7 +80,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a journal overwrites that of another operator",
     theme: "members",
-    first: 8,
+    first: 107,
     edits: [
       [
         "operator/cluster/act/act.ts",
@@ -164,7 +164,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "members accept only TLS while their peer URLs are still http",
     theme: "transport",
-    first: 106,
+    first: 3,
     edits: [
       [
         "operator/cluster/model/transport.ts",
@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a peer URL changes to https while other members have no certificates",
     theme: "transport",
-    first: 24,
+    first: 3,
     edits: [
       [
         "operator/cluster/model/transport.ts",
@@ -234,7 +234,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "CORRUPT is cleared before the members were compared",
     theme: "corruption",
-    first: 10,
+    first: 13,
     edits: [
       [
         "operator/cluster/plan/corruption-repair.ts",
@@ -303,7 +303,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout stops a pod while a backup reads",
     theme: "backups",
-    first: 174,
+    first: 19,
     edits: [["operator/cluster/plan/rollout.ts", "if (isBackupReading(observed))", "if (false)"]],
     rule: /operator-9: the pod \S+ was deleted while the backup/,
   },
@@ -369,7 +369,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a version is accepted while a member is two minor versions behind",
     theme: "versions",
-    first: 26,
+    first: 31,
     edits: [
       [
         "operator/cluster/plan/spec-acceptance.ts",
@@ -444,7 +444,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a drain may evict one member while the operator stops another",
     theme: "drains",
-    first: 25,
+    first: 29,
     edits: [
       ["operator/cluster/plan/evictions.ts", "planReservation(view, budget, voter, admit) ?? ", ""],
     ],

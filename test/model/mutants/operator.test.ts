@@ -40,9 +40,9 @@ describe("the sweep finds", () => {
 
   for (const mutant of mutants) {
     it(mutant.claim, async (test) => {
-      const { verdicts } = await mutated(mutant);
+      const { verdicts, complaints } = await mutated(mutant);
       const found = verdicts.at(-1);
-      assert.match(found?.breaches.join("; ") ?? "", mutant.rule);
+      assert.match(found?.breaches.join("; ") ?? "", mutant.rule, complaints[0]);
       const { theme, first } = mutant;
       if (found?.seed !== first)
         test.diagnostic(`${theme}: history ${found?.seed} shows it, not ${first}: ${mutant.claim}`);

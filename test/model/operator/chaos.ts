@@ -69,6 +69,14 @@ export class Chaos {
     else other();
   }
 
+  /** Calls `strike` as soon as `isDue` holds, unless that takes more than `withinMs`. Returns at once. */
+  when(isDue: () => boolean, withinMs: number, strike: () => void): void {
+    const everyMs = 500;
+    if (isDue()) strike();
+    else if (withinMs > 0)
+      this.#sandbox.time.after(everyMs, () => this.when(isDue, withinMs - everyMs, strike));
+  }
+
   heal(): void {
     this.#sandbox.world.cut.clear();
     this.#sandbox.edit({ version: VERSION });

@@ -9,6 +9,7 @@ import type { QuorateBackup } from "../../../operator/api/gen/types.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 import { purposeOf } from "./jobs.ts";
+import { MINUTE } from "./settled.ts";
 import type { Scene, Theme } from "./themes.ts";
 import { tasksLeft } from "./themes-of-care.ts";
 import { NAMESPACE } from "./world.ts";
@@ -62,6 +63,7 @@ export const backups: Theme = {
       const restore = { from: { backupRef: { name } }, acknowledgeDataLoss: true };
       sandbox.task(`from-backup-${chaos.log.length}`, { restore });
     },
+    rollDuringBackup,
   ],
   tidy: ({ sandbox }) => {
     sandbox.backups.failing = 0;
@@ -72,6 +74,17 @@ export const backups: Theme = {
   },
   missing: ({ sandbox }) => tasksLeft(sandbox) ?? filesLeft(sandbox),
 };
+
+/** Asks for a rollout while the next backup is reading. A backup takes only seconds, so other rollouts rarely meet one. */
+function rollDuringBackup({ sandbox, chaos }: Scene): void {
+  const isReading = (): boolean => all(sandbox).some(({ status }) => status?.phase === "Running");
+  // The schedule starts a backup each minute.
+  chaos.when(isReading, MINUTE, () => {
+    chaos.note("the pods get an annotation during a backup");
+    const annotations = { "example.org/edit": `${chaos.log.length}` };
+    sandbox.edit({ podTemplate: { metadata: { annotations } } });
+  });
+}
 
 export function made(kind: string, name: string, spec: object): never {
   const metadata = { name, namespace: NAMESPACE };

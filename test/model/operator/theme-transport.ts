@@ -2,6 +2,7 @@
 import { POD, SECRET, STATEFUL_SET } from "../../../operator/kube/resources.ts";
 import type { QuorateClusterSpec } from "../../../operator/api/gen/types.ts";
 import type { Pod } from "../../../operator/cluster/model/kube-types.ts";
+import { MINUTE } from "./settled.ts";
 import { schemeOfUrl, spokenBy } from "./spoken.ts";
 import type { Scene, Theme } from "./themes.ts";
 
@@ -24,9 +25,21 @@ function turn({ sandbox, chaos, random }: Scene): void {
   sandbox.edit({ unsafe });
 }
 
+/** Deletes a pod when the peer URLs next change. That takes only seconds, so other faults rarely meet it. */
+function restartDuringMove({ sandbox, chaos }: Scene): void {
+  const isMoving = (): boolean => sandbox.journal?.operation?.type === "MovePeers";
+  chaos.when(isMoving, 5 * MINUTE, () => chaos.deletePod());
+}
+
 export const transport: Theme = {
   name: "transport",
-  strokes: [turn, turn, turn],
+  // Half of the clusters begin without TLS, because few histories are long enough to turn TLS off and then on again.
+  prepare: ({ sandbox, chaos, random }) => {
+    if (random.chance(0.5)) return;
+    chaos.note("the cluster begins without TLS");
+    sandbox.edit({ unsafe: { plaintext: true } });
+  },
+  strokes: [turn, turn, turn, restartDuringMove],
   missing: (scene) => pending(scene),
 };
 
