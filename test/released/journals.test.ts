@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { revised } from "../../operator/cluster/model/journal.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
+import { unusedRevisionOf } from "../../operator/cluster/plan/reached-revision.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
 import { jsonOf, RELEASES } from "./releases.ts";
 
@@ -56,6 +57,19 @@ describe("what 0.2.0 has added to the journal", () => {
     assert.deepEqual(Object.keys(stored ?? {}), Object.keys(now ?? assert.fail()));
     assert.deepEqual([stored?.member, stored?.reason], [now?.member, now?.reason]);
   });
+});
+
+it("what 0.3.0 has added to the journal is read under the same names", () => {
+  const journals = Object.values(jsonOf("f4ed1419", "journals.json.gz") as object).map((stored) =>
+    parseJournal(JSON.stringify(stored)),
+  );
+  assert.ok(journals.some(({ volumeMove }) => volumeMove?.task !== undefined));
+  assert.ok(journals.some(({ surge }) => surge?.formerClass !== undefined));
+  assert.ok(journals.some(({ compacted }) => compacted?.revision !== undefined));
+  // No recorded cluster has a revision that is high enough for this field.
+  const [stored] = Object.values(jsonOf("f4ed1419", "journals.json.gz") as object);
+  const journal = parseJournal(JSON.stringify({ ...stored, reachedRevision: 7e9 }));
+  assert.equal(unusedRevisionOf(journal), 7.5e9);
 });
 
 it("the divergent member of a repair, which no recorded journal has, keeps its stored name", () => {

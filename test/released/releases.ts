@@ -7,9 +7,15 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 
-export type Release = "ca9daa4" | "9eda67a4" | "743dfa22" | "c00d1e95";
+export type Release = "ca9daa4" | "9eda67a4" | "743dfa22" | "c00d1e95" | "f4ed1419";
 
-export const RELEASES: readonly Release[] = ["ca9daa4", "9eda67a4", "743dfa22", "c00d1e95"];
+export const RELEASES: readonly Release[] = [
+  "ca9daa4",
+  "9eda67a4",
+  "743dfa22",
+  "c00d1e95",
+  "f4ed1419",
+];
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
 export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
 /** These know only store format 1. */

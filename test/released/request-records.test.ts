@@ -1,4 +1,4 @@
-/** The operator understands what a release has recorded about tasks and backups. */
+/** The operator understands what a release has recorded about tasks, backups, and deleted users. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { KubeObject } from "../../operator/kube/api.ts";
@@ -10,6 +10,7 @@ import {
   VOLUME_SNAPSHOT,
 } from "../../operator/kube/resources.ts";
 import { MINUTE, settled } from "../model/operator/settled.ts";
+import { backUp } from "../model/operator/users.ts";
 import { jsonOf, releasesSince } from "./releases.ts";
 import { at, type RequestRecords, runBackup } from "./request-records.ts";
 
@@ -61,5 +62,26 @@ for (const release of releasesSince("743dfa22"))
         const { status } = await runBackup(sandbox, "kept");
         assert.partialDeepStrictEqual(status, { phase: "Complete", uri, revision, completedAt });
       });
+    });
+  });
+
+for (const release of releasesSince("f4ed1419"))
+  it(`the record of release ${release} keeps a restore from bringing back a deleted user`, async () => {
+    const { deletedUsers = assert.fail() } = jsonOf(release, "requests.json.gz") as RequestRecords;
+    await settled(32, async (sandbox) => {
+      const { api, time, world } = sandbox;
+      api.store.create(CONFIG_MAP, copyOf(deletedUsers), "person");
+      backUp(sandbox);
+      sandbox.restores.users = new Map(
+        ["web", "kept"].map((name) => [name, [`quorate.io/user/${name}`]]),
+      );
+      const from = { pvc: { claimName: "shelf", path: "kv.db" } };
+      sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
+      await time.until(
+        "it ends",
+        20 * MINUTE,
+        () => sandbox.taskStatus("back")?.phase === "Complete",
+      );
+      assert.deepEqual([...world.users.keys()], ["kept"]);
     });
   });

@@ -1,7 +1,7 @@
 /** Names that users rely on stay available. A renamed one keeps its old name as an alias. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
-import { jsonOf, RELEASES } from "./releases.ts";
+import { jsonOf, RELEASES, releasesSince } from "./releases.ts";
 import { type Names, type Surface, surface } from "./surface.ts";
 
 function missing(released: Names, now: Names): string[] {
@@ -61,7 +61,8 @@ for (const release of RELEASES)
     it("chart values exist, with their defaults", () => {
       // The policy is still IfNotPresent, except for the repository that the project does not own. The chart's tests check that.
       const { "image.pullPolicy": policy, ...values } = released.chartValues;
-      assert.deepEqual([policy, now.chartValues["image.pullPolicy"]], ['"IfNotPresent"', '""']);
+      const recorded = releasesSince("f4ed1419").includes(release) ? '""' : '"IfNotPresent"';
+      assert.deepEqual([policy, now.chartValues["image.pullPolicy"]], [recorded, '""']);
       const changed = Object.entries(values).filter(
         ([path, value]) => now.chartValues[path] !== value,
       );
