@@ -60,15 +60,13 @@ describe("what 0.2.0 has added to the journal", () => {
 });
 
 it("what 0.3.0 has added to the journal is read under the same names", () => {
-  const journals = Object.values(jsonOf("f4ed1419", "journals.json.gz") as object).map((stored) =>
-    parseJournal(JSON.stringify(stored)),
-  );
+  const stored = Object.values(jsonOf("f4ed1419", "journals.json.gz") as object);
+  const journals = stored.map((each) => parseJournal(JSON.stringify(each)));
   assert.ok(journals.some(({ volumeMove }) => volumeMove?.task !== undefined));
   assert.ok(journals.some(({ surge }) => surge?.formerClass !== undefined));
   assert.ok(journals.some(({ compacted }) => compacted?.revision !== undefined));
   // No recorded cluster has a revision that is high enough for this field.
-  const [stored] = Object.values(jsonOf("f4ed1419", "journals.json.gz") as object);
-  const journal = parseJournal(JSON.stringify({ ...stored, reachedRevision: 7e9 }));
+  const journal = parseJournal(JSON.stringify({ ...stored[0], reachedRevision: 7e9 }));
   assert.equal(unusedRevisionOf(journal), 7.5e9);
 });
 

@@ -2,12 +2,12 @@
 import type { AbandonedReplacement } from "../../operator/cluster/model/journal.ts";
 import { KubeError } from "../../operator/kube/api.ts";
 import { PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
+import { at } from "../model/operator/problems.ts";
 import { SPARE_NODE } from "../model/operator/restores.ts";
 import { MINUTE, settled, started } from "../model/operator/settled.ts";
 import { createClass } from "../model/operator/theme-moves.ts";
 import { Topology } from "../model/operator/topology.ts";
-import { backUp, createUser, deleteUser } from "../model/operator/users.ts";
-import { at } from "./request-records.ts";
+import { backUp, createUser, deleteUser, restoreBackup } from "../model/operator/users.ts";
 
 /** A replacement cannot delete its claim, and is abandoned for a newer spec. Returns what the journal records of it. */
 export async function abandonReplacement(): Promise<readonly AbandonedReplacement[]> {
@@ -103,9 +103,6 @@ export function restoreDeletedUsers(): Promise<void> {
     await createUser(sandbox, "retained", { deletionPolicy: "Retain" });
     backUp(sandbox);
     for (const name of ["deleted", "retained"]) await deleteUser(sandbox, name);
-    const from = { pvc: { claimName: "shelf", path: "kv.db" } };
-    sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
-    const isDone = (): boolean => sandbox.taskStatus("back")?.phase === "Complete";
-    await sandbox.time.until("it is restored", 30 * MINUTE, isDone);
+    await restoreBackup(sandbox);
   });
 }

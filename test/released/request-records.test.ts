@@ -9,10 +9,11 @@ import {
   QUORATE_TASK,
   VOLUME_SNAPSHOT,
 } from "../../operator/kube/resources.ts";
+import { at } from "../model/operator/problems.ts";
 import { MINUTE, settled } from "../model/operator/settled.ts";
-import { backUp } from "../model/operator/users.ts";
+import { backUp, restoreBackup } from "../model/operator/users.ts";
 import { jsonOf, releasesSince } from "./releases.ts";
-import { at, type RequestRecords, runBackup } from "./request-records.ts";
+import { type RequestRecords, runBackup } from "./request-records.ts";
 
 /** The object as a backup tool creates it again: without its UID and its status. */
 function copyOf(stored: KubeObject & { readonly status?: unknown }): KubeObject {
@@ -69,19 +70,13 @@ for (const release of releasesSince("f4ed1419"))
   it(`the record of release ${release} keeps a restore from bringing back a deleted user`, async () => {
     const { deletedUsers = assert.fail() } = jsonOf(release, "requests.json.gz") as RequestRecords;
     await settled(32, async (sandbox) => {
-      const { api, time, world } = sandbox;
+      const { api, world } = sandbox;
       api.store.create(CONFIG_MAP, copyOf(deletedUsers), "person");
       backUp(sandbox);
       sandbox.restores.users = new Map(
         ["web", "kept"].map((name) => [name, [`quorate.io/user/${name}`]]),
       );
-      const from = { pvc: { claimName: "shelf", path: "kv.db" } };
-      sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
-      await time.until(
-        "it ends",
-        20 * MINUTE,
-        () => sandbox.taskStatus("back")?.phase === "Complete",
-      );
+      await restoreBackup(sandbox);
       assert.deepEqual([...world.users.keys()], ["kept"]);
     });
   });

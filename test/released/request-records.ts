@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import type { QuorateBackup, QuorateTask } from "../../operator/api/gen/types.ts";
 import { reconcileBackup } from "../../operator/backup/reconcile-backup.ts";
-import type { KubeObject, ObjectRef } from "../../operator/kube/api.ts";
+import type { KubeObject } from "../../operator/kube/api.ts";
 import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
@@ -13,10 +13,10 @@ import {
   VOLUME_SNAPSHOT,
 } from "../../operator/kube/resources.ts";
 import { ModelAdmins } from "../model/operator/model-admin.ts";
+import { at } from "../model/operator/problems.ts";
 import { CLUSTER, type Sandbox } from "../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../model/operator/settled.ts";
 import { createUser, deleteUser } from "../model/operator/users.ts";
-import { NAMESPACE } from "../model/operator/world.ts";
 
 export interface RequestRecords {
   readonly task: QuorateTask;
@@ -26,10 +26,6 @@ export interface RequestRecords {
   readonly snapshot: KubeObject;
   /** Lists the user "web". Absent before 0.3.0. */
   readonly deletedUsers?: KubeObject;
-}
-
-export function at(name: string): ObjectRef & { readonly namespace: string } {
-  return { namespace: NAMESPACE, name };
 }
 
 /** Reconciles a backup for a minute. */

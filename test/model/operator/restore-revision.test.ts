@@ -4,23 +4,20 @@ import { describe, it } from "node:test";
 import { JOB } from "../../../operator/kube/resources.ts";
 import { flagOf, purposeOf } from "./jobs.ts";
 import { MINUTE, settled } from "./settled.ts";
-import { backUp } from "./users.ts";
+import { backUp, restoreBackup } from "./users.ts";
 
 const BILLION = 1_000_000_000;
 const ONE = { replicas: 1 };
 
 /** Resolves to the flags --min-revision and --bump-revision of the Job that builds the data. */
-async function restore(sandbox, task = "back") {
-  const { api, time } = sandbox;
-  if (task === "back") backUp(sandbox);
+async function restore(sandbox, task) {
+  const { api } = sandbox;
   let flags = [];
   sandbox.onAction = () => {
     const job = api.store.all(JOB).find((each) => purposeOf(each) === "restore");
     if (job !== undefined) flags = [flagOf(job, "min-revision"), flagOf(job, "bump-revision")];
   };
-  const from = { pvc: { claimName: "shelf", path: "kv.db" } };
-  sandbox.task(task, { restore: { from, acknowledgeDataLoss: true } });
-  await time.until("the end", 30 * MINUTE, () => sandbox.taskStatus(task)?.phase === "Complete");
+  await restoreBackup(sandbox, task);
   return flags;
 }
 
@@ -38,6 +35,7 @@ describe("a restore in place", () => {
     settled(
       1,
       async (sandbox) => {
+        backUp(sandbox);
         assert.deepEqual(await restore(sandbox), ["", ""]);
         assert.equal(sandbox.journal.reachedRevision, undefined);
         assert.deepEqual(await restore(sandbox, "again"), [`${1.5 * BILLION}`, ""]);
@@ -49,6 +47,7 @@ describe("a restore in place", () => {
     settled(
       1,
       async (sandbox) => {
+        backUp(sandbox);
         await raiseRevision(sandbox);
         sandbox.world.revisionBump = 0;
         const [minimum, bump] = await restore(sandbox);
@@ -62,6 +61,7 @@ describe("a restore in place", () => {
     settled(
       1,
       async (sandbox) => {
+        backUp(sandbox);
         sandbox.restores.images.set(sandbox.reconciler().defaults.image, "private");
         await raiseRevision(sandbox);
         const [minimum, bump] = await restore(sandbox);

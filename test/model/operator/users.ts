@@ -1,4 +1,4 @@
-/** Creates and deletes QuorateUsers in the operator's model. */
+/** Creates and deletes QuorateUsers in the operator's model, and restores a backup that has them. */
 import type { QuorateUserSpec } from "../../../operator/api/gen/types.ts";
 import type { KubeObject, Resource } from "../../../operator/kube/api.ts";
 import {
@@ -9,6 +9,7 @@ import {
 import { reconcileUser } from "../../../operator/users/reconcile-user.ts";
 import { at } from "./problems.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
+import { MINUTE } from "./settled.ts";
 import { NAMESPACE } from "./world.ts";
 
 export function make(
@@ -48,4 +49,12 @@ export async function deleteUser(sandbox: Sandbox, name: string): Promise<void> 
 export function backUp(sandbox: Sandbox): void {
   make(sandbox, PERSISTENT_VOLUME_CLAIM, "shelf");
   sandbox.restores.users = new Map(sandbox.world.users);
+}
+
+/** Restores the backup of `backUp` in place, and waits until the task is complete. */
+export async function restoreBackup(sandbox: Sandbox, task = "back"): Promise<void> {
+  const from = { pvc: { claimName: "shelf", path: "kv.db" } };
+  sandbox.task(task, { restore: { from, acknowledgeDataLoss: true } });
+  const isComplete = (): boolean => sandbox.taskStatus(task)?.phase === "Complete";
+  await sandbox.time.until("the restore is complete", 20 * MINUTE, isComplete);
 }
