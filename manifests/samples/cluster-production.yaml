@@ -5,7 +5,7 @@ metadata:
   name: orders
 spec:
   replicas: 5
-  version: 0.3.0
+  version: 0.4.0
   layoutRevision: v2
   storage:
     size: 50Gi

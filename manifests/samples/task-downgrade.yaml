@@ -8,4 +8,4 @@ spec:
   clusterRef:
     name: kv
   downgrade:
-    version: 0.2.0
+    version: 0.3.0

@@ -11,7 +11,7 @@ const COPIES: Readonly<Record<string, RegExp>> = {
   "charts/quorate-operator/Chart.yaml": /(?<=^(?:version|appVersion): ).+/gm,
   "manifests/samples/cluster-production.yaml": /(?<=^ {2}version: ).+/gm,
   "README.md": /(?<=team\/etcd:)\S+/g,
-  "docs/kubeadm.md": /(?<=team\/etcd:)\S+/g,
+  "docs/kubeadm.md": /(?<=team\/etcd:|imageTag: )\S+/g,
   "docs/client-library.md": /(?<=quorate-client-)\d\S+(?=\.tgz)/g,
   "docs/etcd-compatibility.md": /(?<="quorate":")[^"]+/g,
   "docs/kubernetes.md": /(?<=^TAG=)\S+(?=-\$)/gm,

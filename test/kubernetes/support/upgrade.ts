@@ -21,6 +21,7 @@ export const STEP_MS_MAX = 300_000;
 /** What the members of a release report. Those of 0.1.0 report no commit. */
 const COMMITS: Readonly<Record<string, string>> = {
   "0.2.0": "c00d1e955bf7a5ddad583da389eefe2dcf2dbd56",
+  "0.3.0": "f4ed14199b207d8abf7c3e88010bc54e896865d5",
 };
 
 function blockIn(heading: string, index = 0): string {
@@ -37,6 +38,7 @@ export const PAGE = {
   deploy: blockIn("Upgrade the operator"),
   members: blockIn("Upgrade the members"),
   membersFromFirst: blockIn("Upgrade from 0.1.0"),
+  membersFromSecond: blockIn("Upgrade from 0.2.0"),
   membersBack: blockIn("Go back on Kubernetes", 0),
   helmBack: blockIn("Go back on Kubernetes", 1),
   convert: blockIn("Go back to 0.1.0 on Kubernetes", 0),

@@ -1,4 +1,4 @@
-/** docs/upgrade.md from 0.1.0 through 0.2.0 and back, for an installation from Helm. That build reads only store format 1. */
+/** docs/upgrade.md from 0.1.0 through each minor version and back, for an installation from Helm. That build reads only store format 1. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
@@ -11,14 +11,17 @@ const USER_IS_READY = "kubectl wait quorateuser/web --for=condition=Ready --time
 describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, () => {
   const upgrade = new Upgrade("e2e-upgrade-helm");
   const { cluster, newImage } = upgrade;
-  const [oldImage, middleImage] = [upgrade.image("0.1.0"), upgrade.image("0.2.0")];
+  const [oldImage, secondImage] = [upgrade.image("0.1.0"), upgrade.image("0.2.0")];
+  const thirdImage = upgrade.image("0.3.0");
   const { image, source } = releasedBuild("9eda67a4");
 
   before(async () => {
     await upgrade.start(async () => {
       await upgrade.type(`buildah push ${image.name} docker://${oldImage.name}`);
-      const middle = releasedBuild("c00d1e95").image;
-      await upgrade.type(`buildah push ${middle.name} docker://${middleImage.name}`);
+      const second = releasedBuild("c00d1e95").image;
+      await upgrade.type(`buildah push ${second.name} docker://${secondImage.name}`);
+      const third = releasedBuild("f4ed1419").image;
+      await upgrade.type(`buildah push ${third.name} docker://${thirdImage.name}`);
       const flags = `--namespace quorate-system --create-namespace --set image.repository=${oldImage.repository} --wait`;
       await upgrade.type(`helm install quorate-operator charts/quorate-operator ${flags}`, {
         cwd: source,
@@ -67,21 +70,25 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
   });
 
   it("rolls back an upgrade whose first member does not start", () =>
-    upgrade.failAndRollBack(oldImage, middleImage));
+    upgrade.failAndRollBack(oldImage, secondImage));
 
-  it("upgrades its members through 0.2.0", async () => {
+  it("upgrades its members through 0.2.0 and 0.3.0", async () => {
     await upgrade.type(PAGE.membersFromFirst);
-    await upgrade.assertMembersRun(middleImage);
+    await upgrade.assertMembersRun(secondImage);
+    await upgrade.type(PAGE.membersFromSecond);
+    await upgrade.assertMembersRun(thirdImage);
     await upgrade.type(PAGE.members);
     await upgrade.assertMembersRun(newImage);
   });
 
   it("refuses the way back from 0.2.0 before a member stops, once a store has format 2", async () => {
+    await upgrade.type(PAGE.membersBack);
+    await upgrade.assertMembersRun(thirdImage);
     // Without the flag, members would convert after 30 minutes.
     const server = { extraArgs: { "store-format": "2" } };
-    await cluster.patch({ version: middleImage.tag, server });
+    await cluster.patch({ version: secondImage.tag, server });
     await cluster.ready(STEP_MS_MAX);
-    await upgrade.assertRefuses(oldImage.tag, /cannot read store format 2/, middleImage);
+    await upgrade.assertRefuses(oldImage.tag, /cannot read store format 2/, secondImage);
   });
 
   it("goes back after a conversion", async () => {
