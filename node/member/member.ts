@@ -110,7 +110,7 @@ export class Member implements Replica {
   readonly freshness: Freshness = new Freshness(this, async () => {
     await askLeader(this, catchUp, {});
   });
-  /** Holds calls after a start, until the member has applied as much as it had before. */
+  /** Tells when the member has applied as much as it had before its start. */
   readonly restartGate: RestartGate;
   /** Finds out whether this member is much slower than its peers. */
   readonly health: HealthMonitor;

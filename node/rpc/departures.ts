@@ -20,6 +20,7 @@ import { redirectConsentOf, isGoClient, namesMember } from "./client-kind.ts";
 import type { MovingStream } from "./forward/moving-stream.ts";
 import { hasToken } from "./principal.ts";
 import type { Repeats } from "./repeats.ts";
+import type { MemberFacts } from "./route.ts";
 
 /**
  * A connection or stream may stay for this share of the time since the member began to ask, and at least an election timeout. For
@@ -42,6 +43,7 @@ export class Departures {
   /** The number of streams that were ended. */
   endedCount = 0;
   readonly #context: Replica;
+  readonly #member: MemberFacts;
   readonly #repeats: Repeats;
   /** The queue of streams to end, oldest first, with the time when each was opened or put back because it could not be ended. */
   readonly #streams = new Map<MovingStream, number>();
@@ -51,18 +53,10 @@ export class Departures {
   /** How many more connections may get a GOAWAY before the next heartbeat. */
   #goawaysLeft = 0;
 
-  constructor(context: Replica, repeats: Repeats) {
+  constructor(context: Replica, member: MemberFacts, repeats: Repeats) {
+    this.#member = member;
     this.#context = context;
     this.#repeats = repeats;
-  }
-
-  /**
-   * Whether streams get nothing from this member, or get it late. While the member still serves calls ("steer"), that is only so
-   * if it is behind, or if its delay exceeds an election timeout (`isStalled`).
-   */
-  get areStreamsStuck(): boolean {
-    const { health, states } = this.#context;
-    return states.calls !== "steer" || states.own === "behind" || health.isStalled;
   }
 
   /** Tracks the stream, unless it has no connection to close, or its application wants this member and no other. */
@@ -90,7 +84,7 @@ export class Departures {
     if (this.#askingSinceMs === null) return;
     this.#goawaysLeft = Math.ceil((GOAWAYS_PER_SECOND * config.heartbeatMs) / 1000);
     const hasSettled = nowMs - this.#lastLedAtMs > SETTLING_HEARTBEATS * config.heartbeatMs;
-    if (hasSettled && this.areStreamsStuck) this.#endStreams(nowMs, this.#askingSinceMs);
+    if (hasSettled && this.#member.areStreamsStuck) this.#endStreams(nowMs, this.#askingSinceMs);
   }
 
   #allowedStayMs(nowMs: number, askingSinceMs: number): number {
@@ -102,7 +96,7 @@ export class Departures {
    * TLS handshakes would take what little time it has.
    */
   #askToReconnect(call: ServerCall, ageMsMin: number): void {
-    if (this.#context.health.impairment === "process") return;
+    if (this.#member.lacksCpu) return;
     if (call.reconnect?.(ageMsMin) === true) this.#goawaysLeft--;
   }
 

@@ -1,24 +1,6 @@
-/**
- * Decides what happens to the calls and streams that any member could answer. A healthy member serves each call at once.
- * Otherwise the call may take a detour, depending on `states.calls`, which `src/api/member-states.ts` declares for each state of
- * the member:
- * - "hold": the call waits, because the member is starting.
- * - "forward": a ready peer, called the stand-in, serves the call.
- * - "steer": the member is slow. It serves the call, unless it can redirect the client, which then tries another member.
- * - "reject": the member rejects the call if it needs a quorum.
- * - "withhold": the member rejects every call.
- *
- * To redirect a call is to end it, unexecuted, with the error text `REDIRECTED`. Quorate's client library and etcd's Go client
- * then repeat it at another member. In the last three states, `Departures` also asks clients to reconnect, and ends streams.
- *
- * In this file, `request` is null for a stream, and a call is local if this member can answer it without a quorum. The restart
- * gate opens once the member has applied as much as it had before its restart.
- */
-import { KV } from "../../src/api/gen/methods.ts";
+/** Carries out the route that `route.ts` chooses for each call: serves, holds, forwards, or rejects the call. */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
-import { HEALTH_KEYS, REDIRECTED } from "../../src/api/impairments.ts";
-import { DecodeError } from "../../src/api/reader.ts";
-import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
+import { REDIRECTED } from "../../src/api/impairments.ts";
 import {
   type Method,
   type ServerCall,
@@ -27,18 +9,20 @@ import {
   type StreamReceiver,
   type UnaryCall,
 } from "../../src/grpc/service.ts";
+import { assertDefined } from "../../src/base/assert.ts";
 import type { MemberId } from "../../src/raft/types.ts";
-import { isSecure } from "../config/urls.ts";
 import { fail } from "../consensus/fail.ts";
-import type { Links } from "../peer/links.ts";
+import { nonVoterError } from "../consensus/propose.ts";
 import { IGNORE_ALL } from "./authorize.ts";
-import { redirectConsentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";
+import type { RpcContext } from "./context.ts";
 import { Departures } from "./departures.ts";
+import { ArrivedCall, CurrentMember, readsState } from "./facts.ts";
 import { ForwardedCall } from "./forward/forwarded-call.ts";
-import { type MoveContext, MovingStream, type OpenMovable } from "./forward/moving-stream.ts";
+import type { Forwarder } from "./forward/forwarder.ts";
+import { MovingStream, type OpenMovable } from "./forward/moving-stream.ts";
 import { HeldCalls } from "./held-calls.ts";
 import { Repeats } from "./repeats.ts";
-import type { RestartGate } from "./restart-gate.ts";
+import { isUnhindered, type MemberFacts, type Rejection, routeCall } from "./route.ts";
 import type { Rpc } from "./rpcs.ts";
 
 /**
@@ -49,13 +33,16 @@ const REPEAT_PAUSE_MS = 150;
 /** At most this many streams move per heartbeat, so that moving many does not block the event loop. */
 const MOVES_PER_TICK = 500;
 
-interface DetourContext extends MoveContext {
-  readonly links: Links;
-  readonly restartGate: RestartGate;
+interface DetourContext extends RpcContext {
+  readonly forwarder: Forwarder;
 }
+
+type UnaryMethod = Extract<Method, { kind: "unary" }>;
+type StreamMethod = Exclude<Method, UnaryMethod>;
 
 export class Detours {
   readonly #context: DetourContext;
+  readonly #member: MemberFacts;
   readonly #held: HeldCalls;
   readonly #repeats: Repeats;
   readonly #departures: Departures;
@@ -68,9 +55,10 @@ export class Detours {
 
   constructor(context: DetourContext) {
     this.#context = context;
-    this.#held = new HeldCalls(context);
+    this.#member = new CurrentMember(context);
+    this.#held = new HeldCalls(context.config, this.#member);
     this.#repeats = new Repeats(context.config.heartbeatMs);
-    this.#departures = new Departures(context, this.#repeats);
+    this.#departures = new Departures(context, this.#member, this.#repeats);
   }
 
   /** Calls that were rejected, and streams that were ended, so that their clients try another member. */
@@ -95,34 +83,9 @@ export class Detours {
     method: Method,
     openAsMoving: ((call: StreamCall) => StreamReceiver) | null,
   ): Method {
-    const { forwarder, states } = this.#context;
-    // A call first meets this barrier, which returns null to let it pass, or else a function that tells when it may pass. After
-    // that, `#chooseDetour` decides where the call goes.
-    const barrier = (call: ServerCall, request: Uint8Array | null): (() => boolean) | null => {
-      if (call instanceof ForwardedCall) return this.#releaseConditionOfForwarded(call);
-      return states.calls === "hold" ? this.#releaseConditionOf(rpc, call, request) : null;
-    };
-    if (method.kind !== "unary") {
-      const open = (call: StreamCall): StreamReceiver => {
-        const detour = states.calls === "serve" ? null : this.#chooseDetour(rpc, call, null);
-        if (detour === null) return method.open(call);
-        if (detour === "ended") return IGNORE_ALL;
-        return openAsMoving?.(call) ?? forwarder.stream(call, detour);
-      };
-      return this.#held.guard({ kind: method.kind, open }, barrier);
-    }
-    const handle = (call: UnaryCall, message: Uint8Array): void => {
-      const detour = states.calls === "serve" ? null : this.#chooseDetour(rpc, call, message);
-      if (detour === null) method.handle(call, message);
-      else if (detour !== "ended") forwarder.unary(call, detour, message);
-    };
-    const onCancel = (call: ServerCall): void => {
-      if (!forwarder.cancel(call)) method.onCancel?.(call);
-    };
-    return this.#held.guard(
-      { kind: "unary", handle, onCancel: method.onCancel && onCancel },
-      barrier,
-    );
+    return method.kind === "unary"
+      ? this.#guardUnary(rpc, method)
+      : this.#guardStream(rpc, method, openAsMoving);
   }
 
   /** Called at the end of each turn of the Raft loop. */
@@ -157,144 +120,103 @@ export class Detours {
     this.#departures.onClose(stream);
   };
 
-  /**
-   * For a call that arrives while the member is starting, returns a function that tells when it may pass, or null if it may pass
-   * now. The call could also wait in the Raft loop or at the restart gate, but from there it could no longer be forwarded.
-   */
-  #releaseConditionOf(
+  #guardUnary(rpc: Rpc, method: UnaryMethod): Method {
+    const context = this.#context;
+    const dispatch = (call: UnaryCall, facts: ArrivedCall, request: Uint8Array): void => {
+      const route = this.#routeOrReject(rpc, facts, request);
+      if (route === "serve") method.handle(call, request);
+      else if (route === "forward") context.forwarder.unary(call, this.#requireStandIn(), request);
+      else if (route === "hold")
+        this.#held.holdUnary(facts, request, (kept) => dispatch(call, facts, kept));
+    };
+    const onCancel = (call: ServerCall): void => {
+      if (!context.forwarder.cancel(call)) method.onCancel?.(call);
+    };
+    return {
+      kind: "unary",
+      handle: (call, request) => {
+        if (this.#servesAtOnce(rpc, call)) method.handle(call, request);
+        else dispatch(call, new ArrivedCall(context, rpc, call, request), request);
+      },
+      // Without `onCancel`, the server counts a canceled call as running until its handler answers. Only a write needs that.
+      onCancel: method.onCancel !== null || readsState(rpc) ? onCancel : null,
+    };
+  }
+
+  #guardStream(rpc: Rpc, method: StreamMethod, openAsMoving: StreamMethod["open"] | null): Method {
+    const context = this.#context;
+    const dispatch = (call: StreamCall, facts: ArrivedCall): StreamReceiver => {
+      const route = this.#routeOrReject(rpc, facts, null);
+      if (route === "serve") return method.open(call);
+      if (route === "rejected") return IGNORE_ALL;
+      if (route === "hold") return this.#held.holdStream(facts, () => dispatch(call, facts));
+      return openAsMoving?.(call) ?? context.forwarder.stream(call, this.#requireStandIn());
+    };
+    return {
+      kind: method.kind,
+      open: (call) => dispatch(call, new ArrivedCall(context, rpc, call, null)),
+    };
+  }
+
+  /** The path of nearly every call. It allocates nothing. */
+  #servesAtOnce({ row }: Rpc, call: ServerCall): boolean {
+    return (
+      isUnhindered(this.#member) && row.since === undefined && !(call instanceof ForwardedCall)
+    );
+  }
+
+  #requireStandIn(): MemberId {
+    return assertDefined(this.#context.states.standIn, "a member that forwards has a stand-in");
+  }
+
+  /** Returns the call's route. If the route is an error, ends the call with it. `request` is null for a stream. */
+  #routeOrReject(
     rpc: Rpc,
-    call: ServerCall,
+    facts: ArrivedCall,
     request: Uint8Array | null,
-  ): (() => boolean) | null {
-    const { restartGate, states } = this.#context;
-    if (!mayDetour(call, request)) return null;
-    const isLocal = !needsQuorum(rpc, request);
-    const mayPass = (): boolean => states.calls !== "hold" || (isLocal && restartGate.isOpen);
-    return mayPass() ? null : mayPass;
-  }
-
-  /**
-   * Like `#releaseConditionOf`, for a call that a peer has forwarded. It waits until this member has applied as much as that
-   * peer, so that it reads no older data.
-   */
-  #releaseConditionOfForwarded({ head }: ForwardedCall): (() => boolean) | null {
-    const mayPass = (): boolean => this.#context.machine.appliedIndex >= head.appliedIndex;
-    return mayPass() ? null : mayPass;
-  }
-
-  /**
-   * Returns the peer that serves the call, "ended" if the call was turned away, or null if this member serves it. The first of
-   * these that is possible happens:
-   * 1. Quorate's client library is redirected, if it is already connected to another member.
-   * 2. The call is rejected, if the member's state requires that.
-   * 3. The call is forwarded to the stand-in.
-   * 4. etcd's Go client is steered to another member.
-   * 5. This member serves the call.
-   */
-  #chooseDetour(rpc: Rpc, call: ServerCall, request: Uint8Array | null): MemberId | "ended" | null {
-    const { calls, standIn } = this.#context.states;
-    // In the state "hold", the barrier has already let this call pass.
-    if (calls === "hold" || !mayDetour(call, request)) return null;
-    // With no peer to forward to, the member may also ask the client to reconnect, so that a load balancer picks another member.
-    if (standIn === null) this.#departures.onCall(call);
-    const isLocal = !needsQuorum(rpc, request);
-    const isRejected = calls === "withhold" || (calls === "reject" && !isLocal);
-    const isLocalUnary = isLocal && request !== null;
-    // The client library says in a header whether it has another connection. It is not sent there for a unary call that this
-    // member can and may answer alone.
-    const isConnectedElsewhere = redirectConsentOf(call) === "now";
-    if (isConnectedElsewhere && (isRejected || !isLocalUnary)) return this.#redirect(call);
-    if (isRejected) return this.#reject(call, request);
-    // Until the restart gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in
-    // how much to apply first, and keeps the call.
-    if (standIn !== null && isLocal && !this.#context.restartGate.isOpen) return null;
-    // A call is not forwarded if its client wants the answer from this very member.
-    if (standIn !== null && !namesMember(call) && !this.#exposesPassword(rpc, standIn))
-      return standIn;
-    return this.#steer(call, request, isLocal);
-  }
-
-  /** Whether forwarding would send a password without TLS, although clients may have sent it with TLS. */
-  #exposesPassword({ row }: Rpc, peer: MemberId): boolean {
-    const { config, links } = this.#context;
-    if (row.hasPassword !== true || links.routeTo(peer)?.url.startsWith("https:") === true)
-      return false;
-    return [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isSecure);
-  }
-
-  /**
-   * Turns a call of etcd's Go client away if another member would probably serve it sooner, so that the client tries its next
-   * endpoint. Returns null if this member serves the call. The client may have no other endpoint, so `Repeats` remembers each
-   * rejection, and lets the call through if it comes back.
-   */
-  #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
-    // A stream is turned away if streams get their messages late here, and a unary call if it needs a quorum. The exception is a
-    // member that lacks CPU time (the impairment "process"): a unary call has already waited by the time that it gets here.
-    const isSoonerElsewhere =
-      request === null
-        ? this.#departures.areStreamsStuck
-        : !isLocal && this.#context.health.impairment !== "process";
-    if (!isSoonerElsewhere || !isGoClient(call)) return null;
-    if (!this.#repeats.maybeReject(call, request)) return null;
-    if (request !== null) return this.#redirect(call);
-    // A stream is ended with HTTP/2's REFUSED_STREAM instead, after which grpc-go opens it again at once.
-    this.#rejectedCount++;
-    call.refuse?.();
-    return "ended";
-  }
-
-  #redirect(call: ServerCall): "ended" {
-    this.#rejectedCount++;
-    call.end(Status.unavailable, REDIRECTED);
-    return "ended";
-  }
-
-  /** Ends the call with the error after which its client library tries again. The call has not been executed. */
-  #reject(call: ServerCall, request: Uint8Array | null): "ended" {
-    const { calls, reason } = this.#context.states;
-    this.#rejectedCount++;
-    if (!isGoClient(call)) {
-      if (calls === "reject" && requiresLeader(call)) fail(call, API_ERRORS.noLeader);
-      else call.end(Status.unavailable, reason);
-      return "ended";
+  ): "serve" | "hold" | "forward" | "rejected" {
+    const { call } = facts;
+    if (facts.mayDetour) this.#departures.onCall(call);
+    const route = routeCall(this.#member, facts);
+    if (route === "serve" || route === "hold" || route === "forward") return route;
+    if (route === "steer" && !this.#repeats.maybeReject(call, request)) {
+      facts.maySteer = false;
+      return this.#routeOrReject(rpc, facts, request);
     }
-    // The Go client repeats a write only if the error text is `REDIRECTED`. It repeats a read whatever the text, so a read gets
-    // the real reason for the client's log.
-    const isRead = call.path === KV.range.path;
-    const end = (): void => call.end(Status.unavailable, isRead ? reason : REDIRECTED);
-    const isRepeat = request !== null && this.#repeats.isRepeat(call, request);
-    // A read is rejected without the pause: a client that polls sends the same read again and again, which only looks like a
-    // repeat.
-    if (isRepeat && !isRead) setTimeout(end, REPEAT_PAUSE_MS);
-    else end();
-    return "ended";
+    const { calls } = this.#member;
+    if (facts.mayDetour && calls !== "serve" && calls !== "hold") this.#rejectedCount++;
+    this.#reject(rpc, facts, route, request);
+    return "rejected";
   }
-}
 
-/**
- * Whether the call may take a detour. A call is forwarded at most once, and a health check is about the member that received it.
- */
-function mayDetour(call: ServerCall, request: Uint8Array | null): boolean {
-  if (call instanceof ForwardedCall) return false;
-  if (call.path !== KV.range.path || request === null) return true;
-  return unlessUndecodable(() => {
-    const { key, rangeEnd } = decodeRangeRequest(request);
-    return rangeEnd.length > 0 || !HEALTH_KEYS.has(Buffer.from(key).toString("latin1"));
-  });
-}
-
-/** Each method declares `withoutQuorum`: true if it never needs a quorum, or a function that tells for a given request. */
-function needsQuorum({ spec, row: { withoutQuorum } }: Rpc, request: Uint8Array | null): boolean {
-  if (typeof withoutQuorum !== "function") return withoutQuorum !== true;
-  return request === null || unlessUndecodable(() => !withoutQuorum(spec.decodeRequest(request)));
-}
-
-/** Returns the result of `check`, or false if the request cannot be decoded. The request's handler reports that error. */
-function unlessUndecodable(check: () => boolean): boolean {
-  try {
-    return check();
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return false;
+  #reject(
+    { spec }: Rpc,
+    { call, form }: ArrivedCall,
+    rejection: Rejection | "steer",
+    request: Uint8Array | null,
+  ): void {
+    const redirect = (): void => call.end(Status.unavailable, REDIRECTED);
+    switch (rejection) {
+      case "redirect":
+        return redirect();
+      case "steer":
+        // After HTTP/2's REFUSED_STREAM, grpc-go opens a stream again at once.
+        return form === "unary" ? redirect() : call.refuse?.();
+      case "repeat":
+        if (request === null || !this.#repeats.isRepeat(call, request)) return redirect();
+        return void setTimeout(redirect, REPEAT_PAUSE_MS);
+      case "unavailable":
+        return call.end(Status.unavailable, this.#context.states.reason);
+      case "noLeader":
+        return fail(call, API_ERRORS.noLeader);
+      case "nonVoter":
+        return fail(call, nonVoterError(this.#context));
+      case "unimplemented":
+        // This is the answer of an etcd that does not have the method.
+        return call.end(
+          Status.unimplemented,
+          `unknown method ${spec.name} for service ${spec.service}`,
+        );
+    }
   }
 }

@@ -1,28 +1,20 @@
 /**
- * Holds gRPC calls and streams before they reach their handler, while the member is not ready for them. `restart-gate.ts` and
- * `detours.ts` use this after a start. What a client does in the meantime, such as sending a message, is queued as a step. When
- * the call is released, its steps are replayed in order.
+ * The queue of the calls and streams whose route is "hold". What a client does in the meantime, such as sending a message, is
+ * queued as a step. When the call gets another route, its steps are replayed in order.
  */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
-import type { Method, ServerCall, StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
-import { NO_MEMBER } from "../../src/raft/types.ts";
-import { requestTimeoutMs } from "../config/config.ts";
+import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
+import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { fail, failWith } from "../consensus/fail.ts";
-import type { Replica } from "../consensus/replica.ts";
-import { requiresLeader } from "./client-kind.ts";
+import type { ArrivedCall } from "./facts.ts";
+import { type MemberFacts, routeCall } from "./route.ts";
 
 /** The estimated memory of a queued step, without its message. */
 const STEP_BYTES = 256;
 
-/**
- * Decides whether a new call is held. Returns null to let it pass at once. Otherwise returns a function, which is polled until it
- * says that the call may pass. `request` is null for a stream.
- */
-export type Barrier = (call: ServerCall, request: Uint8Array | null) => (() => boolean) | null;
-
 interface HeldCall {
-  readonly mayPass: () => boolean;
+  readonly facts: ArrivedCall;
   readonly sinceMs: number;
   /** What the client has done so far, in order. */
   readonly steps: (() => void)[];
@@ -30,70 +22,44 @@ interface HeldCall {
 }
 
 export class HeldCalls {
-  readonly #context: Pick<Replica, "config" | "leader">;
+  readonly #config: Config;
+  readonly #member: MemberFacts;
   readonly #held = new Map<ServerCall, HeldCall>();
   #heldBytes = 0;
 
-  constructor(context: Pick<Replica, "config" | "leader">) {
-    this.#context = context;
+  constructor(config: Config, member: MemberFacts) {
+    this.#config = config;
+    this.#member = member;
   }
 
-  /** Releases the calls that may pass, and fails those that have waited for the request timeout. */
+  /** Releases the calls that have another route now, and fails those that have waited for the request timeout. */
   poll(): void {
     if (this.#held.size === 0) return;
-    const timedOutBeforeMs = performance.now() - requestTimeoutMs(this.#context.config);
+    const timedOutBeforeMs = performance.now() - requestTimeoutMs(this.#config);
     for (const [call, held] of this.#held) {
-      const mayPass = held.mayPass();
-      if (!mayPass && held.sinceMs < timedOutBeforeMs) fail(call, API_ERRORS.timeout);
-      if (mayPass || call.ended) this.#release(call, held);
+      const isHeld = routeCall(this.#member, held.facts) === "hold";
+      if (isHeld && held.sinceMs < timedOutBeforeMs) fail(call, API_ERRORS.timeout);
+      if (!isHeld || call.ended) this.#release(call, held);
     }
   }
 
-  /** Returns the method with the barrier in front of it. */
-  guard(method: Method, barrier: Barrier): Method {
-    if (method.kind !== "unary") {
-      const open = (call: StreamCall): StreamReceiver =>
-        this.#maybeHold(call, barrier(call, null))
-          ? this.#openLater(call, method.open)
-          : method.open(call);
-      return { kind: method.kind, open };
-    }
-    return {
-      kind: "unary",
-      handle: (call, message) => {
-        if (!this.#maybeHold(call, barrier(call, message))) return method.handle(call, message);
-        const kept = copyBytes(message);
-        this.#addStep(call, kept.length, () => method.handle(call, kept));
-      },
-      // The service has never seen a call that is still held, so it is not told if such a call is canceled.
-      onCancel:
-        method.onCancel &&
-        ((call) => {
-          if (!this.#held.has(call)) method.onCancel?.(call);
-        }),
-    };
+  /** Holds a unary call. `dispatch` gets a copy of the request when the call is released. */
+  holdUnary(
+    facts: ArrivedCall,
+    request: Uint8Array,
+    dispatch: (request: Uint8Array) => void,
+  ): void {
+    const kept = copyBytes(request);
+    this.#hold(facts);
+    this.#addStep(facts.call, kept.length, () => dispatch(kept));
   }
 
-  /** Holds the call if the barrier asks for that, and returns whether the call is held. */
-  #maybeHold(call: ServerCall, mayPass: (() => boolean) | null): boolean {
-    if (mayPass === null) return false;
-    // The client has asked to fail if there is no leader. The call passes, so that the router rejects it at once, and the client
-    // tries another member.
-    if (this.#context.leader() === NO_MEMBER && requiresLeader(call)) return false;
-    this.#held.set(call, { mayPass, sinceMs: performance.now(), steps: [], bytes: 0 });
-    return true;
-  }
-
-  /**
-   * Returns the receiver of a held stream. It queues steps until the first step has opened the real receiver, and then forwards.
-   */
-  #openLater(call: StreamCall, open: (call: StreamCall) => StreamReceiver): StreamReceiver {
+  /** Holds a stream, and returns its receiver. That receiver queues steps until `open` has returned the real one. */
+  holdStream(facts: ArrivedCall, open: () => StreamReceiver): StreamReceiver {
+    const { call } = facts;
     let receiver: StreamReceiver | null = null;
-    let isClosed = false;
-    this.#addStep(call, 0, () => {
-      receiver = open(call);
-      if (isClosed) receiver.onClose();
-    });
+    this.#hold(facts);
+    this.#addStep(call, 0, () => (receiver = open()));
     return {
       onMessage: (message) => {
         if (receiver !== null) return receiver.onMessage(message);
@@ -104,17 +70,18 @@ export class HeldCalls {
         if (receiver !== null) return receiver.onHalfClose();
         this.#addStep(call, 0, () => receiver?.onHalfClose());
       },
-      onClose: () => {
-        isClosed = true;
-        receiver?.onClose();
-      },
+      onClose: () => receiver?.onClose(),
     };
+  }
+
+  #hold(facts: ArrivedCall): void {
+    this.#held.set(facts.call, { facts, sinceMs: performance.now(), steps: [], bytes: 0 });
   }
 
   #addStep(call: ServerCall, messageBytes: number, step: () => void): void {
     const held = this.#held.get(call);
     if (held === undefined) return;
-    if (this.#heldBytes > this.#context.config.proposalBudgetBytes)
+    if (this.#heldBytes > this.#config.proposalBudgetBytes)
       return fail(call, API_ERRORS.tooManyRequests);
     held.steps.push(step);
     held.bytes += STEP_BYTES + messageBytes;

@@ -1,5 +1,5 @@
 /**
- * Holds the calls of clients after a start, until the member has applied as much as it had before. Otherwise the member would
+ * Tells when a member has applied as much as it had before its start. Reads are held until then. Otherwise the member would
  * answer from an earlier revision, and honor permissions that it had revoked.
  *
  * The member does not know exactly how much that was, because the applied index is not synced with each write. So it waits for an
@@ -9,14 +9,13 @@
  *   entries are not known to be committed, the member must wait for a leader to commit or remove them.
  * - After damaged data was replaced by a peer's snapshot, the disk gives no bound, and the member waits for a linearizable read.
  */
-import type { Method } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import { requestTimeoutMs } from "../config/config.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { LastRun } from "../storage/last-run.ts";
-import { HeldCalls } from "./held-calls.ts";
+import type { MemberFacts } from "./route.ts";
 
 /** What the member found on its disk when it started. */
 interface FoundOnDisk {
@@ -37,25 +36,22 @@ export class RestartGate {
   readonly #startedAtMs: number = performance.now();
   /** An upper bound on what the member had applied before this start; null if its disk does not tell. */
   #appliedMax: number | null;
-  readonly #held: HeldCalls;
-  #isOpen = false;
-  /**
-   * The member has not caught up in time. Diagnostic calls, such as Status and Snapshot, are then answered from its current
-   * state.
-   */
-  #isOverdue = false;
+  #state: MemberFacts["gate"] = "closed";
 
   constructor(context: GateContext, { lastRun, hardState, rebuilt }: FoundOnDisk) {
     this.#context = context;
-    this.#held = new HeldCalls(context);
     this.#lastRun = lastRun;
     // `mayBeBehind` is true after a crash.
     if (rebuilt) this.#appliedMax = null;
     else this.#appliedMax = lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit;
   }
 
-  get isOpen(): boolean {
-    return this.#isOpen;
+  /**
+   * "overdue" means that the member has not caught up in time. Diagnostic calls, such as Status and Snapshot, are then answered
+   * from its current state.
+   */
+  get state(): MemberFacts["gate"] {
+    return this.#state;
   }
 
   /**
@@ -66,30 +62,13 @@ export class RestartGate {
     this.#appliedMax = this.#context.loop.applied;
   }
 
-  /** Called at each turn of the Raft loop. Opens the gate once the member has caught up, and releases the calls that may pass. */
+  /** Called at each turn of the Raft loop. Opens the gate once the member has caught up. */
   onTurn(): void {
-    if (this.#isOpen) return;
+    if (this.#state === "open") return;
     if (this.#hasCaughtUp()) {
-      this.#isOpen = true;
+      this.#state = "open";
       this.#lastRun.onCaughtUp();
     } else this.#maybeBecomeOverdue(performance.now() - this.#startedAtMs);
-    this.#held.poll();
-  }
-
-  /** Returns the method with this gate in front of it. */
-  guard(method: Method, isDiagnostic: boolean): Method {
-    // `admission.problem` is set if the member runs on a wrong disk, such as an old copy. Calls then pass, because the router
-    // rejects those that such a member must not answer.
-    const mayPass = (): boolean =>
-      this.#isOpen || this.#context.admission.problem !== null || (isDiagnostic && this.#isOverdue);
-    // Without `onCancel`, the server counts a canceled call as running until its handler answers. A canceled read needs no
-    // answer, so the method gets an `onCancel` that does nothing.
-    const cancelable =
-      method.kind === "unary"
-        ? { ...method, onCancel: method.onCancel ?? ((): void => {}) }
-        : method;
-    // For each call, `HeldCalls` expects null to let it pass at once, or else a function to poll until the call may pass.
-    return this.#held.guard(cancelable, () => (mayPass() ? null : mayPass));
   }
 
   /** Whether the member has applied as much as before this start. */
@@ -106,10 +85,10 @@ export class RestartGate {
     const { config, logger, loop, wal } = this.#context;
     // Without a leader and with nothing left to apply, the member cannot advance, so it becomes overdue sooner.
     const isStuck = this.#context.leader() === NO_MEMBER && loop.applyBacklog === 0;
-    if (this.#isOverdue) return;
+    if (this.#state === "overdue") return;
     const overdueAfterMs = isStuck ? config.electionMs : requestTimeoutMs(config);
     if (ageMs < overdueAfterMs) return;
-    this.#isOverdue = true;
+    this.#state = "overdue";
     logger.warn(
       { applied: loop.applied, lastIndex: wal.lastIndex() },
       "reads and watches wait until this member has caught up with a leader; status and snapshots are available",

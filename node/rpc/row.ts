@@ -91,7 +91,7 @@ export interface Admission<Request> {
   readonly diagnostic?: true;
   /**
    * A member that is cut off from the quorum still answers the call. If this is a function, it selects the requests that are
-   * answered. See `detours.ts`.
+   * answered. See `route.ts`.
    */
   readonly withoutQuorum?: true | ((request: Request) => boolean);
   /** The request has a password in plain text. */

@@ -72,9 +72,9 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["sickness"],
   },
   "a member with a sick disk serves its clients itself": {
-    file: "node/rpc/detours.ts",
-    find: "if (standIn !== null && !namesMember(call)",
-    replace: "if (false && !namesMember(call)",
+    file: "node/rpc/route.ts",
+    find: 'if (calls === "forward") {',
+    replace: "if (false) {",
     claim: "a sick disk does not hold up its own clients",
     needs: ["sickness"],
   },

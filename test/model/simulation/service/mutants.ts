@@ -100,9 +100,9 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a member does not go back in time",
   },
   "a watch begins before its member has caught up": {
-    file: "node/rpc/held-calls.ts",
-    find: "return { kind: method.kind, open };",
-    replace: "return method;",
+    file: "node/rpc/route.ts",
+    find: "call.readsState && !passesGate",
+    replace: 'call.form === "unary" && call.readsState && !passesGate',
     claim: "a member does not go back in time",
   },
   "a permission is checked before its member has caught up": {
