@@ -16,7 +16,7 @@
 import { Watch } from "../../src/api/gen/methods.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 import type { Replica } from "../consensus/replica.ts";
-import { redirectConsentOf, isGoClient, namesMember } from "./client-kind.ts";
+import { redirectConsentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";
 import type { MovingStream } from "./forward/moving-stream.ts";
 import { hasToken } from "./principal.ts";
 import type { Repeats } from "./repeats.ts";
@@ -34,8 +34,13 @@ const GOAWAYS_PER_SECOND = 200;
  * no leader, and would reject a watch that requires one.
  */
 const SETTLING_HEARTBEATS = 1.5;
-/** After this many election timeouts without service, a watch is ended even if its client may lose its place, as at a restart. */
-const FORCED_END_ELECTIONS = 10;
+/**
+ * A watch whose client may not resume it outlasts a cut of this length. All members may be cut off from each other, as when a
+ * switch fails over, and the client would then lose its watch for nothing.
+ */
+const SHORT_CUT_MS = 10_000;
+/** The election timeouts that members may need after a cut to connect again. */
+const RECONNECT_ELECTIONS = 3;
 /** With this minimum age, even a new connection gets a GOAWAY. */
 const ANY_AGE_MS = 0;
 
@@ -49,6 +54,8 @@ export class Departures {
   readonly #streams = new Map<MovingStream, number>();
   /** When the member began to ask clients to reconnect; null while it is not asking. */
   #askingSinceMs: number | null = null;
+  /** The last heartbeat at which the member did not reject calls. */
+  #lastServedAtMs: number = performance.now();
   #lastLedAtMs = Number.NEGATIVE_INFINITY;
   /** How many more connections may get a GOAWAY before the next heartbeat. */
   #goawaysLeft = 0;
@@ -79,7 +86,9 @@ export class Departures {
     const { config, states } = this.#context;
     if (this.#context.isLeader()) this.#lastLedAtMs = nowMs;
     const { calls } = states;
-    const isAsking = calls === "steer" || calls === "reject" || calls === "withhold";
+    const isRejecting = calls === "reject" || calls === "withhold";
+    if (!isRejecting) this.#lastServedAtMs = nowMs;
+    const isAsking = isRejecting || calls === "steer";
     this.#askingSinceMs = isAsking ? (this.#askingSinceMs ?? nowMs) : null;
     if (this.#askingSinceMs === null) return;
     this.#goawaysLeft = Math.ceil((GOAWAYS_PER_SECOND * config.heartbeatMs) / 1000);
@@ -103,9 +112,9 @@ export class Departures {
   /** Ends the streams that have stayed long enough, oldest first, until this heartbeat's GOAWAYs are used up. */
   #endStreams(nowMs: number, askingSinceMs: number): void {
     const dueIfQueuedByMs = nowMs - this.#allowedStayMs(nowMs, askingSinceMs);
-    const { config, states } = this.#context;
-    const mayLosePlace =
-      states.calls !== "steer" && nowMs - askingSinceMs > FORCED_END_ELECTIONS * config.electionMs;
+    // After that long without service, a stream ends even if its client may lose its place, as it would at a restart.
+    const patienceMs = SHORT_CUT_MS + RECONNECT_ELECTIONS * this.#context.config.electionMs;
+    const isLasting = nowMs - this.#lastServedAtMs > patienceMs;
     for (const [stream, queuedAtMs] of this.#streams) {
       if (queuedAtMs > dueIfQueuedByMs || this.#goawaysLeft <= 0) return;
       const { call } = stream;
@@ -114,7 +123,8 @@ export class Departures {
       const predatesAsking = queuedAtMs < askingSinceMs;
       // `prepareToResume` sends what the client needs to resume, and returns false if the client could still lose its place.
       const endsNow =
-        this.#mayEnd(call, predatesAsking) && (stream.prepareToResume() || mayLosePlace);
+        (isLasting || this.#gainsByEnd(call, predatesAsking)) &&
+        (stream.prepareToResume() || isLasting);
       if (endsNow) this.#endStream(call);
       // Otherwise the stream goes to the end of the queue, for another try later.
       else this.#streams.set(stream, nowMs);
@@ -133,19 +143,24 @@ export class Departures {
   }
 
   /**
-   * Whether the stream may be ended. A member that still serves, however slowly, ends a stream only if its client would lose
+   * Whether the client gains if its stream ends. A member that still serves, however slowly, ends a stream only if its client would lose
    * nothing by having to come back to this member. `predatesAsking` is true if the stream was queued before the member began to
    * ask. A later stream may belong to a client that was sent away and has come back.
    */
-  #mayEnd(call: ServerCall, predatesAsking: boolean): boolean {
-    if (this.#context.states.calls !== "steer") return true;
+  #gainsByEnd(call: ServerCall, predatesAsking: boolean): boolean {
+    const { calls } = this.#context.states;
+    const isWatch = call.path === Watch.watch.path;
     // Only Quorate's client library, which sends its consent, and etcd's Go client are known to open a stream again.
     const hasConsent = redirectConsentOf(call) !== null;
-    if (!hasConsent && !isGoClient(call)) return false;
+    const resumes = hasConsent || isGoClient(call);
+    // A lease would expire here, and a watch that requires a leader would end anyway.
+    if (calls === "reject") return resumes || !isWatch || requiresLeader(call);
+    if (calls === "withhold") return true;
+    if (!resumes) return false;
     // A client that is known to have other endpoints does not have to come back.
     if (this.#repeats.hasOtherEndpoints(call)) return true;
     // With a token, the client has to log in again, which this member may be unable to answer in time.
-    if (call.path === Watch.watch.path) return hasConsent || !hasToken(call);
+    if (isWatch) return hasConsent || !hasToken(call);
     // Any other stream renews leases. Ending it loses the answers that are on their way, so its client is sent away only once.
     return predatesAsking && !hasToken(call);
   }
