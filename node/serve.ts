@@ -314,6 +314,7 @@ function buildPeerServer(options: ServeOptions, member: Member, clientRouter: Ro
     http: null,
     limits: {
       ...defaultLimits,
+      backpressureBytes: member.config.connectionBacklogBytes,
       messageBytesMax: PEER_MESSAGE_BYTES_MAX,
       handshakeTimeoutMs: HANDSHAKE_MS_MAX,
       keepaliveMinTimeMs: 0,
@@ -397,7 +398,7 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
     limits,
     observer,
     onError,
-    roomBytes: () => member.loop.roomBytes,
+    roomBytes: () => (member.states.standIn === null ? member.loop : member.forwarder).roomBytes,
     networkThreads: config.networkThreads,
     manyClients: true,
     onDisconnected,

@@ -188,6 +188,10 @@ export class HealthMonitor {
     return (this.#receivedReports.get(peer)?.report.state ?? "") !== "";
   }
 
+  takesTokenFacts(peer: MemberId): boolean {
+    return this.#receivedReports.get(peer)?.report.takesTokenFacts === true;
+  }
+
   /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */
   detourMs(peer: MemberId): number {
     const received = this.#receivedReports.get(peer);
@@ -550,6 +554,7 @@ export class HealthMonitor {
       isImpaired: this.#healthJudge.impairment !== null,
       leader: this.#context.leader(),
       state: this.#context.states.own,
+      takesTokenFacts: true,
       sentMs: Math.ceil(nowMs),
       echoMs: received?.report.sentMs ?? 0,
       heldMs: Math.round(nowMs - (received?.atMs ?? nowMs)),

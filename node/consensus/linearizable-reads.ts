@@ -11,14 +11,14 @@ import { NumberMap } from "../../src/base/number-map.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { ReadTimes } from "../stats/request-trace.ts";
 
-export type ReadFailure = "timedOut" | "stopped";
+export type ReadFailure = "timedOut" | "stopped" | "stalled";
 
 export interface ReadWaiter {
   /** Called once the read may be served. `times` are those of the whole batch. */
   onReadable(times: ReadTimes): void;
   onReadFailure(failure: ReadFailure): void;
-  /** A waiter that has this method would rather give up than wait for a stalled disk. No other method is called afterward. */
-  onStalled?(): void;
+  /** Set by a waiter that wants to know when the member has caught up, however long that takes. */
+  readonly outlastsStall?: true;
 }
 
 /** Reads that share a read index. Each of the `ReadTimes` is 0 until the batch reaches that stage. */
@@ -139,15 +139,18 @@ export class LinearizableReads {
   }
 
   /**
-   * Called while this member's disk is stalled. The confirmed reads then wait for entries that the member cannot apply, so this
-   * ends those whose waiter has `onStalled`. Their clients can retry, and be served by another member.
+   * Fails the confirmed reads that began by `beganByMs`, because they wait for entries that this member does not apply. Their
+   * clients can retry, and be served by another member.
    */
-  onStalled(): void {
+  failStalled(beganByMs: number): void {
     for (const { batch } of this.#confirmed) {
+      if (batch.deadline - this.#timeoutMs > beganByMs) continue;
       const { waiters } = batch;
-      batch.waiters = waiters.filter((waiter) => waiter.onStalled === undefined);
-      for (const waiter of waiters) waiter.onStalled?.();
+      batch.waiters = waiters.filter((waiter) => waiter.outlastsStall === true);
+      for (const waiter of waiters)
+        if (waiter.outlastsStall !== true) waiter.onReadFailure("stalled");
     }
+    this.#confirmed = this.#confirmed.filter(({ batch }) => batch.waiters.length > 0);
   }
 
   /** Fails the batches that have no read index by their deadline, and counts the slow ones. */

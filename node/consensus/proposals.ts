@@ -29,6 +29,7 @@ export type ProposalFailure =
   | "linkLost"
   | "timedOut"
   | "timedOutNoLeader"
+  | "stalled"
   | "membershipPending";
 
 /** A command for the log, with the callbacks of the caller that waits for it. */
@@ -48,6 +49,8 @@ export interface Proposal {
   readonly mayWait?: boolean;
   /** True once the caller has gone, or no longer wants it. The proposal is then dropped, unless it was already submitted. */
   readonly isAbandoned?: boolean;
+  /** True if it does no harm to apply the command twice, so that its client can repeat it after an unknown outcome. */
+  readonly isRepeatable?: boolean;
   /** Called in the turn of the Raft loop that applied the entry. */
   onReply(reply: Reply): void;
   onFailure(failure: ProposalFailure): void;
@@ -63,7 +66,7 @@ interface Waiting {
 }
 
 /** Share of the budget that clients' proposals may use in flight. */
-const IN_FLIGHT_SHARE = 1 / 8;
+export const IN_FLIGHT_SHARE: number = 1 / 8;
 /** Once this share of the budget is used, the server accepts no more large requests. */
 const ROOM_SHARE = 1 / 2;
 /** A client's proposal is rejected if all proposals together, including held ones, would exceed this multiple of the budget. */
@@ -251,6 +254,17 @@ export class Proposals {
   failSent(failure: ProposalFailure): void {
     for (const waiting of this.#waiting.values()) {
       if (waiting.proposal.sentAtMs >= 0) this.#fail(waiting, failure);
+    }
+  }
+
+  /**
+   * Fails the repeatable proposals that were added by `addedByMs`, because this member does not apply entries. Any other proposal
+   * waits for its timeout, since its client would not know whether it was applied.
+   */
+  failStalled(addedByMs: number): void {
+    for (const waiting of this.#waiting.values()) {
+      if (waiting.proposal.isRepeatable === true && waiting.addedAtMs <= addedByMs)
+        this.#fail(waiting, "stalled");
     }
   }
 

@@ -25,6 +25,11 @@ import { describeCommand } from "./describe-request.ts";
 import { fail, failWith } from "./fail.ts";
 import type { Replica } from "./replica.ts";
 
+const STALLED: ApiError = {
+  code: "unavailable",
+  text: "quorate: this member is not applying new entries in time: try again, or use another member",
+};
+
 export const PROPOSAL_ERRORS: Readonly<Record<ProposalFailure, ApiError>> = {
   tooMany: API_ERRORS.tooManyRequests,
   stopped: API_ERRORS.stopped,
@@ -32,12 +37,14 @@ export const PROPOSAL_ERRORS: Readonly<Record<ProposalFailure, ApiError>> = {
   linkLost: API_ERRORS.timeoutConnectionLost,
   timedOut: API_ERRORS.timeout,
   timedOutNoLeader: API_ERRORS.timeoutLeaderFail,
+  stalled: STALLED,
   membershipPending: API_ERRORS.tooManyRequests,
 };
 
 export const READ_ERRORS: Readonly<Record<ReadFailure, ApiError>> = {
   timedOut: API_ERRORS.timeout,
   stopped: API_ERRORS.stopped,
+  stalled: STALLED,
 };
 
 /**
@@ -228,6 +235,7 @@ export function proposeInternal(
       data,
       sentAtMs: -1,
       index: 0,
+      isRepeatable: field === CommandField.authenticate,
       get isAbandoned(): boolean {
         return isAbandoned();
       },

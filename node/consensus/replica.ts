@@ -32,11 +32,15 @@ export interface States {
   readonly reason: string;
   /**
    * What this member does with clients' calls now, as its state prescribes. If the state says "forward" but no peer can take the
-   * calls, this is "steer": the member serves the calls slowly, and asks the clients to use another member.
+   * calls, this is "steer". If the member can neither catch up nor reach the peers that could take them, this is "reject".
    */
   readonly calls: CallHandling;
   /** The peer to which calls go; null unless they are forwarded. */
   readonly standIn: MemberId | null;
+  /** Whether the member applies entries within an election timeout. See `node/member/lag.ts`. */
+  readonly keepsUp: boolean;
+  /** Whether the member has known neither a leader nor a ready peer for longer than an election normally takes. */
+  readonly lacksQuorum: boolean;
   of(member: MemberId): MemberState;
 }
 

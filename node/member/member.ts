@@ -36,6 +36,7 @@ import { SpaceQuota } from "./space-quota.ts";
 import { catchUp } from "../rpc/fresh-reads.ts";
 import { Detours } from "../rpc/detours.ts";
 import { Forwarder } from "../rpc/forward/forwarder.ts";
+import { ReadFloor } from "../rpc/forward/read-floor.ts";
 import { RestartGate } from "../rpc/restart-gate.ts";
 import { askLeader } from "../rpc/run-on-leader.ts";
 import { Freshness } from "../follow/freshness.ts";
@@ -52,6 +53,7 @@ import { systemScheduler } from "../runtime/scheduler.ts";
 import { PeerCalls } from "../peer/calls.ts";
 import type { PeerConnector, PeerDialer } from "../peer/dialer.ts";
 import { Links } from "../peer/links.ts";
+import { PathChecks } from "../peer/path-checks.ts";
 import { AttributesPublisher } from "./publish-attributes.ts";
 import { MemberRaftStorage, REPLICATION_LIMITS } from "../consensus/raft-storage.ts";
 import type { RequestIds } from "../consensus/request-ids.ts";
@@ -121,6 +123,8 @@ export class Member implements Replica {
   /** Holds, forwards, or rejects the calls of clients while this member is not healthy. */
   readonly detours: Detours;
   readonly forwarder: Forwarder = new Forwarder(this);
+  readonly floor: ReadFloor = new ReadFloor(this);
+  readonly paths: PathChecks = new PathChecks(this);
   readonly authenticator: Authenticator;
   /** Unary calls to other members. Raft messages travel on `links` instead. */
   readonly peers: PeerCalls;

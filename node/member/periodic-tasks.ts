@@ -143,8 +143,12 @@ export class PeriodicTasks {
     const isOnTime = lateMs <= ON_TIME_MS;
     loop.tick(isOnTime);
     this.#context.health.tick(now, lateMs, cpuMs);
+    // After a late heartbeat, the peers' answers may still be unread, so their links only seem to be down.
+    if (lateMs < config.heartbeatMs) this.#context.forwarder.tick();
     this.#context.states.tick(now, lateMs);
     this.#context.detours.tick(now);
+    // This comes after the detours have moved the streams, which would otherwise fail with what they wait for.
+    this.#context.states.lag.failHopelessWaits(now);
     this.#context.holders.tick(now);
     leases.tick();
     // A member that was removed from the cluster stops only when a quorum has applied the removal. It probes its peers at each
@@ -165,7 +169,6 @@ export class PeriodicTasks {
     authenticator.tick(this.#context.machine.auth, performance.now());
     this.#context.recorder.onSecond();
     links.probe();
-    this.#context.forwarder.tick();
     this.#timeKeeper.tick();
     this.#context.authors.tick(this.#context.machine);
     this.#context.freshness.tick();

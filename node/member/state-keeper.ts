@@ -17,21 +17,30 @@ import type { Replica, States } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { RestartGate } from "../rpc/restart-gate.ts";
+import { majority } from "../../src/raft/quorum.ts";
+import type { Links } from "../peer/links.ts";
+import type { PathChecks } from "../peer/path-checks.ts";
+import { Lag } from "./lag.ts";
 
 /** The stand-in is replaced only by a peer whose round trip is this much shorter, because each change moves all streams. */
 const STAND_IN_BONUS_MS = 100;
 /** The leader is preferred among peers that are about equally near, because it saves a round trip. */
 const LEADER_BONUS_MS = 20;
+/** After this many election timeouts without a leader or a ready peer, the member assumes that it has no quorum. */
+const NO_QUORUM_ELECTIONS = 2;
 
 interface StateContext extends Replica {
   readonly admission: Admission;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
+  readonly links: Links;
+  readonly paths: PathChecks;
   readonly restartGate: RestartGate;
 }
 
 export class StateKeeper implements States {
   readonly #context: StateContext;
+  readonly lag: Lag;
   readonly #firstRead = Promise.withResolvers<void>();
   #isFirstReadDone = false;
   /** The member may have missed entries, and no linearizable read has succeeded since. */
@@ -46,10 +55,15 @@ export class StateKeeper implements States {
   #startedAtMs = Number.POSITIVE_INFINITY;
   #isBehind = false;
   #standIn: MemberId | null = null;
+  /** The member cannot serve calls, and cannot get them to the peers that probably could. */
+  #isStranded = false;
+  /** The last heartbeat at which the member knew a leader or a ready peer. */
+  #quorumSeenAtMs = Number.POSITIVE_INFINITY;
   #isStopping = false;
 
   constructor(context: StateContext) {
     this.#context = context;
+    this.lag = new Lag(context);
   }
 
   /** Resolves after the first linearizable read. As in etcd, the member is not ready until then. */
@@ -102,11 +116,22 @@ export class StateKeeper implements States {
     if (!this.#mustCatchUp && health.impairment === null && admission.problem === null)
       return "serve";
     const { calls } = MEMBER_STATES[this.own];
+    if (this.#isStranded && calls !== "withhold") return "reject";
     return calls === "forward" && this.#standIn === null ? "steer" : calls;
   }
 
   get standIn(): MemberId | null {
     return this.calls === "forward" ? this.#standIn : null;
+  }
+
+  get keepsUp(): boolean {
+    return !this.lag.isLate;
+  }
+
+  get lacksQuorum(): boolean {
+    if (this.#context.leader() !== NO_MEMBER) return false;
+    const unseenMs = performance.now() - this.#quorumSeenAtMs;
+    return unseenMs >= NO_QUORUM_ELECTIONS * this.#context.config.electionMs;
   }
 
   /**
@@ -126,6 +151,8 @@ export class StateKeeper implements States {
   start(): void {
     this.#startedAtMs = performance.now();
     this.#catchUpDeadlineMs = this.#startedAtMs + this.#context.config.electionMs;
+    this.#quorumSeenAtMs = this.#startedAtMs;
+    this.lag.measure(this.#startedAtMs);
     this.#catchUp();
   }
 
@@ -138,11 +165,13 @@ export class StateKeeper implements States {
    * after the member has judged its health. The heartbeat came `lateMs` late.
    */
   tick(nowMs: number, lateMs: number): void {
-    const { config, health } = this.#context;
+    const { config, health, paths } = this.#context;
     const hasLeader = this.#context.leader() !== NO_MEMBER;
     const wasPaused = lateMs > config.electionMs;
     if (health.impairment !== null || !hasLeader || wasPaused) this.#requireCatchUp(nowMs);
+    if (hasLeader) this.#quorumSeenAtMs = nowMs;
     if (!this.#mustCatchUp) return;
+    this.lag.measure(nowMs);
     // A read that succeeds during an impairment does not count as catching up, so an impaired member starts none. The exception
     // is the first read after the start, which `firstRead` waits for.
     const isReadUseful = health.impairment === null || !this.#isFirstReadDone;
@@ -152,11 +181,34 @@ export class StateKeeper implements States {
     const mayHaveOldPeerStates = lateMs > config.electionMs / 2;
     if (mayHaveOldPeerStates) return;
     const ready = this.#readyPeers();
+    if (ready.some((peer) => MEMBER_STATES[this.of(peer)].isReady)) this.#quorumSeenAtMs = nowMs;
     // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
     this.#isBehind =
       nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#context.isLeader();
     // A ready peer cannot stand in if it is disconnected, or if its release cannot serve forwarded calls.
-    this.#standIn = this.#nearest(ready.filter((peer) => health.takesCalls(peer)));
+    const candidates = ready.filter((peer) => health.takesCalls(peer));
+    for (const peer of candidates) paths.maybeCheck(peer);
+    this.#standIn = this.#nearest(candidates.filter((peer) => !paths.isDoubted(peer)));
+    const losesCalls = candidates.length > 0 && this.#standIn === null;
+    this.#isStranded =
+      MEMBER_STATES[this.own].calls === "forward"
+        ? losesCalls && this.lag.isLate
+        : this.#isCutOffSinceStart();
+  }
+
+  /**
+   * Whether no peer has answered since the start, although enough of them for a quorum may be running. The health monitor cannot
+   * tell, because it has no reports to compare this member with.
+   */
+  #isCutOffSinceStart(): boolean {
+    const { config, health, links, machine } = this.#context;
+    if (this.#isFirstReadDone || !config.avoidImpaired) return false;
+    if (this.own !== "leaderless" || !this.lacksQuorum) return false;
+    const { voters } = machine.membership();
+    const silent = links
+      .all()
+      .filter(({ peer, isGone }) => voters.includes(peer) && !isGone && !health.isAnswering(peer));
+    return silent.length >= majority(voters.length);
   }
 
   /**
@@ -171,7 +223,7 @@ export class StateKeeper implements States {
     // member has missed without one.
     if (this.#isFirstReadDone && health.impairment !== null) this.#pendingRead = null;
     // A member that already forwards gets no time to catch up. It counts as behind at once, and so keeps forwarding.
-    const graceMs = this.calls === "forward" ? 0 : config.electionMs;
+    const graceMs = this.calls === "forward" || this.#isStranded ? 0 : config.electionMs;
     this.#catchUpDeadlineMs = nowMs + graceMs;
   }
 
@@ -207,6 +259,7 @@ export class StateKeeper implements States {
     const read = {};
     this.#pendingRead = read;
     loop.linearize({
+      outlastsStall: true,
       onReadable: () => {
         // After a start, the gate holds calls until the member has applied as much as it had before. This read proves that.
         if (!this.#isFirstReadDone) restartGate.onLinearized();
@@ -218,7 +271,9 @@ export class StateKeeper implements States {
         if (health.impairment !== null) return;
         this.#mustCatchUp = false;
         this.#isBehind = false;
+        this.#isStranded = false;
         this.#standIn = null;
+        this.lag.onCaughtUp();
       },
       onReadFailure: () => {
         if (this.#pendingRead === read) this.#catchUp();

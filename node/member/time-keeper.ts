@@ -42,6 +42,7 @@ export class TimeKeeper {
     const asked = this.#now();
     this.#isReading = true;
     this.#context.loop.linearize({
+      outlastsStall: true,
       onReadable: () => {
         this.#isReading = false;
         this.#note();

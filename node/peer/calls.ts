@@ -1,5 +1,5 @@
 /**
- * Unary calls to other members. There is one gRPC client for each peer, which the first call to that peer creates.
+ * Unary calls to other members. There is one gRPC client for each peer and lane, which the first call on it creates.
  *
  * Raft messages go over a separate stream to each peer, called the link (`link.ts`). The link tries the peer's URLs until one
  * works, and its `Route` has that URL. Calls use the same URL, or the peer's first URL until the link has connected.
@@ -10,6 +10,7 @@ import type { MethodSpec } from "../../src/api/method.ts";
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import type { DescribeResponse, LeaseRenewResponse } from "../../src/api/gen/peer.ts";
 import { API_ERRORS, codeOfStatus, toError } from "../../src/api/api-errors.ts";
+import { EMPTY } from "../../src/base/bytes.ts";
 import { QuorateError, type ErrorCode } from "../../src/base/errors.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -45,8 +46,14 @@ interface Renewals {
   readonly answer: Promise<LeaseRenewResponse>;
 }
 
-interface PeerClient {
-  readonly client: Client;
+/**
+ * Each lane is a connection of its own, with its own window and its own backpressure at the peer. So a short call waits neither
+ * for large replies, nor for streams that clients do not read.
+ */
+export type Lane = "short" | "large" | "streams";
+
+interface PeerClients {
+  readonly lanes: Map<Lane, Client>;
   readonly url: string;
   /** The route of the link when the client was created. The link gets a new route object each time that it reconnects. */
   readonly route: Route | null;
@@ -56,7 +63,7 @@ export class PeerCalls {
   readonly #memberOf: (id: MemberId) => Member | null;
   readonly #dial: PeerDialer;
   readonly #routeTo: (id: MemberId) => Route | null;
-  readonly #clients = new Map<MemberId, PeerClient>();
+  readonly #clients = new Map<MemberId, PeerClients>();
   /** The renewals of this event-loop turn; null if there are none. */
   #renewals: Renewals | null = null;
 
@@ -98,8 +105,8 @@ export class PeerCalls {
     return { leader, ids, answer };
   }
 
-  describe(peer: MemberId): Promise<DescribeResponse> {
-    return this.ask(peer, Peer.describe, {});
+  describe(peer: MemberId, padding: Uint8Array = EMPTY): Promise<DescribeResponse> {
+    return this.ask(peer, Peer.describe, { padding });
   }
 
   /** The peer's hash of its history at `revision`. */
@@ -130,15 +137,24 @@ export class PeerCalls {
    * Returns the client for `peer`, for calls that have no method here. The client is replaced whenever the link has reconnected.
    * Otherwise grpc-js would keep trying a dead address for two minutes, as long as the kernel does.
    */
-  clientOf(peer: MemberId): Client {
+  clientOf(peer: MemberId, lane: Lane = "short"): Client {
     const route = this.#routeTo(peer);
     const url = this.#urlOf(peer);
-    const known = this.#clients.get(peer);
-    if (known?.url === url && known.route === route) return known.client;
-    known?.client.close();
-    const client = this.#dial([url]);
-    this.#clients.set(peer, { client, url, route });
+    let clients = this.#clients.get(peer);
+    if (clients?.url !== url || clients.route !== route) {
+      this.#closeClientsOf(peer);
+      clients = { lanes: new Map(), url, route };
+      this.#clients.set(peer, clients);
+    }
+    const client =
+      clients.lanes.get(lane) ?? this.#dial([url], lane === "short" ? "calls" : "bulk");
+    clients.lanes.set(lane, client);
     return client;
+  }
+
+  #closeClientsOf(peer: MemberId): void {
+    for (const client of this.#clients.get(peer)?.lanes.values() ?? []) client.close();
+    this.#clients.delete(peer);
   }
 
   /** Returns a new client for a snapshot, so that the snapshot does not delay other calls. The caller closes the client. */
@@ -161,10 +177,9 @@ export class PeerCalls {
    * progress still complete, and the next call creates a client again.
    */
   update(members: readonly Member[]): void {
-    for (const [peer, { client, url }] of this.#clients) {
+    for (const [peer, { url }] of this.#clients) {
       if (members.some(({ id, peerUrls }) => id === peer && peerUrls[0] === url)) continue;
-      this.#clients.delete(peer);
-      client.close();
+      this.#closeClientsOf(peer);
     }
   }
 
@@ -213,7 +228,7 @@ export async function describePeer(
 ): Promise<DescribeResponse> {
   const client = dial([peerUrl]);
   try {
-    return await askPeer(client, Peer.describe, {}, deadlineMs);
+    return await askPeer(client, Peer.describe, { padding: EMPTY }, deadlineMs);
   } finally {
     client.close();
   }

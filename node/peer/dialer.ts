@@ -16,10 +16,10 @@ import { grpcJs } from "./grpc-js.ts";
 
 /**
  * Creates a client for the first of a member's peer URLs. `use` decides how long the client tolerates a silent connection. With
- * "calls", the default, it drops the connection after four seconds. With "snapshot", it waits longer. With "transfer", it never
- * drops the connection, because such a transfer cannot be resumed and has its own deadline.
+ * "calls", the default, it drops the connection after four seconds. With "snapshot" or "bulk", it waits longer. With
+ * "transfer", it never drops the connection, because such a transfer cannot be resumed and has its own deadline.
  */
-export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof KEEPALIVES) => Client;
+export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof USES) => Client;
 
 /**
  * Connects to the first of a member's peer URLs, for HTTP/2, and resolves with the socket after the TLS handshake. After the name
@@ -34,6 +34,12 @@ const CONNECT_MS_MAX = 2_000;
 /** If a name has several addresses, each is tried this long after the previous one, as in Go. */
 const NEXT_ADDRESS_MS = 300;
 
+/**
+ * The flow-control window for what peers send. grpc-js uses it for a connection and for each stream. So it limits the bytes of
+ * each round trip, and is also the memory that a stream takes while this member does not read it.
+ */
+export const WINDOW_BYTES: number = 2 * 1024 * 1024;
+
 const PEER_CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": RETRY_FIRST_MS,
   "grpc.min_reconnect_backoff_ms": RETRY_FIRST_MS,
@@ -44,8 +50,18 @@ const PEER_CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.enable_retries": 0,
 };
 
-const KEEPALIVES = {
-  calls: { "grpc.keepalive_time_ms": 2_000, "grpc.keepalive_timeout_ms": 2_000 },
+const USES = {
+  calls: {
+    "grpc.keepalive_time_ms": 2_000,
+    "grpc.keepalive_timeout_ms": 2_000,
+    "grpc-node.flow_control_window": WINDOW_BYTES / 4,
+  },
+  /** Forwarded watches and large reads. A ping waits behind a whole window. */
+  bulk: {
+    "grpc.keepalive_time_ms": 2_000,
+    "grpc.keepalive_timeout_ms": 8_000,
+    "grpc-node.flow_control_window": WINDOW_BYTES,
+  },
   /** A ping waits behind up to 4 MiB of the snapshot, which take eight seconds at 500 kB/s. */
   snapshot: { "grpc.keepalive_time_ms": 2_000, "grpc.keepalive_timeout_ms": 15_000 },
   transfer: {},
@@ -77,12 +93,11 @@ export function peerDialer(tls: Credentials, locate: Locate = addressesOf): Peer
     const channel = isSecure(url)
       ? peerChannel(tls, url.hostname)
       : grpc.credentials.createInsecure();
-    const keepalive = KEEPALIVES[use];
     const resolverOptions = { ...optionsFor(url.hostname, portOf(url)), [LOCATE]: locate };
     return new grpc.Client(target, channel, {
       ...resolverOptions,
       ...PEER_CHANNEL_OPTIONS,
-      ...keepalive,
+      ...USES[use],
     });
   };
 }

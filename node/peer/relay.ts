@@ -11,24 +11,23 @@ import {
   forwardRequest,
   type ForwardResponse,
 } from "../../src/api/gen/peer.ts";
-import type { MemberId } from "../../src/raft/types.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 export interface RelayListener {
   onResponse(response: ForwardResponse): void;
-  /** The stream has ended before `close` was called. The peer may or may not have executed the call. */
+  /** Called once, however the relay ends. */
+  onClosed(): void;
+  /** Follows `onClosed` if the stream has broken. The peer may or may not have executed the call. */
   onLost(): void;
 }
 
 /** What all relays of a member share. */
 export interface RelayPool {
-  readonly relays: Set<Relay>;
   /** The size of the requests that have not been written to a connection yet. */
   unsentBytes: number;
 }
 
 export class Relay {
-  readonly peer: MemberId;
   readonly #pool: RelayPool;
   readonly #listener: RelayListener;
   readonly #stream: ClientDuplexStream<Buffer, ForwardResponse>;
@@ -38,8 +37,7 @@ export class Relay {
   /** Delivers the response that arrived during a pause. grpc-js reads no further response until then. */
   #deliverHeld: (() => void) | null = null;
 
-  constructor(pool: RelayPool, peer: MemberId, client: Client, listener: RelayListener) {
-    this.peer = peer;
+  constructor(pool: RelayPool, client: Client, listener: RelayListener) {
     this.#pool = pool;
     this.#listener = listener;
     this.#stream = client.makeBidiStreamRequest(
@@ -52,7 +50,6 @@ export class Relay {
       if (!this.#isClosed) listener.onResponse(response);
     });
     this.#stream.on("error", () => this.#onEnd()).on("end", () => this.#onEnd());
-    pool.relays.add(this);
   }
 
   /** Sends a request to the peer. The caller may reuse the bytes of `fields.messages` once this returns. */
@@ -80,15 +77,20 @@ export class Relay {
   }
 
   /**
-   * Ends the stream, which cancels the call if it is still running. The stream is not reset, because a server limits resets per
-   * second.
+   * Ends the stream, which cancels the call if it is still running. The peer still sends what it has queued. Short calls end
+   * this way, because a server limits resets per second.
    */
   close(): void {
     if (!this.#release()) return;
     this.#stream.end();
   }
 
-  /** Gives up on a peer that does not answer. Unlike `close`, this resets the stream and calls the listener's `onLost`. */
+  /** Cancels the call, and makes the peer drop the responses that it has queued. */
+  reset(): void {
+    if (this.#release()) this.#stream.cancel();
+  }
+
+  /** Gives up on a peer that does not answer. Unlike `reset`, this calls the listener's `onLost`. */
   abort(): void {
     this.#onEnd();
     this.#stream.cancel();
@@ -117,8 +119,8 @@ export class Relay {
     if (this.#isClosed) return false;
     this.#isClosed = true;
     this.#addUnsentBytes(-this.#unsentBytes);
-    this.#pool.relays.delete(this);
     this.resume();
+    this.#listener.onClosed();
     return true;
   }
 

@@ -11,9 +11,10 @@
  * A token is ahead if it is newer than the entries that this member has applied, for example because another member has just
  * issued it. This member can check such a token only after it has caught up, which `linearize` waits for.
  *
- * A stream that answers a single request, such as KV.RangeStream, is checked at its first message, like a unary call. Any other
- * stream is checked when it opens, before any request. Unless its check is "none", it needs a user while authentication is on,
- * and a `GuardedStream` checks it again when users or roles change. If its token is ahead, a `WaitingStream` delays the opening.
+ * A stream that answers a single request, such as KV.RangeStream, is checked at its first message, like a unary call. A stream
+ * that can move between members checks each message itself. Any other stream is checked when it opens. Unless its check is
+ * "none", it needs a user while authentication is on, and a `GuardedStream` checks it again when users or roles change. If its
+ * token is ahead, a `WaitingStream` delays the opening.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";

@@ -27,6 +27,8 @@ import type { StoreSpace } from "../storage/store-size.ts";
 import type { DiskReads } from "./range/disk-reads.ts";
 import type { ResponseBudget } from "./range/response-budget.ts";
 import type { RestartGate } from "./restart-gate.ts";
+import type { ReadFloor } from "./forward/read-floor.ts";
+import type { PathChecks } from "../peer/path-checks.ts";
 
 /** Enough to identify a caller and to respond. */
 export interface CallContext extends Replica {
@@ -49,6 +51,7 @@ export interface KvContext extends CallContext, Quota {
 }
 
 export interface WatchContext extends CallContext {
+  readonly floor: ReadFloor;
   readonly freshness: Freshness;
   readonly recorder: Recorder;
   readonly watch: WatchStore;
@@ -110,5 +113,6 @@ export interface RpcContext
     FollowContext,
     ReportContext {
   readonly health: HealthMonitor;
+  readonly paths: PathChecks;
   readonly restartGate: RestartGate;
 }

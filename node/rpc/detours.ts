@@ -9,17 +9,13 @@ import {
   type StreamReceiver,
   type UnaryCall,
 } from "../../src/grpc/service.ts";
-import { assertDefined } from "../../src/base/assert.ts";
-import type { MemberId } from "../../src/raft/types.ts";
 import { fail } from "../consensus/fail.ts";
 import { nonVoterError } from "../consensus/propose.ts";
 import { IGNORE_ALL } from "./authorize.ts";
-import type { RpcContext } from "./context.ts";
 import { Departures } from "./departures.ts";
 import { ArrivedCall, CurrentMember, readsState } from "./facts.ts";
 import { ForwardedCall } from "./forward/forwarded-call.ts";
-import type { Forwarder } from "./forward/forwarder.ts";
-import { MovingStream, type OpenMovable } from "./forward/moving-stream.ts";
+import { type MoveContext, MovingStream, type OpenMovable } from "./forward/moving-stream.ts";
 import { HeldCalls } from "./held-calls.ts";
 import { Repeats } from "./repeats.ts";
 import { isUnhindered, type MemberFacts, type Rejection, routeCall } from "./route.ts";
@@ -33,27 +29,23 @@ const REPEAT_PAUSE_MS = 150;
 /** At most this many streams move per heartbeat, so that moving many does not block the event loop. */
 const MOVES_PER_TICK = 500;
 
-interface DetourContext extends RpcContext {
-  readonly forwarder: Forwarder;
-}
-
 type UnaryMethod = Extract<Method, { kind: "unary" }>;
 type StreamMethod = Exclude<Method, UnaryMethod>;
 
 export class Detours {
-  readonly #context: DetourContext;
+  readonly #context: MoveContext;
   readonly #member: MemberFacts;
   readonly #held: HeldCalls;
   readonly #repeats: Repeats;
   readonly #departures: Departures;
   readonly #streams = new Set<MovingStream>();
-  /** The stand-in as of the last heartbeat. Null means that the streams belong on this member. */
-  #standIn: MemberId | null = null;
-  /** The streams that have yet to move since the stand-in changed. Null if all have moved. */
+  /** The streams that have yet to be visited in this round. Null between rounds. */
   #streamsToMove: Iterator<MovingStream, undefined> | null = null;
+  /** Whether another round must follow, because the member has had a stand-in since this round began. */
+  #isRoundDue = false;
   #rejectedCount = 0;
 
-  constructor(context: DetourContext) {
+  constructor(context: MoveContext) {
     this.#context = context;
     this.#member = new CurrentMember(context);
     this.#held = new HeldCalls(context.config, this.#member);
@@ -67,25 +59,17 @@ export class Detours {
   }
 
   /** Opens a stream that moves to the stand-in and back whenever the member's state changes. */
-  openMoving(call: StreamCall, open: OpenMovable): StreamReceiver {
-    const stream = new MovingStream(this.#context, call, open, this.#onClosed);
+  openMoving(rpc: Rpc, call: StreamCall, open: OpenMovable): StreamReceiver {
+    const facts = new ArrivedCall(this.#context, rpc, call, null);
+    const stream = new MovingStream(this.#context, this.#member, facts, open, this.#onClosed);
     this.#streams.add(stream);
     this.#departures.onOpen(stream);
     return stream;
   }
 
-  /**
-   * Returns the method with the detours in front of it. If its streams can move between members, as watches can, the router
-   * passes `openAsMoving`, which ends up in `openMoving`. Any other stream that is forwarded stays with the same peer.
-   */
-  guard(
-    rpc: Rpc,
-    method: Method,
-    openAsMoving: ((call: StreamCall) => StreamReceiver) | null,
-  ): Method {
-    return method.kind === "unary"
-      ? this.#guardUnary(rpc, method)
-      : this.#guardStream(rpc, method, openAsMoving);
+  /** Returns the method with the detours in front of it. */
+  guard(rpc: Rpc, method: Method): Method {
+    return method.kind === "unary" ? this.#guardUnary(rpc, method) : this.#guardStream(rpc, method);
   }
 
   /** Called at the end of each turn of the Raft loop. */
@@ -93,17 +77,16 @@ export class Detours {
     this.#held.poll();
   }
 
-  /** Called at each heartbeat. Moves the next batch of streams if the stand-in has changed. */
+  /** Called at each heartbeat. Visits the next batch of streams, and moves those that are in the wrong place. */
   tick(nowMs: number): void {
     this.#repeats.tick();
     this.#departures.tick(nowMs);
-    const { health, loop, states } = this.#context;
-    const { standIn } = states;
-    // Fail the reads that are waiting for the stalled disk. Their clients repeat them, and the repeats are forwarded.
-    if (standIn !== null && health.impairment === "disk" && health.isStalled)
-      loop.reads.onStalled();
-    if (standIn !== this.#standIn) this.#streamsToMove = this.#streams.values();
-    this.#standIn = standIn;
+    const hasStandIn = this.#context.states.standIn !== null;
+    this.#isRoundDue ||= hasStandIn;
+    if (this.#isRoundDue && this.#streamsToMove === null) {
+      this.#streamsToMove = this.#streams.values();
+      this.#isRoundDue = hasStandIn;
+    }
     this.#moveNextStreams();
   }
 
@@ -122,12 +105,12 @@ export class Detours {
 
   #guardUnary(rpc: Rpc, method: UnaryMethod): Method {
     const context = this.#context;
-    const dispatch = (call: UnaryCall, facts: ArrivedCall, request: Uint8Array): void => {
-      const route = this.#routeOrReject(rpc, facts, request);
-      if (route === "serve") method.handle(call, request);
-      else if (route === "forward") context.forwarder.unary(call, this.#requireStandIn(), request);
-      else if (route === "hold")
-        this.#held.holdUnary(facts, request, (kept) => dispatch(call, facts, kept));
+    const dispatch = (facts: ArrivedCall<UnaryCall>, request: Uint8Array): void => {
+      const route = this.#routeOrReject(facts, request);
+      const again = (kept: Uint8Array): void => dispatch(facts, kept);
+      if (route === "serve") method.handle(facts.call, request);
+      else if (route === "forward") context.forwarder.unary(facts, request, again);
+      else if (route === "hold") this.#held.holdUnary(facts, request, again);
     };
     const onCancel = (call: ServerCall): void => {
       if (!context.forwarder.cancel(call)) method.onCancel?.(call);
@@ -136,26 +119,28 @@ export class Detours {
       kind: "unary",
       handle: (call, request) => {
         if (this.#servesAtOnce(rpc, call)) method.handle(call, request);
-        else dispatch(call, new ArrivedCall(context, rpc, call, request), request);
+        else dispatch(new ArrivedCall(context, rpc, call, request), request);
       },
       // Without `onCancel`, the server counts a canceled call as running until its handler answers. Only a write needs that.
       onCancel: method.onCancel !== null || readsState(rpc) ? onCancel : null,
     };
   }
 
-  #guardStream(rpc: Rpc, method: StreamMethod, openAsMoving: StreamMethod["open"] | null): Method {
+  #guardStream(rpc: Rpc, method: StreamMethod): Method {
     const context = this.#context;
-    const dispatch = (call: StreamCall, facts: ArrivedCall): StreamReceiver => {
-      const route = this.#routeOrReject(rpc, facts, null);
-      if (route === "serve") return method.open(call);
+    const dispatch = (facts: ArrivedCall<StreamCall>): StreamReceiver => {
+      const route = this.#routeOrReject(facts, null);
       if (route === "rejected") return IGNORE_ALL;
-      if (route === "hold") return this.#held.holdStream(facts, () => dispatch(call, facts));
-      return openAsMoving?.(call) ?? context.forwarder.stream(call, this.#requireStandIn());
+      if (route === "hold") return this.#held.holdStream(facts, () => dispatch(facts));
+      // A movable stream goes to the stand-in by itself.
+      if (route === "serve" || facts.form === "movable") return method.open(facts.call);
+      return context.forwarder.stream(facts, null);
     };
-    return {
-      kind: method.kind,
-      open: (call) => dispatch(call, new ArrivedCall(context, rpc, call, null)),
-    };
+    const open = (call: StreamCall): StreamReceiver =>
+      rpc.row.reads === undefined
+        ? dispatch(new ArrivedCall(context, rpc, call, null))
+        : openAtFirstMessage((request) => dispatch(new ArrivedCall(context, rpc, call, request)));
+    return { kind: method.kind, open };
   }
 
   /** The path of nearly every call. It allocates nothing. */
@@ -165,13 +150,8 @@ export class Detours {
     );
   }
 
-  #requireStandIn(): MemberId {
-    return assertDefined(this.#context.states.standIn, "a member that forwards has a stand-in");
-  }
-
   /** Returns the call's route. If the route is an error, ends the call with it. `request` is null for a stream. */
   #routeOrReject(
-    rpc: Rpc,
     facts: ArrivedCall,
     request: Uint8Array | null,
   ): "serve" | "hold" | "forward" | "rejected" {
@@ -181,17 +161,16 @@ export class Detours {
     if (route === "serve" || route === "hold" || route === "forward") return route;
     if (route === "steer" && !this.#repeats.maybeReject(call, request)) {
       facts.maySteer = false;
-      return this.#routeOrReject(rpc, facts, request);
+      return this.#routeOrReject(facts, request);
     }
     const { calls } = this.#member;
     if (facts.mayDetour && calls !== "serve" && calls !== "hold") this.#rejectedCount++;
-    this.#reject(rpc, facts, route, request);
+    this.#reject(facts, route, request);
     return "rejected";
   }
 
   #reject(
-    { spec }: Rpc,
-    { call, form }: ArrivedCall,
+    { call, form, rpc: { spec } }: ArrivedCall,
     rejection: Rejection | "steer",
     request: Uint8Array | null,
   ): void {
@@ -219,4 +198,14 @@ export class Detours {
         );
     }
   }
+}
+
+/** Delays the opening of a stream whose route depends on its request. `open` gets null if the client sends none. */
+function openAtFirstMessage(open: (request: Uint8Array | null) => StreamReceiver): StreamReceiver {
+  let receiver: StreamReceiver | null = null;
+  return {
+    onMessage: (message) => (receiver ??= open(message)).onMessage(message),
+    onHalfClose: () => (receiver ??= open(null)).onHalfClose(),
+    onClose: () => receiver?.onClose(),
+  };
 }

@@ -1,6 +1,6 @@
 /** Collects what `route.ts` needs to know about this member and about a call. */
-import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
-import { KV } from "../../src/api/gen/methods.ts";
+import type { RangeRequest } from "../../src/api/gen/kv.ts";
+import { KV, Maintenance, Watch } from "../../src/api/gen/methods.ts";
 import { HEALTH_KEYS } from "../../src/api/impairments.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -12,6 +12,9 @@ import type { RpcContext } from "./context.ts";
 import { ForwardedCall } from "./forward/forwarded-call.ts";
 import type { CallFacts, MemberFacts } from "./route.ts";
 import type { Rpc } from "./rpcs.ts";
+import { type Floor, NO_FLOOR } from "./forward/read-floor.ts";
+import { hasToken } from "./principal.ts";
+import { replyBytesOf, SHORT_REPLY_BYTES } from "./range/read-size.ts";
 
 /** Each fact is read from the member when it is used, so one object serves all calls. */
 export class CurrentMember implements MemberFacts {
@@ -50,11 +53,26 @@ export class CurrentMember implements MemberFacts {
   get lacksCpu(): boolean {
     return this.#context.health.impairment === "process";
   }
+
+  get keepsUp(): boolean {
+    return this.#context.states.keepsUp;
+  }
+
+  get isStandInLost(): boolean {
+    const { paths, states } = this.#context;
+    return states.standIn !== null && paths.isDoubted(states.standIn);
+  }
+
+  get isBelowFloor(): boolean {
+    const { floor } = this.#context;
+    return floor.mustWaitFor(floor.highest);
+  }
 }
 
 /** The facts of a call that has arrived. Those that can change while the call is held are read when they are used. */
-export class ArrivedCall implements CallFacts {
-  readonly call: ServerCall;
+export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFacts {
+  readonly rpc: Rpc;
+  readonly call: Call;
   readonly form: CallFacts["form"];
   readonly client: CallFacts["client"];
   readonly mayDetour: boolean;
@@ -65,22 +83,41 @@ export class ArrivedCall implements CallFacts {
   readonly isRange: boolean;
   readonly isDiagnostic: boolean;
   readonly isServedByLearner: boolean;
+  /** What the data must include if the call gets it without a quorum. Other calls have `NO_FLOOR`. */
+  readonly floor: Floor;
+  /** The expected size of the reply to a read that may be forwarded. Null for other calls, which are never sent twice. */
+  replyBytes: number | null;
+  /** Whether a stand-in has lost this read once. */
+  wasLost = false;
   readonly #context: RpcContext;
-  readonly #rpc: Rpc;
 
-  /** `request` is null for a stream. It is not kept. */
-  constructor(context: RpcContext, rpc: Rpc, call: ServerCall, request: Uint8Array | null) {
+  /** `request` is null for a stream, unless its row has `reads`. It is not kept. */
+  constructor(context: RpcContext, rpc: Rpc, call: Call, request: Uint8Array | null) {
     const { row, spec } = rpc;
     const head = call instanceof ForwardedCall ? call.head : null;
     this.#context = context;
-    this.#rpc = rpc;
+    this.rpc = rpc;
     this.call = call;
     const streamForm = row.moves === undefined ? "stream" : "movable";
     this.form = spec.kind === "unary" ? "unary" : streamForm;
     this.client = clientOf(call);
     this.isRange = spec.path === KV.range.path;
-    this.mayDetour = rpc.isPortable && head === null && !(this.isRange && isHealthCheck(request));
-    this.needsQuorum = needsQuorum(rpc, request);
+    const isRoutedByRequest = request !== null && row.reads !== undefined && head === null;
+    const decoded = isRoutedByRequest ? decodeOrNull(rpc, request) : null;
+    const ranges = decoded === null ? null : (row.reads?.(decoded) ?? null);
+    const isHealthCheck = this.isRange && ranges?.some(isHealthKey) === true;
+    this.mayDetour = rpc.isPortable && head === null && !isHealthCheck;
+    const { withoutQuorum } = row;
+    this.needsQuorum =
+      typeof withoutQuorum === "function"
+        ? decoded !== null && !withoutQuorum(decoded)
+        : withoutQuorum !== true;
+    const isSerializable = !isHealthCheck && ranges?.every((range) => range.serializable) === true;
+    const hasFloor = isSerializable || spec.path === Maintenance.snapshot.path;
+    this.floor = hasFloor ? context.floor.highest : NO_FLOOR;
+    // The estimate takes time. If the member begins to forward while the call is held, the stand-in finds the size instead.
+    const isEstimated = context.states.calls === "forward";
+    this.replyBytes = ranges && (isEstimated ? replyBytesOf(context.machine.store, ranges) : 0);
     // A stream that has moved here is accepted without a leader, because an impaired leader moves its streams while its successor
     // is being elected.
     this.requiresLeader = requiresLeader(call) && head?.position == null;
@@ -89,23 +126,29 @@ export class ArrivedCall implements CallFacts {
     this.isServedByLearner = row.learner === "served";
   }
 
+  get isBulky(): boolean {
+    return this.rpc.spec.path === Watch.watch.path || (this.replyBytes ?? 0) > SHORT_REPLY_BYTES;
+  }
+
   get isImplemented(): boolean {
-    const { since } = this.#rpc.row;
+    const { since } = this.rpc.row;
     return since === undefined || allMembersServe(this.#context, since);
   }
 
   get exposesCredential(): boolean {
-    const { config, links, states } = this.#context;
-    if (this.#rpc.row.hasPassword !== true || states.standIn === null) return false;
-    if (links.routeTo(states.standIn)?.url.startsWith("https:") === true) return false;
+    const { config, health, links, states } = this.#context;
+    const { standIn } = states;
+    if (standIn === null || links.routeTo(standIn)?.url.startsWith("https:") === true) return false;
+    const sendsToken = hasToken(this.call) && !health.takesTokenFacts(standIn);
+    if (this.rpc.row.hasPassword !== true && !sendsToken) return false;
     return [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isSecure);
   }
 
   get needsNewerData(): boolean {
-    const { call } = this;
-    return (
-      call instanceof ForwardedCall && call.head.appliedIndex > this.#context.machine.appliedIndex
-    );
+    const { floor, machine } = this.#context;
+    return this.call instanceof ForwardedCall
+      ? this.call.head.appliedIndex > machine.appliedIndex
+      : floor.mustWaitFor(this.floor);
   }
 }
 
@@ -120,25 +163,16 @@ function clientOf(call: ServerCall): CallFacts["client"] {
   return isGoClient(call) ? "go" : "other";
 }
 
-function isHealthCheck(request: Uint8Array | null): boolean {
-  if (request === null) return false;
-  return unlessUndecodable(() => {
-    const { key, rangeEnd } = decodeRangeRequest(request);
-    return rangeEnd.length === 0 && HEALTH_KEYS.has(Buffer.from(key).toString("latin1"));
-  });
+function isHealthKey({ key, rangeEnd }: RangeRequest): boolean {
+  return rangeEnd.length === 0 && HEALTH_KEYS.has(Buffer.from(key).toString("latin1"));
 }
 
-function needsQuorum({ spec, row: { withoutQuorum } }: Rpc, request: Uint8Array | null): boolean {
-  if (typeof withoutQuorum !== "function") return withoutQuorum !== true;
-  return request === null || unlessUndecodable(() => !withoutQuorum(spec.decodeRequest(request)));
-}
-
-/** Returns the result of `check`, or false if the request cannot be decoded. The request's handler reports that error. */
-function unlessUndecodable(check: () => boolean): boolean {
+/** Returns null if the request cannot be decoded. The request's handler reports that error. */
+function decodeOrNull({ spec }: Rpc, request: Uint8Array): unknown {
   try {
-    return check();
+    return spec.decodeRequest(request);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    return false;
+    return null;
   }
 }

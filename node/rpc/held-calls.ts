@@ -2,13 +2,14 @@
  * The queue of the calls and streams whose route is "hold". What a client does in the meantime, such as sending a message, is
  * queued as a step. When the call gets another route, its steps are replayed in order.
  */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { fail, failWith } from "../consensus/fail.ts";
 import type { ArrivedCall } from "./facts.ts";
 import { type MemberFacts, routeCall } from "./route.ts";
+import { BELOW_FLOOR, NO_FLOOR } from "./forward/read-floor.ts";
 
 /** The estimated memory of a queued step, without its message. */
 const STEP_BYTES = 256;
@@ -38,7 +39,7 @@ export class HeldCalls {
     const timedOutBeforeMs = performance.now() - requestTimeoutMs(this.#config);
     for (const [call, held] of this.#held) {
       const isHeld = routeCall(this.#member, held.facts) === "hold";
-      if (isHeld && held.sinceMs < timedOutBeforeMs) fail(call, API_ERRORS.timeout);
+      if (isHeld && held.sinceMs < timedOutBeforeMs) fail(call, timeoutErrorOf(held.facts));
       if (!isHeld || call.ended) this.#release(call, held);
     }
   }
@@ -100,4 +101,10 @@ export class HeldCalls {
       failWith(call, error);
     }
   }
+}
+
+function timeoutErrorOf({ floor, needsNewerData, isDiagnostic }: ArrivedCall): ApiError {
+  if (floor === NO_FLOOR || !needsNewerData) return API_ERRORS.timeout;
+  // After UNAVAILABLE, `etcdctl snapshot save` would ask the same member again without end.
+  return isDiagnostic ? { ...BELOW_FLOOR, code: "failedPrecondition" } : BELOW_FLOOR;
 }

@@ -45,6 +45,7 @@ import { answerWithHeader, headerOf } from "./headers.ts";
 import {
   fromLogin,
   identify,
+  isTokenAhead,
   lostIdentityError,
   authRevisionError,
   atCurrentAuthRevision,
@@ -141,6 +142,8 @@ class KeepAliveCall implements MovableStream, Renewer {
   /** The renewals whose responses are pending, in order. Each is an object, because the same lease may be there several times. */
   readonly #unanswered = new Set<{ readonly id: bigint }>();
   #halfClosed = false;
+  /** Such a token may be the only sign that the cluster has turned authentication on. False once the member has caught up. */
+  #isTokenAhead: boolean;
   /** Null until the first message that arrives while authentication is on. */
   #principal: Principal | null;
 
@@ -149,6 +152,7 @@ class KeepAliveCall implements MovableStream, Renewer {
     this.#context = context;
     this.#call = call;
     this.#connection = context.holders.connectionOf(call);
+    this.#isTokenAhead = principal === null && isTokenAhead(context, call);
   }
 
   /** The name under which the lease's holder is recorded: the stream's user, or else the common name of its certificate. */
@@ -164,7 +168,9 @@ class KeepAliveCall implements MovableStream, Renewer {
       // A renewal is forbidden in a cluster that follows another one, and for a user without the permission. This member's state
       // may be stale, so it catches up and checks again before it rejects the renewal.
       const seemsForbidden =
-        following.isActive || (auth.enabled && this.#permissionError(id) !== null);
+        following.isActive ||
+        this.#isTokenAhead ||
+        (auth.enabled && this.#permissionError(id) !== null);
       if (seemsForbidden) {
         this.#answerLater(id, revision, this.#catchUpAndRenew(id));
         return;
@@ -211,8 +217,6 @@ class KeepAliveCall implements MovableStream, Renewer {
       copyBytes(encodeLeaseKeepAliveRequest({ id })),
     );
     return {
-      // The next member need not catch up first, because the leader renews leases. So even a member whose disk stalls can take
-      // the stream back at once.
       appliedIndex: 0,
       login: this.#principal && toLogin(this.#principal),
       watchers: [],
@@ -255,6 +259,7 @@ class KeepAliveCall implements MovableStream, Renewer {
   async #catchUpAndRenew(id: bigint): Promise<number> {
     const context = this.#context;
     await linearize(context);
+    this.#isTokenAhead = false;
     const { auth, following } = context.machine;
     if (following.isActive) throw toError(FOLLOW_ERRORS.following);
     const error = auth.enabled ? this.#permissionError(id) : null;

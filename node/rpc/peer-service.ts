@@ -89,7 +89,7 @@ export function buildPeerRouter(
       },
       onCancel: cancelHash,
     }),
-    describe: unary(() => describe(context, integrity)),
+    describe: unary(({ padding }) => describe(context, integrity, copyBytes(padding))),
     condemn: unary((request) => markDivergent(context, integrity, request)),
     takeOver: unary((request) => takeOver(context, request)),
     forward: stream((call) => new HostedCall(context, clients, call)),
@@ -296,7 +296,11 @@ function checkedSender(context: RpcContext, handshake: Handshake | null): Member
 }
 
 /** Tells a peer about this member and its cluster. */
-function describe(context: RpcContext, { isLeaving }: Integrity): DescribeResponse {
+function describe(
+  context: RpcContext,
+  { isLeaving }: Integrity,
+  padding: Uint8Array,
+): DescribeResponse {
   const { identity, machine } = context;
   // A peer may take an answer to mean that it can rely on this member. So the call fails while this member is still joining, if
   // it has another history than the majority (`isKeptOut`), or if it is about to stop because of damage (`isLeaving`).
@@ -313,5 +317,6 @@ function describe(context: RpcContext, { isLeaving }: Integrity): DescribeRespon
     protocolMax: PROTOCOL_MAX,
     leader: context.leader(),
     raftAppliedIndex: machine.appliedIndex,
+    padding,
   };
 }

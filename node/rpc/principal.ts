@@ -6,7 +6,7 @@
  * with every change of users or roles.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
-import type { Login } from "../../src/api/gen/peer.ts";
+import type { Login, TokenFacts } from "../../src/api/gen/peer.ts";
 import { parseToken } from "../../src/auth/token.ts";
 import type { User } from "../../src/auth/users.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -33,28 +33,50 @@ const ANONYMOUS: Identification = { kind: "denied", error: API_ERRORS.userEmpty 
 const INVALID_TOKEN: Identification = { kind: "denied", error: API_ERRORS.invalidAuthToken };
 const OLD_AUTH_REVISION: Identification = { kind: "denied", error: API_ERRORS.authOldRevision };
 
+const FACTS_OF_INVALID_TOKEN: TokenFacts = { kind: null };
 const BEARER = "Bearer ";
 const NO_CREDENTIAL = new Uint8Array(0);
 
 /** Called only while authentication is on. With an invalid token the certificate is not considered. */
 export function identify(context: CallContext, call: Credentials): Identification {
-  const token = tokenOf(call);
-  if (token === null) return identifyByCertificate(context, call);
+  const facts = tokenFactsOf(context, call);
+  if (facts === null) return identifyByCertificate(context, call);
   const { auth } = context.machine;
   const { scheme } = context.authenticator;
-  if (scheme.kind === "simple") {
-    const parts = parseToken(token);
-    if (parts === null) return INVALID_TOKEN;
-    const user = auth.tokens.use(parts, performance.now(), scheme.ttlMs);
+  const token = facts.kind;
+  if (token?.kind === "simple" && scheme.kind === "simple") {
+    const user = auth.tokens.use(token.value, performance.now(), scheme.ttlMs);
     // If the token has expired here, the peer that forwarded the call may still know it.
     return user === null
       ? identifyByPeer(context, call)
       : identifiedAs(context, user, auth.users.get(user));
   }
-  const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());
-  if (claims === null) return INVALID_TOKEN;
-  if (claims.revision !== auth.revision) return OLD_AUTH_REVISION;
-  return identifiedAs(context, claims.user, auth.users.get(claims.user));
+  if (token?.kind !== "jwt" || Date.now() >= token.value.expiresUnixMs) return INVALID_TOKEN;
+  const { user, authRevision } = token.value;
+  if (authRevision !== auth.revision) return OLD_AUTH_REVISION;
+  return identifiedAs(context, user, auth.users.get(user));
+}
+
+/** Returns what the call's token says, or null if it has none. A forwarded call has these facts instead of the token. */
+export function tokenFactsOf({ authenticator }: CallContext, call: Credentials): TokenFacts | null {
+  const token = tokenOf(call);
+  if (token === null) return forwardedTokenFacts(call);
+  const { scheme } = authenticator;
+  if (scheme.kind === "none") return FACTS_OF_INVALID_TOKEN;
+  if (scheme.kind === "simple") {
+    const value = parseToken(token);
+    return value === null ? FACTS_OF_INVALID_TOKEN : { kind: { kind: "simple", value } };
+  }
+  const claims = scheme.jwt.verify(token, Date.now());
+  if (claims === null || !Number.isSafeInteger(claims.revision) || claims.revision < 0)
+    return FACTS_OF_INVALID_TOKEN;
+  const expiresUnixMs = scheme.jwt.expiryOf(token);
+  const value = { user: claims.user, authRevision: claims.revision, expiresUnixMs };
+  return { kind: { kind: "jwt", value } };
+}
+
+function forwardedTokenFacts(call: Credentials): TokenFacts | null {
+  return call instanceof ForwardedCall ? call.head.tokenFacts : null;
 }
 
 /**
@@ -82,7 +104,7 @@ export function fromLogin({ machine }: CallContext, { user, credential }: Login)
 
 /** Whether the call has a token, valid or not. */
 export function hasToken(call: Credentials): boolean {
-  return tokenOf(call) !== null;
+  return tokenOf(call) !== null || forwardedTokenFacts(call) !== null;
 }
 
 /** Returns the user of a stream that was opened before authentication was enabled, or null if its call names no valid user. */
@@ -93,13 +115,9 @@ export function identityOf(context: CallContext, call: ServerCall): Principal | 
 
 /** Whether the call's token is newer than the entries applied here. A linearizable read then catches up with it. */
 export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
-  const token = tokenOf(call);
-  if (token === null) return false;
-  const { scheme } = context.authenticator;
-  if (scheme.kind === "simple")
-    return (parseToken(token)?.index ?? 0) > context.machine.appliedIndex;
-  const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());
-  return claims !== null && claims.revision > context.machine.auth.revision;
+  const token = tokenFactsOf(context, call)?.kind;
+  if (token?.kind === "simple") return token.value.index > context.machine.appliedIndex;
+  return token?.kind === "jwt" && token.value.authRevision > context.machine.auth.revision;
 }
 
 /**
@@ -159,16 +177,14 @@ export function atCurrentAuthRevision(context: CallContext, principal: Principal
  * authentication is off. Returns an empty string if there is no name. Does not prolong the token.
  */
 export function nameOfCaller(context: CallContext, caller: Credentials): string {
-  const token = tokenOf(caller);
-  if (token === null) {
+  const facts = tokenFactsOf(context, caller);
+  if (facts === null) {
     const name = caller.certificate?.subject.CN;
     return typeof name === "string" ? name : "";
   }
-  const { scheme } = context.authenticator;
-  if (scheme.kind === "none") return "";
-  if (scheme.kind !== "simple") return scheme.jwt.verify(token, Date.now())?.user ?? "";
-  const parts = parseToken(token);
-  return parts === null ? "" : (context.machine.auth.tokens.userOf(parts) ?? "");
+  const token = facts.kind;
+  if (token?.kind === "simple") return context.machine.auth.tokens.userOf(token.value) ?? "";
+  return token?.value.user ?? "";
 }
 
 export function tokenOf(call: Credentials): string | null {

@@ -15,6 +15,12 @@ export interface MemberFacts {
   /** Whether streams get nothing from this member, or get it late. */
   readonly areStreamsStuck: boolean;
   readonly lacksCpu: boolean;
+  /** Whether the member applies entries within an election timeout. */
+  readonly keepsUp: boolean;
+  /** Whether the stand-in has just lost a call. The member chooses another one at the next heartbeat. */
+  readonly isStandInLost: boolean;
+  /** Whether the member has passed on a response that is newer than its own data. */
+  readonly isBelowFloor: boolean;
 }
 
 export interface CallFacts {
@@ -36,6 +42,8 @@ export interface CallFacts {
   /** Whether the member may answer from its own state. A write is instead checked and answered when its entry is applied. */
   readonly readsState: boolean;
   readonly isRange: boolean;
+  /** Whether the call is a watch or a large read, whose responses would load the stand-in and the link to it. */
+  readonly isBulky: boolean;
   readonly isDiagnostic: boolean;
   readonly isServedByLearner: boolean;
   /** Whether all members are known to have the method. */
@@ -75,6 +83,7 @@ export function isUnhindered(member: MemberFacts): boolean {
     member.gate === "open" &&
     member.hasLeader &&
     !member.hasWrongDisk &&
+    !member.isBelowFloor &&
     !member.isLearner
   );
 }
@@ -84,6 +93,19 @@ export function routeCall(member: MemberFacts, call: CallFacts): Route {
   return (mayDetour ? detourOf(member, call) : null) ?? routeHere(member, call);
 }
 
+/** Whether the call belongs at the stand-in. A movable stream asks again for as long as it is open. */
+export function isForwarded(member: MemberFacts, call: CallFacts): boolean {
+  if (member.calls !== "forward" || !call.mayDetour || isKept(member, call)) return false;
+  return call.client !== "namesMember" && !call.exposesCredential;
+}
+
+/** Whether a member that forwards other calls is still the better place for this one. */
+function isKept({ gate, keepsUp }: MemberFacts, call: CallFacts): boolean {
+  // Until the gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in how much to
+  // apply first.
+  return (call.isBulky && keepsUp) || (!call.needsQuorum && gate !== "open");
+}
+
 /** Returns the route by which the call reaches another member, or null if the call stays. */
 function detourOf(member: MemberFacts, call: CallFacts): Route | null {
   const { calls } = member;
@@ -91,12 +113,8 @@ function detourOf(member: MemberFacts, call: CallFacts): Route | null {
   const isAnsweredAlone = call.form === "unary" && !call.needsQuorum && !isRejected;
   if (call.client === "connectedElsewhere" && !isAnsweredAlone) return "redirect";
   if (isRejected) return rejectionOf(member, call);
-  if (calls === "forward") {
-    // Until the gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in how much
-    // to apply first.
-    if (!call.needsQuorum && member.gate !== "open") return null;
-    if (call.client !== "namesMember" && !call.exposesCredential) return "forward";
-  }
+  if (isForwarded(member, call)) return member.isStandInLost ? "hold" : "forward";
+  if (calls === "forward" && isKept(member, call)) return null;
   // If the member lacks CPU time, a unary call has already waited by the time that it gets here.
   const isSoonerElsewhere =
     call.form === "unary" ? call.needsQuorum && !member.lacksCpu : member.areStreamsStuck;
@@ -120,13 +138,13 @@ function routeHere(member: MemberFacts, call: CallFacts): Route {
   return call.isImplemented ? "serve" : "unimplemented";
 }
 
-/**
- * Whether a stream that requires a leader is accepted without one. After this member has sent etcd's Go client away, that client
- * may come back, and would give up a watch after "no leader". The watchdog ends the stream if no leader is elected soon.
- */
+/** Whether a stream that requires a leader is accepted without one. The watchdog ends it if no leader is elected soon. */
 function isLeftToWatchdog({ calls }: MemberFacts, call: CallFacts): boolean {
-  const sendsClientsAway = calls === "steer" || calls === "reject";
-  return sendsClientsAway && call.form === "movable" && call.client === "go";
+  if (call.form !== "movable") return false;
+  // The stream can still move to the stand-in.
+  if (calls === "forward") return call.mayDetour;
+  // After this member has sent etcd's Go client away, that client may come back, and would give up a watch after "no leader".
+  return (calls === "steer" || calls === "reject") && call.client === "go";
 }
 
 function mustWait({ calls, gate }: MemberFacts, call: CallFacts): boolean {

@@ -22,7 +22,7 @@ import type { HealthService } from "./health.ts";
 import { LocalCalls } from "./local-call.ts";
 import { cancelWork } from "./lock-queue.ts";
 import { REFLECTION_V1ALPHA, Reflection } from "./reflection.ts";
-import type { AnyRow, ListenerParts, RequestStream, Unary } from "./row.ts";
+import type { ListenerParts, RequestStream, Unary } from "./row.ts";
 import { accessOf, ALL_RPCS, type Rpc } from "./rpcs.ts";
 import { forwarding } from "./run-on-leader.ts";
 import { SnapshotStreams } from "./snapshot.ts";
@@ -47,16 +47,9 @@ export function buildRouter(
   };
   for (const rpc of ALL_RPCS) {
     const method = buildMethod(context, watchdog, parts, rpc);
-    const { always, alwaysOpen, moves } = rpc.row;
+    const { always, alwaysOpen } = rpc.row;
     const isServedInAnyState = always !== undefined || alwaysOpen !== undefined;
-    // A row with `moves` is a stream that can move to a peer, such as a watch. The detours open it with this function.
-    const openMoving =
-      moves &&
-      ((call: StreamCall) => watchdog.guard(call, openMovableStream(context, call, moves)));
-    router.set(
-      rpc.spec.path,
-      isServedInAnyState ? method : context.detours.guard(rpc, method, openMoving ?? null),
-    );
+    router.set(rpc.spec.path, isServedInAnyState ? method : context.detours.guard(rpc, method));
   }
   // Older tools call gRPC's reflection service by its v1alpha path.
   return router.set(REFLECTION_V1ALPHA.path, {
@@ -92,7 +85,9 @@ function buildMethod(
     open: (call) => watchdog.guard(call, open(call)),
   });
   if (row.moves !== undefined)
-    return stream((call) => guard.stream(call, () => openMovableStream(context, call, row.moves)));
+    return stream((call) =>
+      context.detours.openMoving(rpc, call, (position) => row.moves(context, call, position)),
+    );
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));
   if (row.answer !== undefined)
@@ -106,15 +101,6 @@ function buildMethod(
   return unary((_, call, message, principal) =>
     proposeCall(context, call, CommandField[row.proposes], message, answer, principal),
   );
-}
-
-/** Opens a stream that moves to a peer while this member cannot serve it. The client keeps its connection to this member. */
-function openMovableStream(
-  context: RouterContext,
-  call: StreamCall,
-  moves: NonNullable<AnyRow["moves"]>,
-): StreamReceiver {
-  return context.detours.openMoving(call, (position) => moves(context, call, position));
 }
 
 /** Checks the first message of a stream like a unary request, and ignores any further ones. */

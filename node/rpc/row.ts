@@ -10,6 +10,7 @@
  * `UnaryRow` and `StreamRow` list the forms that a row can have, and `router.ts` serves each form.
  */
 import type { ApiError } from "../../src/api/api-errors.ts";
+import type { RangeRequest } from "../../src/api/gen/kv.ts";
 import type { StreamPosition } from "../../src/api/gen/peer.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import type { ServerCall, StreamCall, UnaryCall, StreamReceiver } from "../../src/grpc/service.ts";
@@ -94,6 +95,11 @@ export interface Admission<Request> {
    * answered. See `route.ts`.
    */
   readonly withoutQuorum?: true | ((request: Request) => boolean);
+  /**
+   * Returns the ranges that a request may read, or null if it may also write. Their size decides where the request is served, and
+   * serializable ones must not be older than the member's read floor (`read-floor.ts`).
+   */
+  readonly reads?: (request: Request) => readonly RangeRequest[] | null;
   /** The request has a password in plain text. */
   readonly hasPassword?: true;
   /**

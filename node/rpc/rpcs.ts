@@ -39,6 +39,7 @@ import { openObserve } from "./observe.ts";
 import { cancelRange } from "./range/range.ts";
 import { RangeStream } from "./range/range-stream.ts";
 import { isSerializable } from "./range/read-txn.ts";
+import { rangesOfTxn } from "./range/read-size.ts";
 import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
 import { hash } from "./snapshot.ts";
 import * as usage from "./usage.ts";
@@ -204,6 +205,7 @@ const RPCS: {
     range: {
       access: READ_RANGE,
       validate: checkRange,
+      reads: (request) => [request],
       withoutQuorum: ({ serializable }) => serializable,
       learner: "served",
       handle: kv.range,
@@ -219,6 +221,7 @@ const RPCS: {
       proposes: "txn",
       validate: (request, { config }) => checkTxn(request, config.maxTxnOps),
       needsNoUser: isEmptyTxn,
+      reads: rangesOfTxn,
       withoutQuorum: isSerializable,
       handle: kv.txn,
     },
@@ -227,6 +230,7 @@ const RPCS: {
       access: READ_RANGE,
       validate: checkRangeStream,
       since: { major: 3, minor: 7 },
+      reads: (request) => [request],
       withoutQuorum: true,
       answer: (context, call) => new RangeStream(context, call),
     },

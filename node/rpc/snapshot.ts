@@ -32,6 +32,7 @@ import { failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { CallContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
+import { type AgeContext, ageWarning } from "./data-age.ts";
 
 /**
  * The data in one message. With the other fields it fits into 32 KiB; for each larger message, grpc-go clears a buffer of 1 MiB.
@@ -51,7 +52,7 @@ const UNHASHED: ReadonlySet<string> = new Set([
   MetaKey.storageVersion,
 ]);
 
-export type SnapshotContext = Pick<Replica, "machine" | "logger" | "stats">;
+export type SnapshotContext = Pick<Replica, "machine" | "logger" | "stats"> & AgeContext;
 
 /** Serves Maintenance.Snapshot for one listener, and limits how many snapshots it sends at a time. */
 export class SnapshotStreams {
@@ -90,6 +91,8 @@ class SnapshotCall implements StreamReceiver {
   /** The position of the snapshot in the log. Only the first message reports it, so both fields are 0 after that message. */
   #index = 0;
   #term = 0;
+  /** Likewise, only the first message has it. */
+  #warning = "";
 
   constructor(context: SnapshotContext, call: StreamCall, streams: SnapshotStreams) {
     this.#context = context;
@@ -116,6 +119,9 @@ class SnapshotCall implements StreamReceiver {
   async #run(): Promise<void> {
     const { logger, stats } = this.#context;
     const began = performance.now();
+    this.#warning = ageWarning(this.#context);
+    if (this.#warning !== "")
+      logger.warn({ reason: this.#warning }, "sending a snapshot that may be outdated");
     try {
       const { bytes, digest } = await withView(this.#context, (sealed) => this.#send(sealed));
       if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
@@ -179,7 +185,9 @@ class SnapshotCall implements StreamReceiver {
       version: this.#storageVersion,
       logIndex: this.#index,
       logTerm: this.#term,
+      warning: this.#warning,
     });
+    this.#warning = "";
     this.#index = 0;
     this.#term = 0;
     this.#call.send(encodeSnapshotResponse(message));

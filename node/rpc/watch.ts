@@ -29,11 +29,13 @@ import { corruptError, linearize } from "../consensus/propose.ts";
 import { certificateName } from "../tls/certificate-name.ts";
 import { headerOf } from "./headers.ts";
 import { redirectConsentOf } from "./client-kind.ts";
+import { ForwardedCall } from "./forward/forwarded-call.ts";
 import type { MovableStream } from "./forward/moving-stream.ts";
 import {
   fromLogin,
   identify,
   identityOf,
+  isTokenAhead,
   lostIdentityError,
   type Principal,
   toLogin,
@@ -106,6 +108,11 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   readonly #stream: WatchStream;
   /** The user as whom the stream watches. Null until the caller is identified, which happens only while authentication is on. */
   #principal: Principal | null = null;
+  /**
+   * The entry as of which another member has permitted the watchers. Before it, this member does not check them, because its own
+   * users and roles may lack a permission that was granted since.
+   */
+  #permittedIndex = 0;
   /** A denied create request that waits for `#retryAfterCatchUp`, and the requests that came after it; null if none waits. */
   #waiting: { readonly denied: Uint8Array; readonly later: WaitingMessages } | null = null;
   /**
@@ -204,18 +211,25 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const requests = this.#waiting === null ? [] : [this.#waiting.denied];
     this.#waiting?.later.handOver((message) => requests.push(message));
     return {
-      appliedIndex: this.#context.machine.appliedIndex,
-      login: this.#principal && toLogin(this.#principal),
+      ...this.#authorization(),
       watchers: this.#context.watch.handOver(this.#stream).map(toCreateRequest),
       nextWatchId: this.#stream.nextId,
       requests,
     };
   }
 
+  #authorization(): Pick<StreamPosition, "appliedIndex" | "login"> {
+    return {
+      appliedIndex: Math.max(this.#permittedIndex, this.#context.machine.appliedIndex),
+      login: this.#principal && toLogin(this.#principal),
+    };
+  }
+
   /**
    * Continues another member's watchers. Their permissions may have changed, so they are checked again before any event is sent.
    */
-  adopt({ login, watchers, nextWatchId }: StreamPosition): void {
+  adopt({ appliedIndex, login, watchers, nextWatchId }: StreamPosition): void {
+    this.#permittedIndex = appliedIndex;
     this.#principal = login && fromLogin(this.#context, login);
     this.#context.watch.adopt(this.#stream, watchers.map(toWatchRequest), nextWatchId);
     this.recheck();
@@ -252,7 +266,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       fail(this.#call, watchError);
       return;
     }
-    if (!machine.auth.enabled) return;
+    if (!machine.auth.enabled || machine.appliedIndex < this.#permittedIndex) return;
     // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
     const identityError = lostIdentityError(this.#context, this.#principal);
@@ -336,7 +350,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   /** Answers a create request. A denial is final only after this member has caught up, so `message` may be handled again. */
   #onCreate(request: WatchCreateRequest, message: Uint8Array, hasCaughtUp: boolean): void {
     const authError = this.#authorizeCreate(request);
-    if (authError === null || hasCaughtUp) this.#createOrReject(request, authError);
+    // A token that is ahead may be the only sign that the cluster has turned authentication on.
+    const isPermitted = authError === null && !isTokenAhead(this.#context, this.#call);
+    if (isPermitted || hasCaughtUp) this.#createOrReject(request, authError);
     else this.#retryAfterCatchUp(message);
   }
 
@@ -355,7 +371,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       this.#rejectCreate(statusText(authError));
       return;
     }
-    const outcome = this.#context.watch.create(this.#stream, toWatchRequest(request));
+    if (this.#call instanceof ForwardedCall) this.#call.onAuthorized(this.#authorization());
+    const { floor, watch } = this.#context;
+    const outcome = watch.create(this.#stream, toWatchRequest(request), floor.highest.revision);
     if (outcome.kind === "created") return;
     this.#context.recorder.onStreamRequestFailed(this.#call, WATCH_REASONS[outcome.kind]);
     this.#rejectCreate(WATCH_REASONS[outcome.kind]);

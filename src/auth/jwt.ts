@@ -124,6 +124,15 @@ export class JwtTokens {
     return readClaims(body, nowMs / 1000);
   }
 
+  /** Returns when a valid token expires, in milliseconds since the epoch. */
+  expiryOf(token: string): number {
+    const exp = (this.#verified.get(token) ?? this.#verifyAndCache(token))?.["exp"];
+    return Math.min(
+      Number.MAX_SAFE_INTEGER,
+      typeof exp === "number" ? Math.ceil(exp * 1000) : Infinity,
+    );
+  }
+
   #verifyAndCache(token: string): Body | null {
     const body = this.#verifiedBodyOf(token);
     if (body === null) return null;

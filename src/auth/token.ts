@@ -21,7 +21,8 @@ export function digestOf(prefix: string): string {
 }
 
 export interface TokenParts {
-  readonly prefix: string;
+  /** The digest of the prefix. */
+  readonly digest: string;
   /** Index of the entry that announced the token. A member that has not applied it yet cannot check the token. */
   readonly index: number;
 }
@@ -31,7 +32,7 @@ export function parseToken(token: string): TokenParts | null {
   const parts = TOKEN.exec(token);
   const [, prefix, index] = parts ?? [];
   if (prefix === undefined || index === undefined) return null;
-  return { prefix, index: Number(index) };
+  return { digest: digestOf(prefix), index: Number(index) };
 }
 
 interface GrantedToken {
@@ -55,9 +56,8 @@ export class SimpleTokens {
   }
 
   /** Returns the token's user, and counts as a use; null if the token is unknown, or was not used for `ttlMs`. */
-  use({ prefix, index }: TokenParts, nowMs: number, ttlMs: number): string | null {
+  use({ digest, index }: TokenParts, nowMs: number, ttlMs: number): string | null {
     this.expire(nowMs, ttlMs);
-    const digest = digestOf(prefix);
     const granted = this.#byDigest.get(digest);
     if (granted === undefined || granted.index !== index) return null;
     granted.usedMs = nowMs;
@@ -67,8 +67,8 @@ export class SimpleTokens {
   }
 
   /** Returns the token's user, without counting as a use. */
-  userOf({ prefix, index }: TokenParts): string | null {
-    const granted = this.#byDigest.get(digestOf(prefix));
+  userOf({ digest, index }: TokenParts): string | null {
+    const granted = this.#byDigest.get(digest);
     return granted?.index === index ? granted.user : null;
   }
 

@@ -34,6 +34,8 @@ export interface SnapshotPiece {
   /** The last log entry that the snapshot contains, and its term. Only in the first piece, and not from an etcd; otherwise 0. */
   readonly logIndex: number;
   readonly logTerm: number;
+  /** Says how old the data is. Only in the first piece, and only from a member of Quorate that has no leader. */
+  readonly warning?: string;
 }
 
 type HashOptions = MemberCallOptions & { readonly revision?: number | undefined };
@@ -132,8 +134,15 @@ export class Maintenance {
     check("options", options, READ_OPTIONS);
     const pieces = readServerStream(this.#calls, MaintenanceService.snapshot, {}, options);
     for await (const { blob: bytes, ...about } of pieces) {
-      const { remainingBytes, version, logIndex, logTerm } = about;
-      yield { bytes, remainingBytes, version, logIndex, logTerm };
+      const { remainingBytes, version, logIndex, logTerm, warning } = about;
+      yield {
+        bytes,
+        remainingBytes,
+        version,
+        logIndex,
+        logTerm,
+        ...(warning !== "" && { warning }),
+      };
     }
   }
 

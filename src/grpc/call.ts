@@ -126,6 +126,8 @@ export class Call
     if (this.ended) return;
     this.#expectedBytes += bytes;
     this.#stream.backlog.expectedBytes += bytes;
+    // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
+    if (bytes < 0) this.#stream.host.onQueued(0);
   }
 
   header(name: string): string | undefined {
@@ -459,17 +461,12 @@ export class Call
 
   /** Marks the call as ended. Its stream may still have bytes to send. */
   #close(status: Status, text: string = ""): void {
+    if (this.#expectedBytes > 0) this.expectReply(-this.#expectedBytes);
     this.ended = true;
     const { engine } = this.#host;
     if (this.deadlineSlot >= 0) engine.deadlines.leave(this);
     this.#drainedCallback = null;
     this.#stopWaitingForConnection();
-    if (this.#expectedBytes > 0) {
-      this.#stream.backlog.expectedBytes -= this.#expectedBytes;
-      this.#expectedBytes = 0;
-      // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
-      this.#stream.host.onQueued(0);
-    }
     this.#keptRequest = null;
     this.#reader?.release(this);
     if (this.#receiver !== null) engine.defer(this);

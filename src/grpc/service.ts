@@ -68,6 +68,11 @@ export interface ServerCall {
    * call back after the call has ended.
    */
   onConnectionDrained(callback: () => void): void;
+  /**
+   * Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read of the reply's data.
+   * Otherwise many such reads could begin before any of them causes backpressure. A negative number takes bytes back.
+   */
+  expectReply(bytes: number): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;
   /**
@@ -107,11 +112,6 @@ export interface UnaryCall extends ServerCall {
   replyWhole(parts: readonly Uint8Array[]): void;
   /** Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. */
   replyParts(size: number, source: ReplySource): void;
-  /**
-   * Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read of the reply's data.
-   * Otherwise many such reads could begin before any of them causes backpressure.
-   */
-  expectReply(bytes: number): void;
 }
 
 export interface StreamCall extends ServerCall {

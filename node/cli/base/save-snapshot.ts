@@ -6,6 +6,7 @@ import { checkedSnapshot, DIGEST_BYTES } from "../../../src/backup/transfer/stre
 import type { Client } from "../../../src/client/client.ts";
 import type { SnapshotPiece } from "../../../src/client/maintenance.ts";
 import { replaceFile } from "../../../src/process/replace-file.ts";
+import type { CommandIo } from "./command-io.ts";
 
 const DRAFT_SUFFIX = /\.[\da-f]{8}\.part$/;
 /**
@@ -28,7 +29,7 @@ export interface SavedSnapshot {
 export async function saveSnapshot(
   client: Client,
   path: string,
-  signal: AbortSignal,
+  { signal, stderr }: Pick<CommandIo, "signal" | "stderr">,
   onPiece: (piece: SnapshotPiece, receivedBytes: number) => void,
 ): Promise<SavedSnapshot> {
   let receivedBytes = 0;
@@ -37,6 +38,7 @@ export async function saveSnapshot(
     for await (const piece of client.maintenance.snapshot({ signal })) {
       receivedBytes += piece.bytes.length;
       version = piece.version;
+      if (piece.warning !== undefined) stderr.write(`warning: ${piece.warning}\n`);
       onPiece(piece, receivedBytes);
       yield piece.bytes;
     }

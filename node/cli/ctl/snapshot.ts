@@ -15,7 +15,12 @@ async function download(ctl: Context, endpoint: string, path: string): Promise<S
   const signal = AbortSignal.any([ctl.io.signal, ...deadline]);
   let receivedBytes = 0;
   try {
-    return await saveSnapshot(client, path, signal, (_, received) => (receivedBytes = received));
+    return await saveSnapshot(
+      client,
+      path,
+      { signal, stderr: ctl.io.stderr },
+      (_, received) => (receivedBytes = received),
+    );
   } catch (cause) {
     const { syscall, path: file = path } = cause as NodeJS.ErrnoException;
     if (syscall === "open") {

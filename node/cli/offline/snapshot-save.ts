@@ -106,7 +106,7 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
   try {
     await using client = clientOf(flags);
     using progress = new Progress(io, "receiving", 0);
-    return await saveSnapshot(client, path, io.signal, (piece, receivedBytes) => {
+    return await saveSnapshot(client, path, io, (piece, receivedBytes) => {
       progress.expect(receivedBytes + piece.remainingBytes);
       progress.add(piece.bytes.length);
     });

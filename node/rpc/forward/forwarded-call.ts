@@ -11,6 +11,7 @@ import {
   type ForwardResponse,
   forwardResponse,
   type StreamPosition,
+  streamPosition,
 } from "../../../src/api/gen/peer.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
 import {
@@ -19,9 +20,12 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "../../../src/grpc/service.ts";
+import type { Replica } from "../../consensus/replica.ts";
 
 /** The next part of a reply waits while more than this is queued for the peer. */
-const QUEUED_BYTES_MAX = 256 * 1024;
+const QUEUED_BYTES_MAX = 64 * 1024;
+/** The messages of one turn share a response up to this size, because each response costs the peer more than its bytes do. */
+const BATCH_BYTES_MAX = 32 * 1024;
 
 export class ForwardedCall implements UnaryCall, StreamCall {
   /** What the peer has sent about the call: its method, its client, and where a moved stream continues. */
@@ -36,13 +40,15 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   isAnswered = false;
   /** The peer's stream of `Peer.Forward`, which carries the requests and responses of this one call. */
   readonly #carrier: StreamCall;
-  readonly #isUnary: boolean;
+  readonly #member: Pick<Replica, "machine">;
+  #batch: Uint8Array[] = [];
+  #batchBytes = 0;
   /** Resumes a reply that is sent in parts and waits for the queue to the peer to shrink; null if none is waiting. */
   #resumeReply: (() => void) | null = null;
 
-  constructor(carrier: StreamCall, head: ForwardHead, isUnary: boolean) {
+  constructor(carrier: StreamCall, head: ForwardHead, member: Pick<Replica, "machine">) {
     this.#carrier = carrier;
-    this.#isUnary = isUnary;
+    this.#member = member;
     this.head = head;
   }
 
@@ -74,12 +80,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return this.#carrier.connectionQueuedBytes;
   }
 
-  /**
-   * Always false for a unary call. The calls of all the peer's clients share one connection to this member. One client that stops
-   * reading its watch can keep that connection's queue full, and the reads of the other clients must not wait for it.
-   */
   get hasBackpressure(): boolean {
-    return !this.#isUnary && this.#carrier.hasBackpressure;
+    return this.#carrier.hasBackpressure;
   }
 
   header(name: string): string | undefined {
@@ -102,8 +104,14 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     callback();
   }
 
-  /** Does nothing, because the response budget already bounds the reads in progress. */
-  expectReply(): void {}
+  expectReply(bytes: number): void {
+    this.#carrier.expectReply(bytes);
+  }
+
+  /** Tells the peer as of which entry, and for which user, the stream's watchers are permitted. */
+  onAuthorized(position: Pick<StreamPosition, "appliedIndex" | "login">): void {
+    this.#respond({ authorized: streamPosition(position) });
+  }
 
   sendHeader(headerName: string, headerValue: string): void {
     this.#respond({ headerName, headerValue });
@@ -111,23 +119,25 @@ export class ForwardedCall implements UnaryCall, StreamCall {
 
   /** All encoders share one buffer, so the message is copied before the response is encoded. */
   send(message: Uint8Array): void {
-    this.#respond({ messages: [copyBytes(message)] });
+    this.#addToBatch(copyBytes(message));
   }
 
   sendParts(parts: readonly Uint8Array[]): void {
-    this.#respond({ messages: [Buffer.concat(parts)] });
+    this.#addToBatch(Buffer.concat(parts));
   }
 
   reply(message: Uint8Array): void {
-    this.finish({ messages: [copyBytes(message)] });
+    this.replyWhole([message]);
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
-    this.finish({ messages: [Buffer.concat(parts)] });
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    if (!this.#maybeDecline(size)) this.finish({ messages: [Buffer.concat(parts)] });
   }
 
   /** Announces a reply of `size` bytes, and then sends its parts as fast as the peer receives them. */
   replyParts(size: number, source: ReplySource): void {
+    if (this.#maybeDecline(size)) return source.onDropped();
     this.isAnswered = true;
     this.#respond({ size });
     this.#sendParts(size, source).catch(() => {
@@ -152,8 +162,33 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     this.#resumeReply?.();
   }
 
+  /** Ends the call without its reply if the peer has no room for `size` bytes, and returns whether it did. */
+  #maybeDecline(size: number): boolean {
+    const { replyBytesMax } = this.head;
+    const isTooLarge = replyBytesMax > 0 && size > replyBytesMax;
+    if (isTooLarge) this.finish({ declinedBytes: size });
+    return isTooLarge;
+  }
+
+  #addToBatch(message: Uint8Array): void {
+    if (this.#batch.push(message) === 1) queueMicrotask(() => this.#sendBatch());
+    this.#batchBytes += message.length;
+    if (this.#batchBytes >= BATCH_BYTES_MAX) this.#sendBatch();
+  }
+
+  #sendBatch(): void {
+    const messages = this.#batch;
+    if (messages.length === 0) return;
+    this.#batch = [];
+    this.#batchBytes = 0;
+    this.#respond({ messages });
+  }
+
   #respond(fields: Partial<ForwardResponse>): void {
-    if (!this.ended) this.#carrier.send(encodeForwardResponse(forwardResponse(fields)));
+    this.#sendBatch();
+    if (this.ended) return;
+    const { appliedIndex } = this.#member.machine;
+    this.#carrier.send(encodeForwardResponse(forwardResponse({ ...fields, appliedIndex })));
   }
 
   async #sendParts(totalBytes: number, source: ReplySource): Promise<void> {

@@ -62,7 +62,7 @@ export class HostedCall implements StreamReceiver {
       // which has all that a member needs to continue the stream, such as the next revision of each watcher.
       if (!recall || call.ended) return;
       const position = call.handOver();
-      // A stream that still waits for this member to catch up has no position. It fails, and its client opens it again.
+      // A stream that still waits for this member to catch up has no position. It fails, and the peer continues it.
       if (position === null) fail(call, API_ERRORS.timeout);
       else call.finish({ position });
     } catch (error) {
@@ -93,7 +93,7 @@ export class HostedCall implements StreamReceiver {
     if (refusal !== "") return this.#reject(refusal);
     if (this.#context.admission.isApart(head.handshake.from))
       return this.#reject("the two members have different histories");
-    const call = new ForwardedCall(this.#carrier, head, method.kind === "unary");
+    const call = new ForwardedCall(this.#carrier, head, this.#context);
     this.#call = call;
     this.#method = method;
     if (method.kind !== "unary") this.#receiver = method.open(call);

@@ -3,26 +3,28 @@
  * its stream, and gets each response once and in order. The member that stops serving hands over the stream's position: what the
  * next member needs to continue it.
  *
- * detours.ts calls `relocate` whenever another member should serve the calls. The stream then changes its `Place`:
+ * detours.ts calls `relocate` regularly while the member has a stand-in. The stream may then change its `Place`:
  *
  * - Away: "here" -> "peer". This member takes the position, sends it to the peer, and from then on relays the messages.
- * - Back: "peer" -> "recalled" -> "here". This member asks the peer for the position, and continues when it arrives. If this
- *   member has applied fewer entries than the peer, the stream is "waiting" before it is "here".
+ * - Back: "peer" -> "recalled" -> "here". This member asks the peer for the position, and continues when it arrives.
+ * - Dropped: "peer" -> "here". The peer has failed, or cannot serve the stream. The position then comes from the stream's trail.
  *
  * The peer also wraps the stream in a `MovingStream`. There, `call` is a `ForwardedCall`, and the stream never moves on.
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
-import type { StreamPosition } from "../../../src/api/gen/peer.ts";
+import { Watch } from "../../../src/api/gen/methods.ts";
+import { type StreamPosition, streamPosition } from "../../../src/api/gen/peer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/service.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import { failWith } from "../../consensus/fail.ts";
-import { linearize } from "../../consensus/propose.ts";
-import type { Replica } from "../../consensus/replica.ts";
-import type { Admission } from "../../admission/admission.ts";
-import { namesMember } from "../client-kind.ts";
+import type { RpcContext } from "../context.ts";
+import type { ArrivedCall } from "../facts.ts";
+import { isForwarded, type MemberFacts } from "../route.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
-import type { Forwarder, RelayedStream } from "./forwarder.ts";
+import type { Forwarder } from "./forwarder.ts";
+import type { RelayedStream } from "./relayed-stream.ts";
+import { RenewalTrail, type Trail, WatchTrail } from "./trail.ts";
 
 /** A stream while this member serves it. */
 export interface MovableStream extends StreamReceiver {
@@ -35,43 +37,52 @@ export interface MovableStream extends StreamReceiver {
 /** `position` is null for a new stream. */
 export type OpenMovable = (position: StreamPosition | null) => MovableStream;
 
-export interface MoveContext extends Replica {
-  readonly admission: Admission;
+export interface MoveContext extends RpcContext {
   readonly forwarder: Forwarder;
 }
 
 /** Where the stream is served. It is also "closed" for a moment during a move. */
 type Place =
   | { readonly kind: "here"; readonly stream: MovableStream }
-  | { readonly kind: "peer"; readonly stream: RelayedStream }
+  /** `compactRevision` is this member's, as of the move. */
+  | { readonly kind: "peer"; readonly stream: RelayedStream; readonly compactRevision: number }
   /** The peer has been asked for the position. */
   | { readonly kind: "recalled"; readonly stream: RelayedStream }
-  /** The stream waits until this member has applied as much as the member that served the stream last. */
-  | { readonly kind: "waiting"; readonly position: StreamPosition }
   | { readonly kind: "closed" };
 
 export class MovingStream implements StreamReceiver {
   readonly call: StreamCall;
   readonly #context: MoveContext;
+  readonly #member: MemberFacts;
+  readonly #facts: ArrivedCall<StreamCall>;
   readonly #open: OpenMovable;
   readonly #onClosed: (stream: MovingStream) => void;
   #place: Place = { kind: "closed" };
   /** What the client sends while no member serves the stream. */
   #heldMessages: WaitingMessages | null = null;
   #isHalfClosed = false;
+  /** See `Trail`. */
+  #staysUntilRevision = 0;
 
   constructor(
     context: MoveContext,
-    call: StreamCall,
+    member: MemberFacts,
+    facts: ArrivedCall<StreamCall>,
     open: OpenMovable,
     onClosed: (stream: MovingStream) => void,
   ) {
+    const { call } = facts;
     this.#context = context;
+    this.#member = member;
+    this.#facts = facts;
     this.call = call;
     this.#open = open;
     this.#onClosed = onClosed;
     if (call instanceof ForwardedCall) call.handOver = () => this.#giveBack();
-    this.#continueFrom(call instanceof ForwardedCall ? call.head.position : null);
+    this.#continueFrom(
+      call instanceof ForwardedCall ? call.head.position : null,
+      this.#wantedPeer(),
+    );
   }
 
   /**
@@ -81,11 +92,17 @@ export class MovingStream implements StreamReceiver {
   relocate(): void {
     const place = this.#place;
     const peer = this.#wantedPeer();
-    if (place.kind === "peer" && place.stream.peer !== peer) {
+    if (place.kind === "here") {
+      // A client that has stopped reading gains nothing from a move.
+      if (peer !== null && this.call.queuedBytes === 0)
+        this.#continueSafely(this.#leave(place.stream), peer);
+    } else if (place.kind === "peer") {
+      // The trail of a quiet watcher does not advance. Once this member has compacted past it, only a new position helps.
+      const isTrailOld = place.compactRevision !== this.#context.machine.store.compactRevision;
+      if (place.stream.peer === peer && !isTrailOld) return;
       this.#place = { kind: "recalled", stream: place.stream };
       place.stream.recall();
-    } else if (peer !== null && (place.kind === "here" || place.kind === "waiting"))
-      this.#continueSafely(this.#leave(place));
+    }
   }
 
   /**
@@ -116,56 +133,38 @@ export class MovingStream implements StreamReceiver {
     this.#onClosed(this);
   }
 
-  /**
-   * Returns the peer that should serve the stream, or null for this member. That peer is `standIn`, to which this member forwards
-   * calls while it cannot serve them. Two kinds of streams always stay here:
-   * - A stream that was forwarded to this member, so that no stream can go in a circle.
-   * - A stream whose client wants the answers from this member and no other.
-   */
+  /** Returns the peer that should serve the stream, or null for this member. */
   #wantedPeer(): MemberId | null {
-    const { standIn } = this.#context.states;
-    if (standIn === null || this.call instanceof ForwardedCall) return null;
-    return namesMember(this.call) ? null : standIn;
+    const { machine, states } = this.#context;
+    if (!isForwarded(this.#member, this.#facts) || this.#member.isStandInLost) return null;
+    return machine.store.revision < this.#staysUntilRevision ? null : states.standIn;
   }
 
-  /** Stops serving the stream here, or stops waiting to, and returns its position. */
-  #leave(place: Extract<Place, { kind: "here" | "waiting" }>): StreamPosition {
+  /** Stops serving the stream here, and returns its position. */
+  #leave(stream: MovableStream): StreamPosition {
     this.#place = { kind: "closed" };
-    if (place.kind === "waiting") return place.position;
-    const position = place.stream.handOver();
-    place.stream.onClose();
+    const position = stream.handOver();
+    stream.onClose();
     return position;
   }
 
-  /**
-   * Runs on the member that serves a forwarded stream, when the client's own member recalls it. The position's `requests` are the
-   * client's unanswered messages, so the messages that have waited here are added to them.
-   */
+  /** Runs on the member that serves a forwarded stream, when the client's own member recalls it. */
   #giveBack(): StreamPosition | null {
-    const place = this.#place;
-    if (place.kind !== "here" && place.kind !== "waiting") return null;
-    const position = this.#leave(place);
-    const requests = [...position.requests];
-    this.#heldMessages?.handOver((message) => requests.push(message));
-    return { ...position, requests };
+    return this.#place.kind === "here" ? this.#leave(this.#place.stream) : null;
   }
 
   /**
-   * Serves the stream at the wanted peer or here, and passes on the messages that have waited. Ends the stream instead if this
-   * member would have to serve it, but must not hand out its data (`admission.problem`).
+   * Serves the stream at `peer` or here, and passes on the messages that have waited. Ends the stream instead if this member would
+   * have to serve it, but must not hand out its data (`admission.problem`).
    */
-  #continueFrom(position: StreamPosition | null): void {
-    const { admission, forwarder, machine } = this.#context;
+  #continueFrom(position: StreamPosition | null, peer: MemberId | null): void {
+    const { admission } = this.#context;
     const { call } = this;
-    const peer = this.#wantedPeer();
     if (call.ended) return;
-    if (peer !== null) {
-      const stream = forwarder.stream(call, peer, position, (next) => this.#continueSafely(next));
-      this.#place = { kind: "peer", stream };
-    } else {
+    if (peer !== null) this.#forward(position);
+    else {
       if (admission.problem !== null) return call.end(Status.unavailable, admission.problem);
-      if (position !== null && position.appliedIndex > machine.appliedIndex)
-        return this.#catchUpWith(position);
+      // The position may be ahead of this member. Its watchers then wait for their revisions, so that no compaction passes them.
       const stream = this.#open(position);
       this.#place = { kind: "here", stream };
       for (const request of position?.requests ?? []) if (!call.ended) stream.onMessage(request);
@@ -175,25 +174,31 @@ export class MovingStream implements StreamReceiver {
   }
 
   /** Like `#continueFrom`, but an error fails the client's call instead of being thrown. */
-  #continueSafely(position: StreamPosition): void {
+  #continueSafely(position: StreamPosition, peer: MemberId | null): void {
     try {
-      this.#continueFrom(position);
+      this.#continueFrom(position, peer);
     } catch (error) {
       failWith(this.call, error);
     }
   }
 
-  /**
-   * Continues the stream once this member has caught up, unless the stream has moved or closed meanwhile. With an older state,
-   * the stream could go back in time, or deny a user who was added since.
-   */
-  #catchUpWith(position: StreamPosition): void {
-    const place: Place = { kind: "waiting", position };
-    this.#place = place;
-    // With an `appliedIndex` of 0, `#continueFrom` does not wait a second time.
-    linearize(this.#context).then(
-      () => this.#place === place && this.#continueSafely({ ...position, appliedIndex: 0 }),
-      (error: unknown) => this.#place === place && failWith(this.call, error),
-    );
+  #forward(position: StreamPosition | null): void {
+    const { forwarder, machine } = this.#context;
+    const trail = this.#trailFrom(position ?? streamPosition());
+    const stream = forwarder.stream(this.#facts, {
+      position,
+      trail,
+      onRecalled: (next) => this.#continueSafely(next, this.#wantedPeer()),
+      onDropped: () => {
+        this.#staysUntilRevision = trail.staysUntilRevision;
+        this.#continueSafely(trail.position(), null);
+      },
+    });
+    this.#place = { kind: "peer", stream, compactRevision: machine.store.compactRevision };
+  }
+
+  #trailFrom(start: StreamPosition): Trail {
+    if (this.call.path !== Watch.watch.path) return new RenewalTrail(start);
+    return new WatchTrail(start, () => this.#context.machine.store.compactRevision);
   }
 }

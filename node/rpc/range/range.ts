@@ -43,7 +43,7 @@ import { RangeReply } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 
 /** The typical size of a row without its value. */
-const KEY_ROW_BYTES = 100;
+export const KEY_ROW_BYTES = 100;
 /** A get reads its record into this buffer, and copies the record to the connection before the next get begins. */
 const scratch: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
 

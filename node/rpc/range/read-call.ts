@@ -2,7 +2,7 @@
  * The base class of linearizable ranges and read-only transactions, which both wait for a read index. An instance is also the
  * trace of its call, so `describe` and `phases` explain the call if it is slow.
  */
-import { Status, type UnaryCall } from "../../../src/grpc/service.ts";
+import type { UnaryCall } from "../../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../../consensus/linearizable-reads.ts";
 import { fail } from "../../consensus/fail.ts";
 import { READ_ERRORS } from "../../consensus/propose.ts";
@@ -51,14 +51,6 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
 
   onReadFailure(failure: ReadFailure): void {
     fail(this.call, READ_ERRORS[failure]);
-  }
-
-  /**
-   * Ends the call because this member's disk has stalled. Clients repeat a read after this status, and the member forwards the
-   * next attempt to a peer.
-   */
-  onStalled(): void {
-    this.call.end(Status.unavailable, this.context.states.reason);
   }
 
   phases(_timeline: Timeline, startMs: number, endMs: number): Phases {

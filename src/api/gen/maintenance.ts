@@ -826,14 +826,19 @@ export interface SnapshotResponse {
   /** Only Quorate sets these, and only in the first message: the last log entry that the snapshot contains, and its term. */
   logIndex: number;
   logTerm: number;
+  /** Also only in the first message. A member without a leader says here how old its data is. */
+  warning: string;
 }
 
 export function snapshotResponse(init: Partial<SnapshotResponse> | null = null): SnapshotResponse {
-  const m: SnapshotResponse = { header: null, remainingBytes: 0, blob: EMPTY, version: "", logIndex: 0, logTerm: 0 };
+  const m: SnapshotResponse = { header: null, remainingBytes: 0, blob: EMPTY, version: "", logIndex: 0, logTerm: 0, warning: "" };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendSnapshotResponse(w: Writer, m: SnapshotResponse): void {
+  if (m.warning !== "") {
+    w.string(8026, m.warning);
+  }
   if (m.logTerm !== 0) {
     w.int(8016, m.logTerm);
   }
@@ -862,7 +867,7 @@ export function encodeSnapshotResponse(m: SnapshotResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_SnapshotResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 1001, 1002]);
+const KNOWN_SnapshotResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 1001, 1002, 1003]);
 
 export function mergeSnapshotResponse(r: Reader, m: SnapshotResponse): SnapshotResponse {
   while (r.at < r.end) {
@@ -892,6 +897,10 @@ export function mergeSnapshotResponse(r: Reader, m: SnapshotResponse): SnapshotR
       }
       case 8016: {
         m.logTerm = r.uint64();
+        break;
+      }
+      case 8026: {
+        m.warning = r.string();
         break;
       }
       default:

@@ -187,14 +187,19 @@ export interface HealthReport {
   leader: bigint;
   /** A name in src/api/member-states.ts. A release that reports it also serves Forward. */
   state: string;
+  /** Since 0.4.0: the sender understands `ForwardHead.token_facts`. */
+  takesTokenFacts: boolean;
 }
 
 export function healthReport(init: Partial<HealthReport> | null = null): HealthReport {
-  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n, state: "" };
+  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n, state: "", takesTokenFacts: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendHealthReport(w: Writer, m: HealthReport): void {
+  if (m.takesTokenFacts) {
+    w.bool(88, m.takesTokenFacts);
+  }
   if (m.state !== "") {
     w.string(82, m.state);
   }
@@ -233,7 +238,7 @@ export function encodeHealthReport(m: HealthReport): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 
 export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
   while (r.at < r.end) {
@@ -277,6 +282,10 @@ export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
       }
       case 82: {
         m.state = r.string();
+        break;
+      }
+      case 88: {
+        m.takesTokenFacts = r.bool();
         break;
       }
       default:
@@ -2263,14 +2272,19 @@ export function decodeLeaseRenewResponse(buffer: Uint8Array, start = 0, end: num
 }
 
 export interface DescribeRequest {
+  /** Tests whether large packets arrive. Since 0.4.0, the response repeats it. */
+  padding: Uint8Array;
 }
 
 export function describeRequest(init: Partial<DescribeRequest> | null = null): DescribeRequest {
-  const m: DescribeRequest = {};
+  const m: DescribeRequest = { padding: EMPTY };
   return init === null ? m : Object.assign(m, init);
 }
 
-export function appendDescribeRequest(_w: Writer, _m: DescribeRequest): void {
+export function appendDescribeRequest(w: Writer, m: DescribeRequest): void {
+  if (m.padding.length > 0) {
+    w.bytes(10, m.padding);
+  }
 }
 
 export function encodeDescribeRequest(m: DescribeRequest): Uint8Array {
@@ -2279,12 +2293,16 @@ export function encodeDescribeRequest(m: DescribeRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_DescribeRequest: ReadonlySet<number> = new Set([]);
+const KNOWN_DescribeRequest: ReadonlySet<number> = new Set([1]);
 
 export function mergeDescribeRequest(r: Reader, m: DescribeRequest): DescribeRequest {
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
+      case 10: {
+        m.padding = r.bytes();
+        break;
+      }
       default:
         r.skip(tag, KNOWN_DescribeRequest);
     }
@@ -2309,14 +2327,18 @@ export interface DescribeResponse {
   protocolMax: number;
   leader: bigint;
   raftAppliedIndex: number;
+  padding: Uint8Array;
 }
 
 export function describeResponse(init: Partial<DescribeResponse> | null = null): DescribeResponse {
-  const m: DescribeResponse = { clusterId: 0n, memberId: 0n, incarnation: 0n, members: [], version: "", clusterVersion: "", protocolMin: 0, protocolMax: 0, leader: 0n, raftAppliedIndex: 0 };
+  const m: DescribeResponse = { clusterId: 0n, memberId: 0n, incarnation: 0n, members: [], version: "", clusterVersion: "", protocolMin: 0, protocolMax: 0, leader: 0n, raftAppliedIndex: 0, padding: EMPTY };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendDescribeResponse(w: Writer, m: DescribeResponse): void {
+  if (m.padding.length > 0) {
+    w.bytes(90, m.padding);
+  }
   if (m.raftAppliedIndex !== 0) {
     w.int(80, m.raftAppliedIndex);
   }
@@ -2357,7 +2379,7 @@ export function encodeDescribeResponse(m: DescribeResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_DescribeResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+const KNOWN_DescribeResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 
 export function mergeDescribeResponse(r: Reader, m: DescribeResponse): DescribeResponse {
   let membersList: Member[] | null = null;
@@ -2404,6 +2426,10 @@ export function mergeDescribeResponse(r: Reader, m: DescribeResponse): DescribeR
       }
       case 80: {
         m.raftAppliedIndex = r.uint64();
+        break;
+      }
+      case 90: {
+        m.padding = r.bytes();
         break;
       }
       default:
@@ -2666,6 +2692,7 @@ export interface ForwardHead {
   path: string;
   /** The client's address, and the headers that the services read. A missing header is empty. */
   address: string;
+  /** Only for a receiver of 0.3.0. Later releases get `token_facts` instead. */
   token: string;
   userAgent: string;
   requiresLeader: boolean;
@@ -2676,14 +2703,25 @@ export interface ForwardHead {
   position: StreamPosition | null;
   /** The receiver holds the call until it has applied this entry, so that the client gets no older state than from the sender. */
   appliedIndex: number;
+  tokenFacts: TokenFacts | null;
+  /** Unless this is 0, the receiver declines to send a larger reply. Only for reads. 0.3.0 ignores it. */
+  replyBytesMax: number;
 }
 
 export function forwardHead(init: Partial<ForwardHead> | null = null): ForwardHead {
-  const m: ForwardHead = { handshake: null, path: "", address: "", token: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0 };
+  const m: ForwardHead = { handshake: null, path: "", address: "", token: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendForwardHead(w: Writer, m: ForwardHead): void {
+  if (m.replyBytesMax !== 0) {
+    w.int(96, m.replyBytesMax);
+  }
+  if (m.tokenFacts !== null) {
+    const before = w.size;
+    appendTokenFacts(w, m.tokenFacts);
+    w.wrap(90, before);
+  }
   if (m.appliedIndex !== 0) {
     w.int(80, m.appliedIndex);
   }
@@ -2728,7 +2766,7 @@ export function encodeForwardHead(m: ForwardHead): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 
 export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
   while (r.at < r.end) {
@@ -2780,6 +2818,16 @@ export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
         m.appliedIndex = r.uint64();
         break;
       }
+      case 90: {
+        const outer = r.enter();
+        m.tokenFacts = mergeTokenFacts(r, (m.tokenFacts) ?? tokenFacts());
+        r.leave(outer);
+        break;
+      }
+      case 96: {
+        m.replyBytesMax = r.uint64();
+        break;
+      }
       default:
         r.skip(tag, KNOWN_ForwardHead);
     }
@@ -2789,6 +2837,178 @@ export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
 
 export function decodeForwardHead(buffer: Uint8Array, start = 0, end: number = buffer.length): ForwardHead {
   return mergeForwardHead(openReader(buffer, start, end), forwardHead());
+}
+
+export type TokenFactsKind =
+  | { kind: "simple"; value: SimpleTokenFacts }
+  | { kind: "jwt"; value: JwtFacts };
+
+/** What a member needs to check a client's token. A client cannot log in with it. An invalid token has no kind. */
+export interface TokenFacts {
+  kind: TokenFactsKind | null;
+}
+
+export function tokenFacts(init: Partial<TokenFacts> | null = null): TokenFacts {
+  const m: TokenFacts = { kind: null };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendTokenFacts(w: Writer, m: TokenFacts): void {
+  if (m.kind?.kind === "jwt") {
+    const before = w.size;
+    appendJwtFacts(w, m.kind.value);
+    w.wrap(18, before);
+  }
+  if (m.kind?.kind === "simple") {
+    const before = w.size;
+    appendSimpleTokenFacts(w, m.kind.value);
+    w.wrap(10, before);
+  }
+}
+
+export function encodeTokenFacts(m: TokenFacts): Uint8Array {
+  const w = openWriter();
+  appendTokenFacts(w, m);
+  return w.finish();
+}
+
+const KNOWN_TokenFacts: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeTokenFacts(r: Reader, m: TokenFacts): TokenFacts {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.kind = { kind: "simple", value: mergeSimpleTokenFacts(r, (m.kind?.kind === "simple" ? m.kind.value : null) ?? simpleTokenFacts()) };
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.kind = { kind: "jwt", value: mergeJwtFacts(r, (m.kind?.kind === "jwt" ? m.kind.value : null) ?? jwtFacts()) };
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_TokenFacts);
+    }
+  }
+  return m;
+}
+
+export function decodeTokenFacts(buffer: Uint8Array, start = 0, end: number = buffer.length): TokenFacts {
+  return mergeTokenFacts(openReader(buffer, start, end), tokenFacts());
+}
+
+/** See src/auth/token.ts. */
+export interface SimpleTokenFacts {
+  digest: string;
+  index: number;
+}
+
+export function simpleTokenFacts(init: Partial<SimpleTokenFacts> | null = null): SimpleTokenFacts {
+  const m: SimpleTokenFacts = { digest: "", index: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendSimpleTokenFacts(w: Writer, m: SimpleTokenFacts): void {
+  if (m.index !== 0) {
+    w.int(16, m.index);
+  }
+  if (m.digest !== "") {
+    w.string(10, m.digest);
+  }
+}
+
+export function encodeSimpleTokenFacts(m: SimpleTokenFacts): Uint8Array {
+  const w = openWriter();
+  appendSimpleTokenFacts(w, m);
+  return w.finish();
+}
+
+const KNOWN_SimpleTokenFacts: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeSimpleTokenFacts(r: Reader, m: SimpleTokenFacts): SimpleTokenFacts {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.digest = r.string();
+        break;
+      }
+      case 16: {
+        m.index = r.uint64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_SimpleTokenFacts);
+    }
+  }
+  return m;
+}
+
+export function decodeSimpleTokenFacts(buffer: Uint8Array, start = 0, end: number = buffer.length): SimpleTokenFacts {
+  return mergeSimpleTokenFacts(openReader(buffer, start, end), simpleTokenFacts());
+}
+
+/** The claims of a JWT whose signature is valid. */
+export interface JwtFacts {
+  user: string;
+  authRevision: number;
+  expiresUnixMs: number;
+}
+
+export function jwtFacts(init: Partial<JwtFacts> | null = null): JwtFacts {
+  const m: JwtFacts = { user: "", authRevision: 0, expiresUnixMs: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendJwtFacts(w: Writer, m: JwtFacts): void {
+  if (m.expiresUnixMs !== 0) {
+    w.int(24, m.expiresUnixMs);
+  }
+  if (m.authRevision !== 0) {
+    w.int(16, m.authRevision);
+  }
+  if (m.user !== "") {
+    w.string(10, m.user);
+  }
+}
+
+export function encodeJwtFacts(m: JwtFacts): Uint8Array {
+  const w = openWriter();
+  appendJwtFacts(w, m);
+  return w.finish();
+}
+
+const KNOWN_JwtFacts: ReadonlySet<number> = new Set([1, 2, 3]);
+
+export function mergeJwtFacts(r: Reader, m: JwtFacts): JwtFacts {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.user = r.string();
+        break;
+      }
+      case 16: {
+        m.authRevision = r.uint64();
+        break;
+      }
+      case 24: {
+        m.expiresUnixMs = r.uint64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_JwtFacts);
+    }
+  }
+  return m;
+}
+
+export function decodeJwtFacts(buffer: Uint8Array, start = 0, end: number = buffer.length): JwtFacts {
+  return mergeJwtFacts(openReader(buffer, start, end), jwtFacts());
 }
 
 /** A user whom another member has authenticated. */
@@ -2845,7 +3065,7 @@ export function decodeLogin(buffer: Uint8Array, start = 0, end: number = buffer.
 
 /** What a member needs to continue a watch or a stream of renewals, so that the client notices nothing. */
 export interface StreamPosition {
-  /** The member that continues must have applied this entry. */
+  /** The watchers were permitted as of this entry, so they must not be checked against older users and roles. */
   appliedIndex: number;
   login: Login | null;
   /** Each has its ID, and begins at the first revision that the client has not received. */
@@ -2943,14 +3163,31 @@ export interface ForwardResponse {
   /** The last response has the status of the call, unless it has a reply or a position. */
   end: ForwardEnd | null;
   position: StreamPosition | null;
+  /** The following fields exist since 0.4.0. This is the last entry that the sender has applied. */
+  appliedIndex: number;
+  /** Comes before a new watcher, with the `applied_index` and the `login` that the stream's position has from then on. */
+  authorized: StreamPosition | null;
+  /** Replaces a reply that exceeds `reply_bytes_max`, and tells its size. */
+  declinedBytes: number;
 }
 
 export function forwardResponse(init: Partial<ForwardResponse> | null = null): ForwardResponse {
-  const m: ForwardResponse = { headerName: "", headerValue: "", messages: [], size: 0, part: EMPTY, end: null, position: null };
+  const m: ForwardResponse = { headerName: "", headerValue: "", messages: [], size: 0, part: EMPTY, end: null, position: null, appliedIndex: 0, authorized: null, declinedBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendForwardResponse(w: Writer, m: ForwardResponse): void {
+  if (m.declinedBytes !== 0) {
+    w.int(80, m.declinedBytes);
+  }
+  if (m.authorized !== null) {
+    const before = w.size;
+    appendStreamPosition(w, m.authorized);
+    w.wrap(74, before);
+  }
+  if (m.appliedIndex !== 0) {
+    w.int(64, m.appliedIndex);
+  }
   if (m.position !== null) {
     const before = w.size;
     appendStreamPosition(w, m.position);
@@ -2984,7 +3221,7 @@ export function encodeForwardResponse(m: ForwardResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
+const KNOWN_ForwardResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
 
 export function mergeForwardResponse(r: Reader, m: ForwardResponse): ForwardResponse {
   let messagesList: Uint8Array[] | null = null;
@@ -3021,6 +3258,20 @@ export function mergeForwardResponse(r: Reader, m: ForwardResponse): ForwardResp
         const outer = r.enter();
         m.position = mergeStreamPosition(r, (m.position) ?? streamPosition());
         r.leave(outer);
+        break;
+      }
+      case 64: {
+        m.appliedIndex = r.uint64();
+        break;
+      }
+      case 74: {
+        const outer = r.enter();
+        m.authorized = mergeStreamPosition(r, (m.authorized) ?? streamPosition());
+        r.leave(outer);
+        break;
+      }
+      case 80: {
+        m.declinedBytes = r.uint64();
         break;
       }
       default:

@@ -207,8 +207,11 @@ export class WatchStore {
     this.#streams.delete(stream);
   }
 
-  /** Creates a watcher. The caller must check permissions first, and limit the requests of clients that read no responses. */
-  create(stream: WatchStream, request: WatchRequest): WatchCreateOutcome {
+  /**
+   * Creates a watcher. The caller must check permissions first, and limit the requests of clients that read no responses.
+   * `seenRevision` is one that the client may have seen already. A watcher without a start revision gets only later changes.
+   */
+  create(stream: WatchStream, request: WatchRequest, seenRevision = 0): WatchCreateOutcome {
     assert(!stream.closed, "a closed stream creates no watcher");
     if (request.startRevision < 0) return { kind: "compacted" };
     const { rangeEnd } = request;
@@ -219,8 +222,14 @@ export class WatchStore {
       return { kind: "duplicateId" };
     }
     const watchId = request.watchId === 0 ? stream.pickId() : request.watchId;
-    this.#deliver(stream, "created", watchId, NO_EVENTS);
-    this.#add(new Watcher(stream, watchId, request));
+    const watcher = new Watcher(stream, watchId, request);
+    const revision = Math.max(this.#revision, seenRevision);
+    if (request.startRevision === 0) {
+      watcher.minRevision = revision + 1;
+      watcher.progressRevision = seenRevision;
+    }
+    this.#deliver(stream, "created", watchId, NO_EVENTS, revision);
+    this.#add(watcher);
     return { kind: "created", watchId };
   }
 
@@ -590,9 +599,9 @@ export class WatchStore {
     kind: WatchResponseKind,
     watchId: WatchId,
     events: readonly Uint8Array[],
+    revision: number = this.#revision,
   ): void {
     const compactRevision = kind === "compacted" ? this.#history.compactRevision : 0;
-    const revision = this.#revision;
     stream.sink.deliver({ kind, watchId, revision, compactRevision, events, fragment: false });
   }
 }

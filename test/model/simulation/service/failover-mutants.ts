@@ -73,8 +73,8 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member with a sick disk serves its clients itself": {
     file: "node/rpc/route.ts",
-    find: 'if (calls === "forward") {',
-    replace: "if (false) {",
+    find: 'member.calls !== "forward" || !call.mayDetour',
+    replace: "true",
     claim: "a sick disk does not hold up its own clients",
     needs: ["sickness"],
   },

@@ -40,6 +40,7 @@ async function memberThatNames(...peerUrls: readonly string[]): Promise<number> 
           handle: (call) =>
             call.reply(
               encodeDescribeResponse({
+                padding: Buffer.alloc(0),
                 clusterId: CLUSTER,
                 memberId: 1n,
                 incarnation: 1n,

@@ -33,6 +33,7 @@ function memberOf(context) {
       alarms: { isCorrupt: () => false },
       membership: () => ({ voters: [SELF, LEADER, OTHER] }),
     },
+    paths: { isDoubted: (peer) => world.doubted?.includes(peer), maybeCheck: () => {} },
     restartGate: { onLinearized: () => {} },
     leader: () => world.leader,
     isLeader: () => world.leader === SELF,
@@ -52,7 +53,7 @@ function memberOf(context) {
   };
   keeper.start();
   catchUp();
-  return { world, run, catchUp };
+  return { world, run, catchUp, keeper };
 }
 
 it("a follower that catches up soon after a long election never counts as behind", (context) => {
@@ -112,4 +113,51 @@ it("an impaired member whose stand-in was the leader and is gone forwards to a p
   world.gone = LEADER;
   world.peers.set(OTHER, "leaderless");
   assert.deepEqual(run(HEARTBEAT_MS), [`impaired ${OTHER}`]);
+});
+
+it("a member keeps up while it applies entries within an election timeout, and stays late for a while", (context) => {
+  const { world, run, catchUp, keeper } = memberOf(context);
+  const keepsUpAfter = (lagMs) => {
+    run(lagMs);
+    catchUp();
+    return keeper.keepsUp;
+  };
+  world.impairment = "disk";
+  assert.deepEqual([900, 900, 1_100, 900, 900, 900, 900].map(keepsUpAfter), [
+    true,
+    true,
+    false,
+    false,
+    false,
+    false,
+    true,
+  ]);
+});
+
+it("a member whose peers all lose its calls rejects calls only if it cannot serve them either", (context) => {
+  const { world, run, keeper } = memberOf(context);
+  world.impairment = "leaderLink";
+  world.doubted = [LEADER];
+  assert.deepEqual(run(HEARTBEAT_MS), [`impaired ${OTHER}`]);
+  world.doubted = [LEADER, OTHER];
+  run(HEARTBEAT_MS);
+  assert.equal(keeper.calls, "steer");
+  run(ELECTION_MS);
+  assert.equal(keeper.calls, "reject");
+  world.doubted = [OTHER];
+  assert.deepEqual(run(HEARTBEAT_MS), [`impaired ${LEADER}`]);
+});
+
+it("a member lacks a quorum only after two election timeouts without a leader or a ready peer", (context) => {
+  const { world, run, keeper } = memberOf(context);
+  world.leader = NO_MEMBER;
+  run(5 * ELECTION_MS);
+  assert.equal(keeper.lacksQuorum, false);
+  world.peers.set(LEADER, "leaderless").set(OTHER, "leaderless");
+  run(ELECTION_MS);
+  assert.equal(keeper.lacksQuorum, false);
+  run(ELECTION_MS);
+  assert.equal(keeper.lacksQuorum, true);
+  world.leader = OTHER;
+  assert.equal(keeper.lacksQuorum, false);
 });

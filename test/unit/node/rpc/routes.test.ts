@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { Detours } from "../../../../node/rpc/detours.ts";
 import { ForwardedCall } from "../../../../node/rpc/forward/forwarded-call.ts";
+import { ReadFloor } from "../../../../node/rpc/forward/read-floor.ts";
 import { RestartGate } from "../../../../node/rpc/restart-gate.ts";
 import { buildRouter } from "../../../../node/rpc/router.ts";
 import { StreamWatchdog } from "../../../../node/rpc/stream-watchdog.ts";
@@ -61,6 +62,13 @@ const SITUATIONS = [
   ["impaired", "stalled", "TLS only for clients"],
   ["impaired", "no stand-in"],
   ["impaired", "no leader"],
+  ["impaired", "lost stand-in"],
+  ["impaired", "below floor"],
+  ["serving", "below floor"],
+  ["leaderless", "below floor"],
+  ["leaderless", "below floor", "no quorum"],
+  ["impaired", "stalled", "TLS only for clients", "token"],
+  ["impaired", "stalled", "TLS only for clients", "token", "stand-in of 0.3.0"],
   ["slow", "stalled"],
   ["slow", "no CPU"],
 ];
@@ -86,13 +94,18 @@ function memberIn([own, ...circumstances], report) {
   const impairment = { impaired: "disk", slow: "network", cutOff: "network" }[own] ?? null;
   const member = {
     admission: { isAdmitted: true, problem: calls === "withhold" ? "the reason" : null },
+    authenticator: { scheme: { kind: "simple" } },
     config: {
       electionMs: has("overdue") ? 0 : 1e9,
       listenClientUrls: has("TLS only for clients") ? [new URL("https://member")] : [],
       listenClientHttpUrls: [],
     },
     forwarder: { unary: forward, stream: forward },
-    health: { impairment: has("no CPU") ? "process" : impairment, isStalled: has("stalled") },
+    health: {
+      impairment: has("no CPU") ? "process" : impairment,
+      isStalled: has("stalled"),
+      takesTokenFacts: () => !has("stand-in of 0.3.0"),
+    },
     holders: { connectionOf: serve },
     identity: {},
     isLearner: () => own === "learner",
@@ -103,17 +116,28 @@ function memberIn([own, ...circumstances], report) {
     machine: {
       appliedIndex: 1,
       members: { isRemoved: () => false },
+      store: { revision: 1, sizeOf: (key) => (key === "large" ? 1_000_000 : 1) },
       get auth() {
         return serve();
       },
     },
-    states: { own, calls, standIn: calls === "forward" ? PEER : null, reason: "the reason" },
+    paths: { isDoubted: () => has("lost stand-in") },
+    states: {
+      own,
+      calls,
+      keepsUp: own !== "behind" && !has("stalled"),
+      lacksQuorum: has("no quorum"),
+      standIn: calls === "forward" ? PEER : null,
+      reason: "the reason",
+    },
     wal: { lastIndex: () => 2 },
     watch: { open: serve },
   };
   const lastRun = { mayBeBehind: has("crashed"), onCaughtUp() {} };
   member.restartGate = new RestartGate(member, { lastRun, hardState: { commit: 1 } });
   member.restartGate.onTurn();
+  member.floor = new ReadFloor(member);
+  if (has("below floor")) member.floor.raise(2, 0);
   member.detours = new Detours(member);
   return member;
 }
@@ -128,7 +152,8 @@ function outcomeOf(situation, [{ path }, request], headers) {
       : {
           path,
           remoteAddress: "client:1",
-          header: (name) => headers[name],
+          header: (name) =>
+            name === "token" && situation.includes("token") ? "secret" : headers[name],
           refuse: () => report("refuse"),
         };
   call.end = (_status, text) => report(OUTCOMES[text] ?? text);

@@ -5,7 +5,7 @@ import { enabledAuth, Records, text } from "./fixture.ts";
 
 const TTL_MS = 300_000;
 const LETTERS = "abcdefghijklmnop";
-const TOKEN = { prefix: LETTERS, index: 7 };
+const TOKEN = { digest: digestOf(LETTERS), index: 7 };
 
 function granted(): SimpleTokens {
   const tokens = new SimpleTokens();
@@ -29,7 +29,7 @@ describe("SimpleTokens", () => {
     const tokens = granted();
     assert.equal(tokens.use(TOKEN, 1, TTL_MS), "ann");
     assert.equal(tokens.use({ ...TOKEN, index: 8 }, 1, TTL_MS), null);
-    assert.equal(tokens.use({ ...TOKEN, prefix: "ponmlkjihgfedcba" }, 1, TTL_MS), null);
+    assert.equal(tokens.use({ ...TOKEN, digest: digestOf("ponmlkjihgfedcba") }, 1, TTL_MS), null);
   });
 
   it("a token expires after it was not used for its time to live, and no sooner", () => {
@@ -97,7 +97,7 @@ describe("Tokens of Auth", () => {
     now.addUser("same", text("h"), false);
     now.addUser("changed", text("i"), false);
     now.inheritTokens(before);
-    assert.equal(now.tokens.use({ prefix: "same", index: 7 }, 1, TTL_MS), "same");
+    assert.equal(now.tokens.use({ digest: digestOf("same"), index: 7 }, 1, TTL_MS), "same");
     assert.equal(now.tokens.size, 1);
   });
 });

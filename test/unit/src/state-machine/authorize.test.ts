@@ -208,7 +208,7 @@ describe("StateMachine: entries while authentication is enabled", () => {
     };
     const checked = { own: true, authRevision: revision };
     assert.equal(applyAs(fixture, checked, grant), null);
-    const parts = { prefix: "letters", index: fixture.machine.appliedIndex };
+    const parts = { digest: digestOf("letters"), index: fixture.machine.appliedIndex };
     assert.equal(auth.tokens.use(parts, 0, 1_000), "both");
     auth.changePassword("both", text("other"));
     assert.equal(auth.tokens.use(parts, 0, 1_000), null);

@@ -1,0 +1,137 @@
+/** A client's stream while the stand-in serves it. */
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import { Lease } from "../../../src/api/gen/methods.ts";
+import type {
+  ForwardEnd,
+  ForwardRequest,
+  ForwardResponse,
+  StreamPosition,
+} from "../../../src/api/gen/peer.ts";
+import type { Status, StreamCall, StreamReceiver } from "../../../src/grpc/service.ts";
+import { fail } from "../../consensus/fail.ts";
+import { WINDOW_BYTES } from "../../peer/dialer.ts";
+import type { RpcContext } from "../context.ts";
+import type { ArrivedCall } from "../facts.ts";
+import { BELOW_FLOOR } from "./read-floor.ts";
+import { type Outbound, RelayedCall } from "./relayed-call.ts";
+import type { Trail } from "./trail.ts";
+
+/** The peer's responses wait while more than this is queued for the client. */
+const QUEUED_BYTES_MAX = 256 * 1024;
+/** These errors are about the stand-in, and not about the stream. */
+const STAND_IN_ERRORS: ReadonlySet<string> = new Set([
+  API_ERRORS.stopped.text,
+  API_ERRORS.timeout.text,
+]);
+
+/** What a stream needs in order to continue elsewhere afterward. */
+export interface Move {
+  /** Null for a new stream. */
+  readonly position: StreamPosition | null;
+  readonly trail: Trail;
+  /** The peer has answered a recall. All of its earlier responses have been passed on. */
+  onRecalled(position: StreamPosition): void;
+  /** The peer no longer serves the stream, and has sent no position. The trail has it. */
+  onDropped(): void;
+}
+
+export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver {
+  readonly #move: Move | null;
+
+  constructor(
+    context: RpcContext,
+    outbound: Outbound,
+    facts: ArrivedCall<StreamCall>,
+    move: Move | null,
+  ) {
+    super(
+      context,
+      outbound,
+      facts,
+      facts.call.path === Lease.leaseKeepAlive.path ? "short" : "streams",
+    );
+    this.#move = move;
+    this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
+  }
+
+  onMessage(message: Uint8Array): void {
+    this.#move?.trail.onRequest(message);
+    this.#send({ messages: [message] });
+  }
+
+  onHalfClose(): void {
+    this.relay.send({ halfClosed: true });
+  }
+
+  onClose(): void {
+    this.cancel();
+  }
+
+  /** Asks the peer to stop serving the stream, and to send its position. The caller sends no more messages. */
+  recall(): void {
+    this.relay.send({ recall: true });
+  }
+
+  onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
+    const { call } = this.facts;
+    const trail = this.#move?.trail;
+    if (authorized !== null) trail?.onAuthorized?.(authorized);
+    for (const message of messages) {
+      const passed = trail === undefined ? [message] : trail.onResponse(message);
+      if (passed === null) return this.#drop();
+      if (!this.admit(message, appliedIndex)) return fail(call, BELOW_FLOOR);
+      for (const each of passed) call.send(each);
+    }
+    if (end !== null || position !== null) this.relay.close();
+    if (end !== null) this.#end(end);
+    else if (position !== null) this.#move?.onRecalled(position);
+    else this.#maybePause();
+  }
+
+  override onClosed(): void {
+    super.onClosed();
+    this.outbound.paused.delete(this);
+  }
+
+  override onLost(): void {
+    super.onLost();
+    this.#drop();
+  }
+
+  #end({ status, text }: ForwardEnd): void {
+    if (this.#move !== null && STAND_IN_ERRORS.has(text)) this.#move.onDropped();
+    else this.facts.call.end(status as Status, text);
+  }
+
+  #drop(): void {
+    this.cancel();
+    if (this.#move === null) fail(this.facts.call, API_ERRORS.timeoutConnectionLost);
+    else this.#move.onDropped();
+  }
+
+  /**
+   * Pauses the peer while the client reads too slowly. If the client's whole connection is congested, that is as soon as anything
+   * is queued for this stream. If the paused streams would hold too much memory, the stream is dropped instead.
+   */
+  #maybePause(): void {
+    const { call } = this.facts;
+    const { paused } = this.outbound;
+    const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
+    if (call.queuedBytes <= bytesMax || paused.has(this)) return;
+    if (paused.size * WINDOW_BYTES >= this.context.config.responseBudgetBytes) return this.#drop();
+    paused.add(this);
+    this.relay.pause();
+    call.onDrained(bytesMax, () => {
+      paused.delete(this);
+      this.relay.resume();
+    });
+  }
+
+  #send(request: Partial<ForwardRequest>): void {
+    if (this.outbound.unsentBytes <= this.context.config.proposalBudgetBytes)
+      return this.relay.send(request);
+    this.cancel();
+    // etcd's Go client would give up its watchers after "too many requests". After a lost connection, it opens them again.
+    fail(this.facts.call, API_ERRORS.timeoutConnectionLost);
+  }
+}

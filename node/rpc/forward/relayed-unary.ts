@@ -1,0 +1,127 @@
+/**
+ * A unary call that the stand-in serves. The stand-in may send a header first. It then sends the whole reply, or an error, or the
+ * size of a large reply, which follows in parts.
+ *
+ * A read reserves room for its reply, as it would if this member served it: in its client's connection and, if it is large, in the
+ * response budget. The size is only estimated, so the stand-in declines a large reply to a read that was taken for short.
+ */
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import type { ForwardResponse } from "../../../src/api/gen/peer.ts";
+import type { Status, UnaryCall } from "../../../src/grpc/service.ts";
+import { fail } from "../../consensus/fail.ts";
+import type { RpcContext } from "../context.ts";
+import type { ArrivedCall } from "../facts.ts";
+import { SHORT_REPLY_BYTES } from "../range/read-size.ts";
+import { BELOW_FLOOR } from "./read-floor.ts";
+import { type Outbound, RelayedCall } from "./relayed-call.ts";
+import { RelayedParts } from "./relayed-parts.ts";
+
+/** What a call counts for besides its request, so that the number of small calls is limited too. */
+const CALL_BYTES = 1024;
+
+export class RelayedUnary extends RelayedCall<UnaryCall> {
+  /** Routes a read again. Null for any other call. */
+  readonly #reroute: (() => void) | null;
+  readonly #requestBytes: number;
+  readonly #connectionBytes: number;
+  #budgetBytes: number;
+  /** The size of a reply in parts. */
+  #size = 0;
+  #parts: RelayedParts | null = null;
+
+  constructor(
+    context: RpcContext,
+    outbound: Outbound,
+    facts: ArrivedCall<UnaryCall>,
+    request: Uint8Array,
+    reroute: (() => void) | null,
+  ) {
+    super(context, outbound, facts, facts.isBulky ? "large" : "short");
+    const { call, isBulky, replyBytes } = facts;
+    const reservedBytes = replyBytes === null ? 0 : Math.max(replyBytes, SHORT_REPLY_BYTES);
+    this.#reroute = reroute;
+    this.#requestBytes = CALL_BYTES + request.length;
+    // A reply with more than one value comes in parts, which do not queue in the connection.
+    this.#connectionBytes = Math.min(reservedBytes, context.config.maxRequestBytes);
+    this.#budgetBytes = isBulky ? reservedBytes : 0;
+    outbound.unansweredBytes += this.#requestBytes;
+    call.expectReply(this.#connectionBytes);
+    context.responses.take(this.#budgetBytes);
+    const replyBytesMax = isBulky ? 0 : reservedBytes;
+    this.relay.send({
+      head: this.buildHead({ position: null, replyBytesMax }),
+      messages: [request],
+    });
+  }
+
+  /** A call counts as ended once its reply has begun. From then on, `RelayedParts` learns whether the client has gone. */
+  override get isAbandoned(): boolean {
+    return this.#parts === null && super.isAbandoned;
+  }
+
+  override cancel(): void {
+    super.cancel();
+    // The server counts a canceled write as running until it is answered.
+    fail(this.facts.call, API_ERRORS.canceled);
+  }
+
+  onResponse(response: ForwardResponse): void {
+    const { headerName, headerValue, size, part, end } = response;
+    if (headerName !== "") this.facts.call.sendHeader(headerName, headerValue);
+    else if (size > 0) this.#size = size;
+    else if (this.#parts !== null && end !== null) this.#parts.abort();
+    else if (this.#parts !== null) this.#parts.add(part);
+    else if (part.length > 0) this.#beginParts(response);
+    else this.#finish(response);
+  }
+
+  override onClosed(): void {
+    super.onClosed();
+    const { responses } = this.context;
+    this.outbound.unansweredBytes -= this.#requestBytes;
+    this.facts.call.expectReply(-this.#connectionBytes);
+    responses.give(this.#budgetBytes);
+    if (this.#parts !== null) responses.removeOutgoing(this.#parts);
+  }
+
+  override onLost(): void {
+    super.onLost();
+    const { facts } = this;
+    if (this.#parts !== null) return this.#parts.abort();
+    if (this.#reroute === null || facts.wasLost)
+      return fail(facts.call, API_ERRORS.timeoutConnectionLost);
+    facts.wasLost = true;
+    this.#reroute();
+  }
+
+  #beginParts({ part, appliedIndex }: ForwardResponse): void {
+    const { call } = this.facts;
+    if (!this.admit(part, appliedIndex)) {
+      this.relay.reset();
+      return fail(call, BELOW_FLOOR);
+    }
+    const { responses } = this.context;
+    responses.take(this.#size);
+    responses.give(this.#budgetBytes);
+    this.#budgetBytes = this.#size;
+    this.#parts = new RelayedParts(this.relay, this.#size);
+    responses.addOutgoing(this.#parts);
+    this.#parts.add(part);
+    call.replyParts(this.#size, this.#parts);
+  }
+
+  #finish({ messages: [reply], end, declinedBytes, appliedIndex }: ForwardResponse): void {
+    const { call } = this.facts;
+    this.relay.close();
+    if (reply !== undefined)
+      return this.admit(reply, appliedIndex) ? call.reply(reply) : fail(call, BELOW_FLOOR);
+    if (end !== null) {
+      // An error can tell of newer data too, for example of a compaction.
+      this.context.floor.raise(appliedIndex, 0);
+      return call.end(end.status as Status, end.text);
+    }
+    if (declinedBytes === 0 || this.#reroute === null) return this.onLost();
+    this.facts.replyBytes = declinedBytes;
+    this.#reroute();
+  }
+}

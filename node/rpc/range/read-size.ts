@@ -1,0 +1,44 @@
+/** Estimates the reply to a read from the key index, without the disk. A member in trouble routes the read by that size. */
+import type { RangeRequest, TxnRequest } from "../../../src/api/gen/kv.ts";
+import type { Key } from "../../../src/base/bytes.ts";
+import { PART_BYTES } from "../../../src/mvcc/row-fields.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
+import { KEY_ROW_BYTES, toQuery } from "./range.ts";
+
+/** A read with a longer reply is large. */
+export const SHORT_REPLY_BYTES: number = PART_BYTES;
+/** The other rows of a list are assumed to be like the first ones. */
+const SAMPLED_ROWS = 32;
+
+/** Returns the ranges of both branches, or null if the transaction has any other operation. */
+export function rangesOfTxn({ success, failure }: TxnRequest): RangeRequest[] | null {
+  const ranges = [...success, ...failure].map(({ request }) =>
+    request?.kind === "requestRange" ? request.value : null,
+  );
+  return ranges.every((range) => range !== null) ? ranges : null;
+}
+
+export function replyBytesOf(store: Store, ranges: readonly RangeRequest[]): number {
+  let bytes = 0;
+  // The request has not been validated, and may have any number of ranges.
+  for (const range of ranges.slice(0, SAMPLED_ROWS)) bytes += rangeBytesOf(store, range);
+  return Math.ceil(bytes);
+}
+
+function rangeBytesOf(store: Store, range: RangeRequest): number {
+  const { key, end, limit, countOnly, keysOnly } = toQuery(range);
+  const rowBytesOf = (each: Key): number =>
+    KEY_ROW_BYTES + (keysOnly ? 0 : (store.sizeOf(each) ?? store.averageRecordBytes));
+  if (countOnly) return 0;
+  if (end === null) return rowBytesOf(key);
+  const rows = Math.min(store.count(key, end), limit > 0 ? limit : Infinity);
+  const sample: Key[] = [];
+  store.forEachCurrent(
+    key,
+    end,
+    (version) => sample.push(version.key) < Math.min(rows, SAMPLED_ROWS),
+  );
+  return (
+    (rows * sample.reduce((sum, each) => sum + rowBytesOf(each), 0)) / Math.max(1, sample.length)
+  );
+}
