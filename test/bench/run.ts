@@ -15,8 +15,9 @@
  * `--b ../other` compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
  * `--write` also puts the figures into docs/performance.md and the README.
  *
- * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
- * `--jobs` measures several rows at the same time; each needs about a third of a core.
+ * `sick` runs by itself, and by default only the `DEFAULT_ROWS` of sick-rows.ts. `--only .` selects all, which takes hours.
+ * `--jobs` measures several rows at the same time; each needs about a third of a core. The `busy` rows run alone, and also
+ * measure release 0.2.0, unless `--b` is `none`.
  *
  * `size` runs by itself too, and needs root. `--seconds` is the time limit of each of its steps. `--only` chooses the steps that
  * follow the creates.

@@ -3,8 +3,8 @@ import type { Fault } from "../support/sickness.ts";
 
 export interface Row {
   readonly name: string;
-  /** "full load" is no fault, but must not look like one. */
-  readonly fault: Fault | "full load";
+  /** "full load" is no fault, but must not look like one. "none" shows what the load alone costs. */
+  readonly fault: Fault | "full load" | "none";
   /** With "all", no member is worse than another: the leader must stay, and no call may be turned away. */
   readonly on: "leader" | "follower" | "all";
   /** The floor: the highest share of bad requests. */
@@ -18,6 +18,8 @@ export interface Row {
   readonly isPinned?: true;
   /** There is one client for each member. Each knows only a balancer, as with a Kubernetes Service. */
   readonly hasService?: true;
+  /** The pinned client has many writes, watchers, and large lists. The round trip between all members lasts the whole trial. */
+  readonly busy?: { readonly roundTripMs: number };
   /** All gets read the same key. */
   readonly polls?: true;
   /** The default is etcd's Go client. */
@@ -74,7 +76,9 @@ const WITHOUT_FLOORS = BASIC.map(({ name, fault }) => ({ name, fault }));
 
 /** A member that gets all requests needs most of each time slice for them. */
 const aloneIfStarved = (each: Case): Case =>
-  each.fault !== "full load" && each.fault.kind === "starved" ? { ...each, isAlone: true } : each;
+  typeof each.fault === "object" && each.fault.kind === "starved"
+    ? { ...each, isAlone: true }
+    : each;
 
 /** The setups in which the client cannot choose another member by itself, or cannot be told from one that has none. */
 function diskRows(suffix: string, shared: Partial<Row> = {}): Row[] {
@@ -85,7 +89,18 @@ function diskRows(suffix: string, shared: Partial<Row> = {}): Row[] {
   ];
 }
 
-export const DEFAULT_ROWS: RegExp = /^(basic|Service|polling):|^one endpoint: durable/;
+function busyRows(title: string, cases: readonly Case[]): Row[] {
+  const shared = { on: "follower", isPinned: true, hasTls: true, isAlone: true } as const;
+  const at = (roundTripMs: number): Case[] =>
+    cases.map((each) => ({
+      ...each,
+      name: `${roundTripMs} ms apart, ${each.name}`,
+      busy: { roundTripMs },
+    }));
+  return [...group(title, at(2), { ...shared, badPercentMax: 5 }), ...group(title, at(50), shared)];
+}
+
+export const DEFAULT_ROWS: RegExp = /^(basic|Service|polling|busy):|^one endpoint: durable/;
 
 export const ROWS: readonly Row[] = [
   ...group("basic", BASIC),
@@ -124,4 +139,6 @@ export const ROWS: readonly Row[] = [
     { on: "all", seconds: 30 },
   ),
   ...group("five minutes", BASIC, { seconds: 300 }),
+  ...busyRows("busy", [300, Infinity].map(writes)),
+  ...busyRows("busy control", [{ name: "no fault", fault: "none" }]),
 ];

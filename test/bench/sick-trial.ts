@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Balancer } from "../support/balancer.ts";
 import { Cluster, type Member, USUAL } from "../support/cluster.ts";
@@ -16,6 +17,17 @@ import { commandOf } from "./comparison.ts";
 import { median } from "./figures.ts";
 import type { Row } from "./sick-rows.ts";
 
+/** `kubeload/busy.go` explains the fields. */
+interface BusySeen {
+  readonly eventSeconds: number;
+  readonly events: number;
+  readonly eventsMissing: number;
+  readonly listSeconds: number;
+  readonly listsFailed: number;
+  readonly sendLagMs: number;
+  readonly clientCores: number;
+}
+
 /** `kubeload/sick.go` explains the fields. */
 interface Seen {
   readonly requests: number;
@@ -24,12 +36,15 @@ interface Seen {
   readonly watchesEnded: number;
   readonly leasesEnded: number;
   readonly flooded: number;
+  readonly busy?: BusySeen;
 }
 
 export interface Outcome extends Seen {
   readonly badPercent: number;
   readonly leaderChanges: number;
   readonly redirectedCalls: number;
+  /** The 99th percentile of how late the timers of this process were, which carries the peer traffic. */
+  readonly proxyLagMs: number;
   /** How long a member with bad links stayed behind the balancer. Null for other rows. */
   readonly leftSeconds: number | null;
 }
@@ -51,6 +66,7 @@ export const GRACE_SECONDS = 3;
  */
 export const LEAVE_SECONDS_MAX = 10;
 const SETTLE_SECONDS = 2;
+const LAG_SAMPLE_MS = 10;
 const KEYS = 200;
 /** Twice as many values as Quorate caches, so that gets need the disk. */
 const UNCACHED_KEYS = 16_000;
@@ -66,6 +82,8 @@ export async function runTrial(trial: Trial): Promise<Outcome> {
     members: row.members ?? 3,
     flags: [`--quota-backend-bytes=${8 * 2 ** 30}`],
     ...(row.hasTls ? { tls: trial.tls } : {}),
+    // etcd serves gRPC more slowly on a TLS port that also serves HTTP.
+    httpApart: row.busy !== undefined,
   } as const;
   let outcome: Outcome | undefined;
   const body = async (cluster: Cluster, harm: Harm): Promise<void> => {
@@ -82,9 +100,14 @@ export async function runTrial(trial: Trial): Promise<Outcome> {
       await Cluster.start({ ...options, flags: [...USUAL, ...options.flags] })
     ).use((cluster) => body(cluster, async () => {}));
   else
-    await Sickness.use(options, (sickness, cluster) =>
-      body(cluster, (victims, leader) => inflict(trial, sickness, fault, victims, leader)),
-    );
+    await Sickness.use(options, (sickness, cluster) => {
+      if (row.busy !== undefined)
+        for (const member of cluster.members)
+          sickness.begin(member, { kind: "late", ms: row.busy.roundTripMs / 2 });
+      return body(cluster, async (victims, leader) => {
+        if (fault !== "none") await inflict(trial, sickness, fault, victims, leader);
+      });
+    });
   assert.ok(outcome);
   return outcome;
 }
@@ -108,6 +131,7 @@ function commandFor(
       `--pinned=${row.isPinned ? victim.endpoint : ""}`,
       `--service=${balancer?.endpoint ?? ""}`,
       `--poll=${row.polls === true}`,
+      ...(row.busy === undefined ? [] : ["--busy"]),
       ...(cluster.tls?.clientFlags ?? []),
     ];
   const known = row.isPinned ? [victim] : [...new Set([victim, ...cluster.members])];
@@ -128,7 +152,7 @@ async function awaitCounting(
   victim: Member,
   balancer: Balancer | null,
 ): Promise<number | null> {
-  if (balancer === null || fault === "full load" || fault.kind === "writes")
+  if (balancer === null || typeof fault === "string" || fault.kind === "writes")
     return await sleep(GRACE_SECONDS * 1000, null);
   const beganMs = performance.now();
   const seconds = (): number => (performance.now() - beganMs) / 1000;
@@ -149,6 +173,7 @@ async function observe(
     : null;
   const timeoutMs = seconds * 1000 + SLACK_MS;
   const client = new Running(commandFor(row, cluster, victim, balancer), { timeoutMs });
+  const timers = monitorEventLoopDelay({ resolution: LAG_SAMPLE_MS });
   try {
     await until("the load is steady", SLACK_MS, () => {
       assert.equal(client.child.exitCode ?? client.child.signalCode, null, client.stderr);
@@ -158,12 +183,14 @@ async function observe(
     assert.ok(leader === (await leaderOf(cluster)), "the leader changed before the fault");
     const tell = (): unknown => client.child.stdin?.write("\n");
     tell();
+    timers.enable();
     const [leftSeconds] = await Promise.all([
       awaitCounting(row, victim, balancer).finally(tell),
       harm(row.on === "all" ? cluster.members : [victim], leader),
       sleep(seconds * 1000),
     ]);
     tell();
+    const proxyLagMs = timers.percentile(99) / 1e6 - LAG_SAMPLE_MS;
     const { code, stdout, stderr } = await client.finished;
     assert.equal(code, 0, stderr);
     const seen = JSON.parse(stdout.slice(stdout.indexOf("\n"))) as Seen;
@@ -176,18 +203,20 @@ async function observe(
     return {
       ...seen,
       leftSeconds,
+      proxyLagMs,
       badPercent: (100 * seen.bad) / seen.requests,
       // What a majority saw. A member that was cut off also counts the leader that it finds again.
       leaderChanges: median(growth("leaderChanges")),
       redirectedCalls: growth("redirectedCalls").reduce((sum, each) => sum + each),
     };
   } finally {
+    timers.disable();
     client.child.kill();
   }
 }
 
 export function isAboutReads({ fault }: Row): boolean {
-  return fault !== "full load" && fault.kind === "reads";
+  return typeof fault === "object" && fault.kind === "reads";
 }
 
 /** Fails if the fault has not held up each victim. */
@@ -227,11 +256,11 @@ interface Counters {
 }
 
 function countersOf({ members, tls }: Cluster): Promise<Counters[]> {
-  const read = async ({ name, clientUrl }: Member): Promise<Counters> => {
+  const read = async ({ name, httpUrl }: Member): Promise<Counters> => {
     const metrics =
       tls === null
-        ? await scrape(clientUrl)
-        : parseMetrics((await tls.get(`${clientUrl}/metrics`)).body);
+        ? await scrape(httpUrl)
+        : parseMetrics((await tls.get(`${httpUrl}/metrics`)).body);
     const required = (metric: string): number =>
       valueOf(metrics.get(metric)) ?? assert.fail(`${name} has no ${metric}`);
     const redirected = metrics.get("quorate_server_redirected_calls_total")?.samples ?? [];

@@ -1,18 +1,14 @@
 /** `npm run bench -- sick`: what clients notice of one sick member. */
 import { writeFileSync } from "node:fs";
 import type { Pki } from "../support/tls.ts";
+import { builtRelease } from "./built-release.ts";
 import { type Side, toHead, toLine } from "./figures.ts";
+import { lagMsOf, missedFloors } from "./sick-floors.ts";
 import { DEFAULT_ROWS, type Row, ROWS } from "./sick-rows.ts";
-import {
-  GRACE_SECONDS,
-  isAboutReads,
-  LEAVE_SECONDS_MAX,
-  type Outcome,
-  runTrial,
-} from "./sick-trial.ts";
+import { GRACE_SECONDS, isAboutReads, type Outcome, runTrial } from "./sick-trial.ts";
 
 export interface SickOptions {
-  /** `b` may be "none". Only `a` is judged. */
+  /** `b` may be "none", which also leaves out the baseline. Only `a` is judged. */
   readonly sides: Readonly<Record<Side, string>>;
   /** Empty for the default rows. */
   readonly only: string;
@@ -38,47 +34,32 @@ interface Measured {
 }
 
 const SECONDS = 15;
-const SILENCE_SECONDS_MAX = 4;
-/** By this much, one side may be worse than the other. */
-const NOISE = { badPercent: 5, silenceSeconds: 1 };
+/** The last release that forwards no calls. The rows with a busy client are also compared with it. */
+const BASELINE = { name: "0.2.0", release: "c00d1e95" } as const;
 
-const COLUMNS: Readonly<Record<string, (outcome: Outcome) => string | number>> = {
-  "bad, %": ({ badPercent }) => badPercent.toFixed(1),
+type Columns = Readonly<Record<string, (outcome: Outcome) => string | number | undefined>>;
+
+const badPercentOf = ({ badPercent }: Outcome): string => badPercent.toFixed(1);
+
+const COLUMNS: Columns = {
+  "bad, %": badPercentOf,
   "longest silence of a watch, s": ({ silenceSeconds }) => silenceSeconds.toFixed(1),
   "watches ended": ({ watchesEnded }) => watchesEnded,
   "leases ended": ({ leasesEnded }) => leasesEnded,
   "changes of leader": ({ leaderChanges }) => leaderChanges,
 };
 
-/** The floors that `own` misses. */
-function missedFloors(row: Row, own: Outcome, other: Outcome | null): string[] {
-  const { badPercentMax = 100, isPinned, on } = row;
-  const missed: string[] = [];
-  const demand = (what: string, figure: number, max: number): void => {
-    if (figure > max) missed.push(`${what}: ${+figure.toFixed(2)}, at most ${+max.toFixed(2)}`);
-  };
-  demand("bad requests, %", own.badPercent, badPercentMax);
-  demand("time behind the balancer, s", own.leftSeconds ?? 0, LEAVE_SECONDS_MAX);
-  if (!isPinned || row.badPercentMax !== undefined) {
-    demand("silence of a watch, s", own.silenceSeconds, SILENCE_SECONDS_MAX);
-    demand("leases ended", own.leasesEnded, 0);
-  }
-  if (on === "all") {
-    demand("changes of leader", own.leaderChanges, 0);
-    demand("calls turned away", own.redirectedCalls, 0);
-  }
-  if (other === null) return missed;
-  demand(
-    "bad requests beside the other side, %",
-    own.badPercent,
-    other.badPercent + NOISE.badPercent,
-  );
-  if (isPinned) {
-    const silenceSecondsMax = other.silenceSeconds + NOISE.silenceSeconds;
-    demand("silence beside the other side, s", own.silenceSeconds, silenceSecondsMax);
-    demand("leases ended beside the other side", own.leasesEnded, other.leasesEnded);
-  }
-  return missed;
+const BUSY_COLUMNS: Columns = {
+  "bad, %": badPercentOf,
+  "delay of events, s": ({ busy }) => busy?.eventSeconds.toFixed(2),
+  "events missing": ({ busy }) => busy?.eventsMissing,
+  "time of a list, s": ({ busy }) => busy?.listSeconds.toFixed(2),
+  "lists failed": ({ busy }) => busy?.listsFailed,
+  "lag of the benchmark, ms": (outcome) => lagMsOf(outcome).toFixed(0),
+};
+
+function columnsOf({ busy }: Row): Columns {
+  return busy === undefined ? COLUMNS : BUSY_COLUMNS;
 }
 
 /** Measures one row on each side in turn. */
@@ -87,7 +68,8 @@ async function measureRow(row: Row, options: SickOptions): Promise<Measured> {
   const seconds = Number(options.seconds ?? row.seconds ?? SECONDS);
   const outcomes: (Outcome | null)[] = [];
   const failed: string[] = [];
-  for (const side of namesOf(options)) {
+  const others = new Map<string, Outcome>();
+  for (const side of namesOf(row, options)) {
     // etcd reads through a memory map, which the fault cannot reach.
     const isImmune = side === "etcd" && isAboutReads(row);
     const onFailure = (error: unknown): null => {
@@ -96,17 +78,21 @@ async function measureRow(row: Row, options: SickOptions): Promise<Measured> {
       return null;
     };
     const isSkipped = isImmune || interrupted.aborted;
-    outcomes.push(
-      isSkipped ? null : await runTrial({ row, side, seconds, tls, logs }).catch(onFailure),
-    );
+    const measure = async (): Promise<Outcome> => {
+      const program = side === BASELINE.name ? await builtRelease(BASELINE.release) : side;
+      return await runTrial({ row, side: program, seconds, tls, logs });
+    };
+    const outcome = isSkipped ? null : await measure().catch(onFailure);
+    if (outcome !== null && outcomes.length > 0) others.set(side, outcome);
+    outcomes.push(outcome);
   }
-  const [own = null, other = null] = outcomes;
-  const missed = own === null ? [] : missedFloors(row, own, other);
+  const [own = null] = outcomes;
+  const missed = own === null ? [] : missedFloors(row, own, others);
   return { row, seconds, outcomes, failed, missed };
 }
 
 function lineOf({ row, outcomes, missed }: Measured): string {
-  const cells = Object.values(COLUMNS).map((cellOf) =>
+  const cells = Object.values(columnsOf(row)).map((cellOf) =>
     outcomes.map((outcome) => (outcome === null ? "-" : cellOf(outcome))).join(" / "),
   );
   const title = missed.length > 0 ? `${row.name} **MISSED**` : row.name;
@@ -114,8 +100,14 @@ function lineOf({ row, outcomes, missed }: Measured): string {
   return toLine([title, `${row.badPercentMax ?? ""}`, ...cells, `${redirected}`]);
 }
 
-function namesOf({ sides }: SickOptions): string[] {
-  return sides.b === "none" ? [sides.a] : [sides.a, sides.b];
+function headOf(row: Row, options: SickOptions): string {
+  const sides = namesOf(row, options).join(" / ");
+  return toHead([sides, "floor, %", ...Object.keys(columnsOf(row)), "calls turned away"]);
+}
+
+function namesOf({ busy }: Row, { sides }: SickOptions): string[] {
+  if (sides.b === "none") return [sides.a];
+  return busy === undefined ? [sides.a, sides.b] : [sides.a, sides.b, BASELINE.name];
 }
 
 /** Prints each row when it is measured. Returns the complaints. */
@@ -132,13 +124,14 @@ export async function compareSick(options: SickOptions): Promise<string[]> {
     for (const { name } of rows) console.log(name);
     return [];
   }
-  const sides = namesOf(options).join(" / ");
-  console.log(`\n${toHead([sides, "floor, %", ...Object.keys(COLUMNS), "calls turned away"])}`);
   const all: Measured[] = [];
   const work = async (queue: Row[]): Promise<void> => {
     for (let row = queue.shift(); row !== undefined; row = queue.shift()) {
       const measured = await measureRow(row, options);
       if (interrupted.aborted) return;
+      const previous = all.at(-1)?.row;
+      if (previous === undefined || columnsOf(previous) !== columnsOf(row))
+        console.log(`\n${headOf(row, options)}`);
       console.log(lineOf(measured));
       all.push(measured);
       if (json !== undefined) writeFileSync(json, JSON.stringify(all, null, 1));

@@ -73,8 +73,8 @@ export class Member {
   /** Set it to run another build from the next start on. */
   command: readonly string[];
   readonly #tls: Pki | null;
-  /** Null if the client URL serves HTTP too. */
-  readonly #httpUrl: string | null;
+  /** The client URL, unless HTTP has a port of its own. */
+  readonly httpUrl: string;
   #child: ChildProcess | null = null;
   #exited: Promise<Exit> = Promise.resolve(null);
 
@@ -87,14 +87,14 @@ export class Member {
     tls: Pki | null = null,
   ) {
     const scheme = tls === null ? "http" : "https";
-    const [clientUrl = "", peerUrl = "", httpUrl = null] = ports.map((port) =>
+    const [clientUrl = "", peerUrl = "", httpUrl = clientUrl] = ports.map((port) =>
       typeof port === "number" ? `${scheme}://127.0.0.1:${port}` : `${scheme}://${port}`,
     );
     this.name = name;
     this.#tls = tls;
     this.clientUrl = clientUrl;
     this.peerUrl = peerUrl;
-    this.#httpUrl = httpUrl;
+    this.httpUrl = httpUrl;
     this.dataDir = join(folder, name);
     this.logFile = join(folder, `${name}.log`);
     this.command = command;
@@ -139,7 +139,7 @@ export class Member {
         ...(initialCluster === null
           ? []
           : [`--initial-cluster=${initialCluster}`, `--initial-cluster-state=${state}`]),
-        ...(this.#httpUrl === null ? [] : [`--listen-client-http-urls=${this.#httpUrl}`]),
+        ...(this.httpUrl === this.clientUrl ? [] : [`--listen-client-http-urls=${this.httpUrl}`]),
         ...flags,
       ],
       { stdio: ["ignore", log, log] },
@@ -170,7 +170,7 @@ export class Member {
   }
 
   async healthy(): Promise<boolean> {
-    const url = `${this.#httpUrl ?? this.clientUrl}/health`;
+    const url = `${this.httpUrl}/health`;
     try {
       if (this.#tls !== null) return (await this.#tls.get(url)).body.includes('"true"');
       const answer = await fetch(url, { signal: AbortSignal.timeout(5000) });

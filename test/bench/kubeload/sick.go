@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	requestEvery   = time.Second / 50
+	getEvery       = time.Second / 25
 	requestTimeout = 5 * time.Second
 	goodWithin     = 250 * time.Millisecond
 	leaseSeconds   = 8
@@ -34,6 +34,7 @@ var (
 	pinned  = flag.String("pinned", "", "with -sick: the requests, and the watch and the lease of this endpoint, know no other")
 	service = flag.String("service", "", "with -sick: there is one client for each member, and each knows only this balancer")
 	polls   = flag.Bool("poll", false, "with -sick: all gets read one key")
+	isBusy  = flag.Bool("busy", false, "with -pinned: that client sends 200 puts a second, and has 50 watchers and large lists")
 	floods  = flag.Bool("flood", false, "with -sick: -callers further callers write as fast as they can")
 )
 
@@ -49,15 +50,19 @@ type outcome struct {
 	WatchesEnded int `json:"watchesEnded"`
 	LeasesEnded  int `json:"leasesEnded"`
 	// The writes of -flood that succeeded.
-	Flooded int64 `json:"flooded"`
+	Flooded int64        `json:"flooded"`
+	Busy    *busyOutcome `json:"busy,omitempty"`
 }
 
 func runSickTrial() {
+	if *isBusy && *pinned == "" {
+		fail("-busy needs -pinned")
+	}
 	all := split(*endpoints)
 	client = connectLikeKubernetes(all...)
 	inParallel(*callers, *keys, func(i int) { check(put(client, watchedPrefix, i)) })
 	var residents []*resident
-	measured := &load{clients: []*clientv3.Client{client}}
+	measured := &load{clients: []*clientv3.Client{client}, putsPerGet: 1}
 	if *service == "" {
 		for _, endpoint := range all {
 			residents = append(residents, settle(endpoint, all))
@@ -69,16 +74,25 @@ func runSickTrial() {
 			residents, measured.clients = append(residents, r), append(measured.clients, r.client)
 		}
 	}
+	var busy *busyClient
 	if *pinned != "" {
 		measured.clients = []*clientv3.Client{connectLikeKubernetes(*pinned)}
 		// The other members have clients too, whose writes the watches must report.
 		others := slices.DeleteFunc(slices.Clone(all), func(endpoint string) bool { return endpoint == *pinned })
-		go (&load{clients: []*clientv3.Client{connectLikeKubernetes(others...)}}).run()
+		healthy := connectLikeKubernetes(others...)
+		go (&load{clients: []*clientv3.Client{healthy}, putsPerGet: 1}).run()
+		if *isBusy {
+			measured.putsPerGet = busyPutsPerGet
+			busy = startBusyClient(measured, healthy)
+		}
 	}
 	go measured.run()
 	// The next renewal, about three seconds later, shows where each stream is now. Meanwhile the load warms the members up.
 	for _, r := range residents {
 		<-r.renewed
+	}
+	if busy != nil {
+		time.Sleep(listEvery)
 	}
 	fmt.Println("ready")
 	input := bufio.NewReader(os.Stdin)
@@ -100,9 +114,11 @@ func runSickTrial() {
 		}
 	}
 	measured.isCounting.Store(true)
+	countedFrom := time.Now()
 	must(input.ReadString('\n'))
 	stop()
 	measured.isCounting.Store(false)
+	countedTo := time.Now()
 	time.Sleep(recovery)
 
 	total := outcome{Requests: measured.sent.Load(), Failed: measured.failed.Load(), Flooded: flooded.Load()}
@@ -115,6 +131,9 @@ func runSickTrial() {
 			total.LeasesEnded++
 		}
 	}
+	if busy != nil {
+		total.Busy = busy.finish(countedFrom, countedTo)
+	}
 	check(json.NewEncoder(os.Stdout).Encode(total))
 }
 
@@ -125,12 +144,18 @@ func connectLikeKubernetes(endpoints ...string) *clientv3.Client {
 	})
 }
 
-func put(c *clientv3.Client, prefix string, index int) error {
+func nextValue() string {
+	if *isBusy {
+		return stampedValue()
+	}
 	const bytesMin, bytesMax = 512, 8 << 10
+	return string(text[rand.IntN(len(text)-bytesMax):][:bytesMin+rand.IntN(bytesMax-bytesMin+1)])
+}
+
+func put(c *clientv3.Client, prefix string, index int) error {
 	ctx, cancel := context.WithTimeout(background, requestTimeout)
 	defer cancel()
-	value := text[rand.IntN(len(text)-bytesMax):][:bytesMin+rand.IntN(bytesMax-bytesMin+1)]
-	_, err := c.Put(ctx, fmt.Sprint(prefix, index), string(value))
+	_, err := c.Put(ctx, fmt.Sprint(prefix, index), nextValue())
 	return err
 }
 
@@ -147,29 +172,33 @@ func getOne(c *clientv3.Client, prefix string, index int) error {
 // A load sends requests at a fixed rate, whether or not earlier ones have been answered.
 type load struct {
 	clients    []*clientv3.Client
+	putsPerGet int
 	isCounting atomic.Bool
 	sent, good atomic.Int64
 	failed     atomic.Int64
+	// How late the counted requests were sent.
+	lag meter
 }
 
 func (l *load) run() {
 	random := rand.New(rand.NewPCG(3, 3))
-	pair := []func(*clientv3.Client, string, int) error{put, getOne}
+	requests := append(slices.Repeat([]func(*clientv3.Client, string, int) error{put}, l.putsPerGet), getOne)
 	for due, turn := time.Now(), 0; ; turn++ {
 		c := l.clients[turn%len(l.clients)]
 		// In a fixed order, the client's round robin could send all puts to one member.
-		for _, which := range random.Perm(len(pair)) {
-			due = due.Add(requestEvery)
+		for _, which := range random.Perm(len(requests)) {
+			due = due.Add(getEvery / time.Duration(len(requests)))
 			time.Sleep(time.Until(due))
 			index, deadline, counts := random.IntN(*keys), due.Add(goodWithin), l.isCounting.Load()
-			if *polls && which == 1 {
+			if *polls && which == l.putsPerGet {
 				index = 0
 			}
 			if counts {
 				l.sent.Add(1)
+				l.lag.note(due, 1, 0)
 			}
 			go func() {
-				err := pair[which](c, watchedPrefix, index)
+				err := requests[which](c, watchedPrefix, index)
 				if counts && err != nil {
 					l.failed.Add(1)
 				} else if counts && time.Now().Before(deadline) {
@@ -210,6 +239,8 @@ type resident struct {
 	lease    clientv3.LeaseID
 	// Closed by the second renewal, or by the end of the lease.
 	renewed chan struct{}
+	// Optional. It is called with the lock held.
+	onEvent func(*clientv3.Event)
 
 	sync.Mutex
 	// The members that answered last.
@@ -253,7 +284,7 @@ func (r *resident) change(change func()) {
 }
 
 // follow opens the watch again whenever the library gives it up, and fails if an event is lost or repeated.
-func (r *resident) follow(c *clientv3.Client, events clientv3.WatchChan, revision int64) {
+func (r *resident) follow(c clientv3.Watcher, events clientv3.WatchChan, revision int64) {
 	versions := map[string]int64{}
 	for {
 		for response := range events {
@@ -270,13 +301,20 @@ func (r *resident) follow(c *clientv3.Client, events clientv3.WatchChan, revisio
 				r.change(func() {
 					r.silence = max(r.silence, time.Since(r.lastEvent))
 					r.watchAt, r.lastEvent = response.Header.MemberId, time.Now()
+					if r.onEvent != nil {
+						r.onEvent(event)
+					}
 				})
 			}
 		}
 		r.change(func() { r.watchesEnded++ })
 		time.Sleep(100 * time.Millisecond)
-		events = c.Watch(clientv3.WithRequireLeader(background), watchedPrefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+		events = watchAfter(c, revision)
 	}
+}
+
+func watchAfter(c clientv3.Watcher, revision int64) clientv3.WatchChan {
+	return c.Watch(clientv3.WithRequireLeader(background), watchedPrefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 }
 
 func (r *resident) begin() {
