@@ -1,4 +1,4 @@
-/** docs/upgrade.md from 0.1.0 through each minor version and back, for an installation from Helm. That build reads only store format 1. */
+/** docs/upgrade.md from 0.1.0 and back, for an installation from Helm. That build reads only store format 1. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
