@@ -2,7 +2,7 @@
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../../src/grpc/service.ts";
 import type { CallContext } from "../rpc/context.ts";
-import { identify } from "../rpc/principal.ts";
+import { identify } from "../rpc/access/principal.ts";
 import { type ProfileKind, Profiler } from "../runtime/profiler.ts";
 import { type Access, splitTarget } from "./gateway/access.ts";
 import { PROFILE_ROUTES } from "./route-table.ts";

@@ -16,7 +16,7 @@ import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { Replica, States } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { Admission } from "../admission/admission.ts";
-import type { RestartGate } from "../rpc/restart-gate.ts";
+import type { RestartGate } from "../rpc/routing/restart-gate.ts";
 import { majority } from "../../src/raft/quorum.ts";
 import type { Links } from "../peer/links.ts";
 import type { PathChecks } from "../peer/path-checks.ts";

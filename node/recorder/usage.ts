@@ -2,7 +2,7 @@
  * Measures what fills the store, for `quorate ctl usage` and the console. A "count" goes through the keys in the index, adds up
  * their sizes by group, for example by prefix, and has one row for each of the largest groups. There are two kinds:
  *
- * - Each request gets its own count (`node/rpc/usage.ts`).
+ * - Each request gets its own count (`node/rpc/handlers/reports/usage.ts`).
  * - The periodic count covers all keys. It serves the metrics, and the requests whose own count would take too long. `UsageFile`
  *   keeps the last one, and some earlier ones as samples that show how each group has grown.
  *

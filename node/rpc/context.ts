@@ -12,7 +12,7 @@ import type { Freshness } from "../follow/freshness.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import type { SuccessorWatch } from "../follow/successor-watch.ts";
 import type { Admission } from "../admission/admission.ts";
-import type { PrefixLimits } from "./prefix-limits.ts";
+import type { PrefixLimits } from "./handlers/prefix-limits.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import type { Links } from "../peer/links.ts";
 import type { EventRecord } from "../recorder/event-record.ts";
@@ -26,7 +26,7 @@ import type { LogTimes } from "../recorder/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { DiskReads } from "./range/disk-reads.ts";
 import type { ResponseBudget } from "./range/response-budget.ts";
-import type { RestartGate } from "./restart-gate.ts";
+import type { RestartGate } from "./routing/restart-gate.ts";
 import type { ReadFloor } from "./forward/read-floor.ts";
 import type { PathChecks } from "../peer/path-checks.ts";
 

@@ -14,19 +14,19 @@ import {
 } from "../../src/grpc/service.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { proposeCall } from "../consensus/propose.ts";
-import { Guard } from "./authorize.ts";
+import { Guard } from "./access/authorize.ts";
 import type { RpcContext } from "./context.ts";
-import type { Detours } from "./detours.ts";
+import type { Detours } from "./routing/detours.ts";
 import { answerWithHeader } from "./headers.ts";
-import type { HealthService } from "./health.ts";
+import type { HealthService } from "./handlers/health.ts";
 import { LocalCalls } from "./local-call.ts";
-import { cancelWork } from "./lock-queue.ts";
-import { REFLECTION_V1ALPHA, Reflection } from "./reflection.ts";
+import { cancelWork } from "./handlers/locks/lock-queue.ts";
+import { REFLECTION_V1ALPHA, Reflection } from "./handlers/reflection.ts";
 import type { ListenerParts, RequestStream, Unary } from "./row.ts";
 import { accessOf, ALL_RPCS, type Rpc } from "./rpcs.ts";
 import { forwarding } from "./run-on-leader.ts";
-import { SnapshotStreams } from "./snapshot.ts";
-import type { StreamWatchdog } from "./stream-watchdog.ts";
+import { SnapshotStreams } from "./handlers/snapshot.ts";
+import type { StreamWatchdog } from "./routing/stream-watchdog.ts";
 
 interface RouterContext extends RpcContext {
   readonly detours: Detours;

@@ -18,11 +18,11 @@ import type { CommandName, CommandValue, Permission } from "../../src/state-mach
 import type { MinorVersion } from "../consensus/cluster-version.ts";
 import type { RpcContext } from "./context.ts";
 import type { MovableStream } from "./forward/moving-stream.ts";
-import type { HealthService } from "./health.ts";
+import type { HealthService } from "./handlers/health.ts";
 import type { LocalCalls } from "./local-call.ts";
-import type { Principal } from "./principal.ts";
-import type { Reflection } from "./reflection.ts";
-import type { SnapshotStreams } from "./snapshot.ts";
+import type { Principal } from "./access/principal.ts";
+import type { Reflection } from "./handlers/reflection.ts";
+import type { SnapshotStreams } from "./handlers/snapshot.ts";
 
 /** Handles a request. `principal` is null while authentication is off, and for methods that need no authentication. */
 export type Unary<Call = UnaryCall> = (

@@ -22,28 +22,28 @@ import {
   ROOT_ONLY,
 } from "../../src/state-machine/authorize.ts";
 import { parsePeerUrls } from "../peer/dialer.ts";
-import * as auth from "./auth.ts";
-import * as cluster from "./cluster.ts";
-import { downgrade } from "./downgrade.ts";
-import * as election from "./election.ts";
-import * as events from "./events.ts";
-import * as follow from "./follow.ts";
-import * as history from "./history.ts";
-import * as holders from "./holders.ts";
-import * as kv from "./kv.ts";
-import * as lease from "./lease.ts";
-import * as lock from "./lock.ts";
-import { openLog } from "./log.ts";
-import * as maintenance from "./maintenance.ts";
-import { openObserve } from "./observe.ts";
+import * as auth from "./handlers/auth.ts";
+import * as cluster from "./handlers/cluster.ts";
+import { downgrade } from "./handlers/downgrade.ts";
+import * as election from "./handlers/locks/election.ts";
+import * as events from "./handlers/reports/events.ts";
+import * as follow from "./handlers/follow.ts";
+import * as history from "./handlers/reports/history.ts";
+import * as holders from "./handlers/reports/holders.ts";
+import * as kv from "./handlers/kv.ts";
+import * as lease from "./handlers/lease.ts";
+import * as lock from "./handlers/locks/lock.ts";
+import { openLog } from "./handlers/log.ts";
+import * as maintenance from "./handlers/maintenance.ts";
+import { openObserve } from "./handlers/locks/observe.ts";
 import { cancelRange } from "./range/range.ts";
 import { RangeStream } from "./range/range-stream.ts";
 import { isSerializable } from "./range/read-txn.ts";
 import { rangesOfTxn } from "./range/read-size.ts";
 import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
-import { hash } from "./snapshot.ts";
-import * as usage from "./usage.ts";
-import { openWatch } from "./watch.ts";
+import { hash } from "./handlers/snapshot.ts";
+import * as usage from "./handlers/reports/usage.ts";
+import { openWatch } from "./handlers/watch.ts";
 
 const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
 

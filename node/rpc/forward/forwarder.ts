@@ -9,7 +9,7 @@ import type { ServerCall, StreamCall, UnaryCall } from "../../../src/grpc/servic
 import { fail, failWith } from "../../consensus/fail.ts";
 import { IN_FLIGHT_SHARE } from "../../consensus/proposals.ts";
 import type { RpcContext } from "../context.ts";
-import type { ArrivedCall } from "../facts.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
 import type { Outbound } from "./relayed-call.ts";
 import { type Move, RelayedStream } from "./relayed-stream.ts";
 import { RelayedUnary } from "./relayed-unary.ts";

@@ -17,7 +17,7 @@ import {
 } from "../../../src/grpc/service.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import type { RpcContext } from "../context.ts";
-import { reasonToRejectPeer } from "../refuse-peer.ts";
+import { reasonToRejectPeer } from "../peers/refuse-peer.ts";
 import { ALL_RPCS } from "../rpcs.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 import type { Forwarder } from "./forwarder.ts";

@@ -18,8 +18,8 @@ import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/
 import type { MemberId } from "../../../src/raft/types.ts";
 import { failWith } from "../../consensus/fail.ts";
 import type { RpcContext } from "../context.ts";
-import type { ArrivedCall } from "../facts.ts";
-import { isForwarded, type MemberFacts } from "../route.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
+import { isForwarded, type MemberFacts } from "../routing/route.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -106,7 +106,7 @@ export class MovingStream implements StreamReceiver {
   }
 
   /**
-   * Called before this member ends the stream to send its client to another member (node/rpc/departures.ts). See `MovableStream`.
+   * Called before this member ends the stream to send its client to another member (node/rpc/routing/departures.ts). See `MovableStream`.
    * Returns false unless the stream is served here. In particular, a stream that a peer serves has no reason to end.
    */
   prepareToResume(): boolean {

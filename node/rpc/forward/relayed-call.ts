@@ -8,8 +8,8 @@ import { makeHandshake } from "../../peer/handshake.ts";
 import { Relay, type RelayListener, type RelayPool } from "../../peer/relay.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
 import type { RpcContext } from "../context.ts";
-import type { ArrivedCall } from "../facts.ts";
-import { loginFor, tokenFactsOf, tokenOf } from "../principal.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
+import { loginFor, tokenFactsOf, tokenOf } from "../access/principal.ts";
 import { headerRevisionOf } from "./read-floor.ts";
 
 /** What all forwarded calls of a member hold. */

@@ -11,7 +11,7 @@ import type { Status, StreamCall, StreamReceiver } from "../../../src/grpc/servi
 import { fail } from "../../consensus/fail.ts";
 import { WINDOW_BYTES } from "../../peer/dialer.ts";
 import type { RpcContext } from "../context.ts";
-import type { ArrivedCall } from "../facts.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
 import { BELOW_FLOOR } from "./read-floor.ts";
 import { type Outbound, RelayedCall } from "./relayed-call.ts";
 import type { Trail } from "./trail.ts";

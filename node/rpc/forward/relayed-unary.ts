@@ -10,7 +10,7 @@ import type { ForwardResponse } from "../../../src/api/gen/peer.ts";
 import type { Status, UnaryCall } from "../../../src/grpc/service.ts";
 import { fail } from "../../consensus/fail.ts";
 import type { RpcContext } from "../context.ts";
-import type { ArrivedCall } from "../facts.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
 import { SHORT_REPLY_BYTES } from "../range/read-size.ts";
 import { BELOW_FLOOR } from "./read-floor.ts";
 import { type Outbound, RelayedCall } from "./relayed-call.ts";

@@ -20,7 +20,7 @@ import type { RowFields } from "../../../src/mvcc/row-fields.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { corruptError, linearize, takeoverError } from "../../consensus/propose.ts";
 import type { KvContext } from "../context.ts";
-import type { Principal } from "../principal.ts";
+import type { Principal } from "../access/principal.ts";
 import { failIfAuthChanged, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
 import type { RequestStream } from "../row.ts";

@@ -38,7 +38,7 @@ import { takeoverError } from "../../consensus/propose.ts";
 import { describeRange } from "../../consensus/describe-request.ts";
 import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
-import { authRevisionError, type Principal } from "../principal.ts";
+import { authRevisionError, type Principal } from "../access/principal.ts";
 import { RangeReply } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 

@@ -9,7 +9,7 @@ import { READ_ERRORS } from "../../consensus/propose.ts";
 import type { Timeline } from "../../stats/log-timeline.ts";
 import { type Phases, readPhases, type ReadTimes, type Trace } from "../../stats/request-trace.ts";
 import type { KvContext } from "../context.ts";
-import type { Principal } from "../principal.ts";
+import type { Principal } from "../access/principal.ts";
 
 export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected readonly context: KvContext;
@@ -18,7 +18,7 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected readonly principal: Principal | null;
   /**
    * Whether the read has waited until this cluster had all writes of the cluster that it follows. Only a standby or a read
-   * replica does that, in `whenFresh` (../fresh-reads.ts).
+   * replica does that, in `whenFresh` (./fresh-reads.ts).
    */
   protected readonly isFresh: boolean;
   /** When the read index was requested, confirmed, and applied. Null until it is applied. */

@@ -11,8 +11,8 @@ import { fail, failWith } from "../../consensus/fail.ts";
 import { takeoverError } from "../../consensus/propose.ts";
 import { describeTxn } from "../../consensus/describe-request.ts";
 import type { KvContext } from "../context.ts";
-import { whenFresh, whenNewEnough } from "../fresh-reads.ts";
-import { authRevisionError, type Principal } from "../principal.ts";
+import { whenFresh, whenNewEnough } from "./fresh-reads.ts";
+import { authRevisionError, type Principal } from "../access/principal.ts";
 import { ReadCall } from "./read-call.ts";
 import { replyOp } from "./txn-response.ts";
 

@@ -72,7 +72,7 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["sickness"],
   },
   "a member with a sick disk serves its clients itself": {
-    file: "node/rpc/route.ts",
+    file: "node/rpc/routing/route.ts",
     find: 'member.calls !== "forward" || !call.mayDetour',
     replace: "true",
     claim: "a sick disk does not hold up its own clients",

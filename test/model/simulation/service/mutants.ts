@@ -21,7 +21,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   ...FAILOVER_MUTANTS,
   ...VALUE_MUTANTS,
   "a member answers linearizable reads from its own state": {
-    file: "node/rpc/kv.ts",
+    file: "node/rpc/handlers/kv.ts",
     find: "if (request.serializable)",
     replace: "if (request.serializable || !context.isLeader())",
     claim: "an answer is never older than an earlier one",
@@ -39,13 +39,13 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a lease lives as long as promised",
   },
   "a member without a leader answers linearizable reads": {
-    file: "node/rpc/kv.ts",
+    file: "node/rpc/handlers/kv.ts",
     find: "if (request.serializable)",
     replace: "if (request.serializable || context.leader() === 0n)",
     claim: "an answer is never older than an earlier one",
   },
   "a member that lags reports a lease gone": {
-    file: "node/rpc/lease.ts",
+    file: "node/rpc/handlers/lease.ts",
     find: "let begun =",
     replace: "if (!context.machine.lessor.has(id)) { await first; return 0; } let begun =",
     claim: "a lease lives as long as promised",
@@ -69,7 +69,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a reply agrees with the state at its revision",
   },
   "a member without a leader denies permissions": {
-    file: "node/rpc/authorize.ts",
+    file: "node/rpc/access/authorize.ts",
     find: "fail(call, API_ERRORS.noLeader);",
     replace: "fail(call, found.error);",
     claim: "nobody is refused with permission",
@@ -94,19 +94,19 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a healed cluster serves again",
   },
   "a member answers once it has applied what it knows to be committed": {
-    file: "node/rpc/restart-gate.ts",
+    file: "node/rpc/routing/restart-gate.ts",
     find: "lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit",
     replace: "hardState.commit",
     claim: "a member does not go back in time",
   },
   "a watch begins before its member has caught up": {
-    file: "node/rpc/route.ts",
+    file: "node/rpc/routing/route.ts",
     find: "call.readsState && !passesGate",
     replace: 'call.form === "unary" && call.readsState && !passesGate',
     claim: "a member does not go back in time",
   },
   "a permission is checked before its member has caught up": {
-    file: "node/rpc/held-calls.ts",
+    file: "node/rpc/routing/held-calls.ts",
     find: "if (!this.#maybeHold(call, barrier(call, message)))",
     replace:
       "if (call.header('token') !== undefined || !this.#maybeHold(call, barrier(call, message)))",

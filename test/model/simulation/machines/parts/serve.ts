@@ -1,11 +1,11 @@
 /** Wraps `node/serve.ts`: the services of a simulated member also answer the calls of `calls.ts`. */
 import { machine } from "simulated:machine";
 import type { Config } from "../../../../../node/config/config.ts";
-import { HealthService } from "../../../../../node/rpc/health.ts";
+import { HealthService } from "../../../../../node/rpc/handlers/health.ts";
 import { LocalCalls } from "../../../../../node/rpc/local-call.ts";
-import { buildPeerRouter } from "../../../../../node/rpc/peer-service.ts";
+import { buildPeerRouter } from "../../../../../node/rpc/peers/peer-service.ts";
 import { buildRouter } from "../../../../../node/rpc/router.ts";
-import { StreamWatchdog } from "../../../../../node/rpc/stream-watchdog.ts";
+import { StreamWatchdog } from "../../../../../node/rpc/routing/stream-watchdog.ts";
 import {
   type Running,
   serve as serveMember,

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import type { Unary } from "../../../../../node/rpc/row.ts";
-import * as cluster from "../../../../../node/rpc/cluster.ts";
-import * as kv from "../../../../../node/rpc/kv.ts";
-import * as lease from "../../../../../node/rpc/lease.ts";
+import * as cluster from "../../../../../node/rpc/handlers/cluster.ts";
+import * as kv from "../../../../../node/rpc/handlers/kv.ts";
+import * as lease from "../../../../../node/rpc/handlers/lease.ts";
 import { LocalCalls, type Caller } from "../../../../../node/rpc/local-call.ts";
-import * as maintenance from "../../../../../node/rpc/maintenance.ts";
-import type { Principal } from "../../../../../node/rpc/principal.ts";
+import * as maintenance from "../../../../../node/rpc/handlers/maintenance.ts";
+import type { Principal } from "../../../../../node/rpc/access/principal.ts";
 import { forwarding } from "../../../../../node/rpc/run-on-leader.ts";
 import { encodeMemberListRequest } from "../../../../../src/api/gen/cluster.ts";
 import {

@@ -5,7 +5,7 @@ import { MemberClient, pauseAfterFirst, statusOf } from "../../../../../support/
 import { freePorts } from "../../../../../support/cluster.ts";
 import { EtcdFile } from "../../../../../../node/etcd-database/import.ts";
 import { MemberStats } from "../../../../../../node/stats/stats.ts";
-import { SnapshotStreams } from "../../../../../../node/rpc/snapshot.ts";
+import { SnapshotStreams } from "../../../../../../node/rpc/handlers/snapshot.ts";
 import { Maintenance } from "../../../../../../src/api/gen/methods.ts";
 import { Bucket } from "../../../../../../src/backend/buckets.ts";
 import { toRecordKey } from "../../../../../../src/backend/record.ts";

@@ -1,0 +1,232 @@
+/**
+ * The handlers of etcd's KV service. Reads are served by `range/`, and writes are proposed to Raft. The received `message` is
+ * only borrowed, so a handler that has to wait copies it.
+ */
+import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
+import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  encodeCompactionResponse,
+  encodeTxnRequest,
+  mergeTxnRequest,
+  txnRequest,
+} from "../../../src/api/gen/kv.ts";
+import type { RequestOp, TxnRequest } from "../../../src/api/gen/kv.ts";
+import { encodePutResponseRaw } from "../../../src/api/fast-encoders.ts";
+import { openReader } from "../../../src/api/reader.ts";
+import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../../src/api/validate.ts";
+import { copyBytes } from "../../../src/base/bytes.ts";
+import type { UnaryCall } from "../../../src/grpc/service.ts";
+import { CommandField } from "../../../src/state-machine/command.ts";
+import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
+import type { OpReply, Reply } from "../../../src/state-machine/reply.ts";
+import { fail, failWith } from "../../consensus/fail.ts";
+import { corruptError, linearize, nonVoterError, proposeCall } from "../../consensus/propose.ts";
+import { certificateName } from "../../tls/certificate-name.ts";
+import { Intent } from "../../recorder/writers.ts";
+import type { KvContext } from "../context.ts";
+import { RangeCall, serveRange, toQuery } from "../range/range.ts";
+import { whenFresh, whenNewEnough } from "../range/fresh-reads.ts";
+import type { Principal } from "../access/principal.ts";
+import { readOnlyTxn } from "../range/read-txn.ts";
+import { replyOp } from "../range/txn-response.ts";
+import type { Unary } from "../row.ts";
+import { answerWithHeader } from "../headers.ts";
+
+/** What a put is estimated to add to the database besides key and value, as in etcd. */
+const PUT_OVERHEAD_BYTES = 256;
+
+export const range: Unary = (context, call, message, principal) => {
+  const request = decodeRangeRequest(message);
+  const error = checkRange(request) ?? corruptError(context);
+  if (error !== null) {
+    fail(call, error);
+    return;
+  }
+  const query = toQuery(request);
+  // `whenNewEnough` and `whenFresh` matter only in a standby or a read replica, whose data may be old. Elsewhere, they proceed at
+  // once.
+  if (request.serializable)
+    whenNewEnough(context, call, () => serveRange(context, call, query, principal));
+  else if (context.isLearner()) fail(call, nonVoterError(context));
+  else
+    whenFresh(context, call, (isFresh) =>
+      context.loop.linearize(new RangeCall(context, call, query, principal, isFresh)),
+    );
+};
+
+export const put: Unary = (context, call, message, principal) => {
+  const request = decodePutRequest(message);
+  const error = checkPut(request);
+  if (error !== null) fail(call, error);
+  else proposeWrite(context, call, { kind: "put", value: request }, message, principal);
+};
+
+export const deleteRange: Unary = (context, call, message, principal) => {
+  const request = decodeDeleteRangeRequest(message);
+  const error = checkDeleteRange(request);
+  if (error !== null) fail(call, error);
+  else proposeWrite(context, call, { kind: "deleteRange", value: request }, message, principal);
+};
+
+export const txn: Unary = (context, call, message, principal) => {
+  const request = decodeAsLogged(message);
+  const invalid = checkTxn(request, context.config.maxTxnOps) ?? corruptError(context);
+  if (invalid !== null) {
+    fail(call, invalid);
+    return;
+  }
+  if (isReadOnly(request)) {
+    // `request` refers to the borrowed bytes, and the read may have to wait. So it is decoded again from a copy.
+    readOnlyTxn(context, call, decodeTxnRequest(copyBytes(message)), principal);
+    return;
+  }
+  proposeWrite(context, call, { kind: "txn", value: request }, message, principal);
+};
+
+export const compact: Unary = (context, call, message, principal) => {
+  const { physical } = decodeCompactionRequest(message);
+  proposeCall(
+    context,
+    call,
+    CommandField.compaction,
+    message,
+    physical ? answerPhysicalCompaction : answerCompaction,
+    principal,
+  );
+};
+
+/**
+ * Checks the quota and the size limits of prefixes, and proposes the write. Nearly all writes are proposed at once. In two cases,
+ * the member catches up with the cluster first:
+ * - The write seems to exceed the limit of a prefix, which may be only because this member lags.
+ * - The write is not portable: the rules of etcd 3.6 and 3.7 would apply it differently. It is converted to a portable form.
+ */
+function proposeWrite(
+  context: KvContext,
+  call: UnaryCall,
+  write: Write,
+  message: Uint8Array,
+  principal: Principal | null,
+): void {
+  const { kind } = write;
+  const answer = kind === "put" ? answerPut : answerOp;
+  // For the statistics of who writes most, the call carries a note of what it would write, an `Intent`. It is counted once the
+  // outcome is known.
+  call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
+  const bytes = writtenBytes(write);
+  const error = bytes > 0 ? context.spaceError(bytes) : null;
+  if (error !== null) {
+    failForSpace(context, call, error);
+    return;
+  }
+  const mayExceedLimit = context.prefixLimits.mayReject(write);
+  if (!mayExceedLimit && isPortable(context.machine, write, principal)) {
+    proposeCall(context, call, CommandField[kind], message, answer, principal);
+    return;
+  }
+  const messageCopy = copyBytes(message);
+  const caughtUp = mayExceedLimit
+    ? context.prefixLimits.catchUp(messageCopy.length)
+    : linearize(context);
+  caughtUp
+    .then(() => {
+      const converted = toPortable(context.machine, decodeWrite(kind, messageCopy), principal);
+      if ("error" in converted) {
+        fail(call, converted.error);
+        return;
+      }
+      if (context.prefixLimits.rejects(converted.write)) {
+        failForSpace(context, call, API_ERRORS.noSpace);
+        return;
+      }
+      const body =
+        converted.write.kind === "txn" ? encodeForLog(converted.write.value) : messageCopy;
+      // `origin` is the user in whose name the entry is applied, which the conversion may have changed.
+      proposeCall(context, call, CommandField[kind], body, answer, converted.origin);
+    })
+    .catch((thrown: unknown) => failWith(call, thrown));
+}
+
+function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError): void {
+  if (call.context instanceof Intent) writers.onNoSpace(call.context);
+  fail(call, error);
+}
+
+/**
+ * Decodes a transaction with the extra level of nesting that it will have in a log entry, and throws if it is too deep. An entry
+ * that cannot be decoded would stop every member.
+ */
+function decodeAsLogged(message: Uint8Array): TxnRequest {
+  const depthInEntry = 1;
+  return mergeTxnRequest(openReader(message, 0, message.length, depthInEntry), txnRequest());
+}
+
+/** Encodes a transaction for the log. Throws if the resulting entry could not be decoded. */
+function encodeForLog(request: TxnRequest): Uint8Array {
+  const body = copyBytes(encodeTxnRequest(request));
+  decodeAsLogged(body);
+  return body;
+}
+
+function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
+  if (kind === "put") return { kind, value: decodePutRequest(message) };
+  if (kind === "txn") return { kind, value: decodeTxnRequest(message) };
+  return { kind, value: decodeDeleteRangeRequest(message) };
+}
+
+/** Like `answerOp`, with a faster encoder for a put that returns no previous value. */
+function answerPut(context: KvContext, call: UnaryCall, reply: Reply): void {
+  if (reply.kind === "op" && reply.op.kind === "put" && reply.op.previous === null) {
+    countWrites(context, call, reply.op);
+    call.reply(encodePutResponseRaw(context.header(reply.revision), null));
+  } else {
+    answerOp(context, call, reply);
+  }
+}
+
+function answerOp(context: KvContext, call: UnaryCall, reply: Reply): void {
+  if (reply.kind !== "op") return;
+  countWrites(context, call, reply.op);
+  replyOp(context, call, reply.op, reply.revision, () => reply.pin?.release());
+}
+
+function countWrites({ writers }: KvContext, call: UnaryCall, op: OpReply): void {
+  if (call.context instanceof Intent) writers.onApplied(call.context, op);
+}
+
+const answerCompaction = answerWithHeader(encodeCompactionResponse);
+
+function answerPhysicalCompaction(context: KvContext, call: UnaryCall, reply: Reply): void {
+  if (reply.kind !== "compaction") return;
+  reply.physical.then(
+    () => answerCompaction(context, call, reply),
+    (error: unknown) => failWith(call, error),
+  );
+}
+
+/** Whether both branches only read, without nested transactions. Such a transaction needs no log entry. */
+function isReadOnly(request: TxnRequest): boolean {
+  return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+function isRange(op: RequestOp): boolean {
+  return op.request?.kind === "requestRange";
+}
+
+/** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */
+function writtenBytes(op: Write | RequestOp["request"]): number {
+  if (op?.kind === "put" || op?.kind === "requestPut")
+    return PUT_OVERHEAD_BYTES + op.value.key.length + op.value.value.length;
+  if (op?.kind !== "txn" && op?.kind !== "requestTxn") return 0;
+  return Math.max(branchBytes(op.value.success), branchBytes(op.value.failure));
+}
+
+function branchBytes(ops: readonly RequestOp[]): number {
+  let bytes = 0;
+  for (const { request } of ops) bytes += writtenBytes(request);
+  return bytes;
+}

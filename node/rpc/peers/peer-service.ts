@@ -1,0 +1,327 @@
+/**
+ * The gRPC service that other members call on the peer port. It receives their Raft messages and snapshots, the requests that
+ * they forward for their clients, and the calls with which members compare and repair their data.
+ */
+import { decodeCommand } from "../../../src/api/gen/command.ts";
+import { Peer } from "../../../src/api/gen/methods.ts";
+import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../../src/api/gen/peer.ts";
+import type {
+  CondemnRequest,
+  CondemnResponse,
+  DescribeResponse,
+  Handshake,
+  LeaseRenewRequest,
+  LeaseRenewResponse,
+  TakeOverRequest,
+  TakeOverResponse,
+} from "../../../src/api/gen/peer.ts";
+import type { MethodSpec } from "../../../src/api/method.ts";
+import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
+import { DecodeError } from "../../../src/api/reader.ts";
+import { copyBytes } from "../../../src/base/bytes.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import { SlabAllocator } from "../../../src/base/slabs.ts";
+import {
+  Status,
+  type Method,
+  type Router,
+  type StreamCall,
+  type StreamReceiver,
+} from "../../../src/grpc/service.ts";
+import type { ProposeMessage } from "../../../src/raft/message.ts";
+import type { MemberId } from "../../../src/raft/types.ts";
+import type { Integrity } from "../../integrity/integrity.ts";
+import { neededProtocol } from "../../consensus/entry-rules.ts";
+import { failWith } from "../../consensus/fail.ts";
+import { apiMembers, memberPromote } from "../handlers/cluster.ts";
+import * as follow from "../handlers/follow.ts";
+import { type HostContext, HostedCall } from "../forward/host.ts";
+import { catchUp } from "../range/fresh-reads.ts";
+import * as lease from "../handlers/lease.ts";
+import type { LeaderRpc } from "../row.ts";
+import { cancelHash, hashKvChecked } from "../handlers/maintenance.ts";
+import { clusterVersionOf } from "../../consensus/cluster-version.ts";
+import { QUORATE_VERSION } from "../../runtime/version.ts";
+import { fromWire } from "../../peer/codec.ts";
+import {
+  CHECKING_PROTOCOL,
+  makeHandshake,
+  PROTOCOL_MAX,
+  PROTOCOL_MIN,
+} from "../../peer/handshake.ts";
+import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
+import { assertSameHistory, reasonToRejectPeer, dataWithheldError } from "./refuse-peer.ts";
+import type { SnapshotInbox } from "../../peer/snapshot-inbox.ts";
+import type { RpcContext } from "../context.ts";
+
+/** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
+const slabs = new SlabAllocator(32 * 1024);
+
+/** Returns the handler of each method by its path. `clients` is the router for clients, which also serves forwarded calls. */
+export function buildPeerRouter(
+  context: HostContext,
+  snapshots: SnapshotInbox,
+  integrity: Integrity,
+  clients: Router,
+): Router {
+  const rebuildLoad: RebuildLoad = { streams: 0 };
+  const leaderOnly = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
+    unary<Request, Response>((request) => {
+      if (!context.isLeader()) throw toError(API_ERRORS.notLeader);
+      return run(context, request);
+    });
+  const builders: { [Name in keyof typeof Peer]: HandlerBuilder<(typeof Peer)[Name]> } = {
+    stream: stream((call) => new PeerStream(context, call)),
+    snapshot: stream((call) => snapshots.open(call)),
+    rebuild: stream((call) => new RebuildStream(context, call, rebuildLoad)),
+    leaseRenew: unary((request) => renewLeases(context, request)),
+    leaseTimeToLive: leaderOnly(lease.timeToLive),
+    leaseLeases: leaderOnly(lease.leases),
+    memberPromote: leaderOnly(memberPromote),
+    moveLeader: () => null, // clients have to call the leader itself
+    followStatus: leaderOnly(follow.status),
+    followSwitch: leaderOnly(follow.switchOver),
+    followPromote: leaderOnly(follow.promote),
+    followBegin: leaderOnly(follow.begin),
+    followCatchUp: leaderOnly(catchUp),
+    hashKv: () => ({
+      kind: "unary",
+      handle: (call, message) => {
+        const error = dataWithheldError(context); // not null if this member's data cannot be trusted
+        // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
+        if (error === null) hashKvChecked(context, call, message, () => null);
+        else failWith(call, error);
+      },
+      onCancel: cancelHash,
+    }),
+    describe: unary(({ padding }) => describe(context, integrity, copyBytes(padding))),
+    condemn: unary((request) => markDivergent(context, integrity, request)),
+    takeOver: unary((request) => takeOver(context, request)),
+    forward: stream((call) => new HostedCall(context, clients, call)),
+  };
+  const router = new Map<string, Method>();
+  for (const [name, spec] of Object.entries(Peer)) {
+    const method = builders[name as keyof typeof Peer](spec as never);
+    if (method !== null) router.set(spec.path, method);
+  }
+  return router;
+}
+
+/** Builds the handler of one method, or returns null if the method is not served. */
+type HandlerBuilder<Spec> = (spec: Spec) => Method | null;
+
+function stream(
+  open: (call: StreamCall) => StreamReceiver,
+): HandlerBuilder<{ kind: "bidiStream" }> {
+  return ({ kind }) => ({ kind, open });
+}
+
+/** Wraps `handle` as a unary method. The response is encoded only when it is sent, since all encoders share one output buffer. */
+function unary<Request, Response>(
+  handle: (request: Request) => Response | Promise<Response>,
+): HandlerBuilder<MethodSpec<Request, Response, "unary">> {
+  return ({ kind, decodeRequest, encodeResponse }) => {
+    const answer = async (message: Uint8Array): Promise<Response> =>
+      await handle(decodeRequest(copyBytes(message)));
+    return {
+      kind,
+      handle: (call, message) => {
+        answer(message).then(
+          (response) => call.reply(encodeResponse(response)),
+          (error: unknown) => failWith(call, error),
+        );
+      },
+      onCancel: null,
+    };
+  };
+}
+
+/** Receives a peer's Raft messages, after a handshake. */
+class PeerStream implements StreamReceiver {
+  readonly #context: RpcContext;
+  readonly #call: StreamCall;
+  /** The peer's last accepted handshake; null before the first, and after the stream has closed. */
+  #peerHandshake: Handshake | null = null;
+
+  constructor(context: RpcContext, call: StreamCall) {
+    this.#context = context;
+    this.#call = call;
+  }
+
+  onMessage(message: Uint8Array): void {
+    try {
+      // Copied, because log entries keep views of these bytes.
+      const kept = slabs.take(message.length);
+      kept.set(message);
+      const batch = decodePeerMessages(kept);
+      if (batch.handshake !== null || this.#peerHandshake === null) {
+        this.#onHandshake(batch.handshake); // the first message, or a later one that measures the round-trip time
+        return;
+      }
+      // Drop the batch unless `admission`, which checks the members' histories, lets this peer's messages through to Raft.
+      if (!this.#context.admission.hears(this.#peerHandshake, this)) return;
+      const from = this.#peerHandshake.from as MemberId;
+      const { memberId } = this.#context.identity;
+      for (const wire of batch.messages) {
+        const received = fromWire(wire, from, memberId);
+        if (received === null) continue;
+        // Older releases do not check that a proposal can be decoded, so this member does it for them.
+        const isUnchecked =
+          received.kind === "propose" && this.#peerHandshake.protocolMax < CHECKING_PROTOCOL;
+        if (isUnchecked) this.#proposeChecked(received);
+        else this.#context.loop.receive(received);
+      }
+      if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
+      if (batch.health !== null) this.#context.health.onReport(from, batch.health);
+      const { peerBytesReceived } = this.#context.stats;
+      peerBytesReceived.set(from, (peerBytesReceived.get(from) ?? 0) + message.length);
+    } catch (error) {
+      // Any other error is a bug in this member and must not look like a lost connection.
+      if (!(error instanceof DecodeError)) throw error;
+      failWith(this.#call, error);
+    }
+  }
+
+  onHalfClose(): void {
+    this.#end(Status.ok, "");
+  }
+
+  onClose(): void {
+    if (this.#peerHandshake === null) return;
+    this.#context.admission.onStreamClosed(this.#peerHandshake.from, this);
+    this.#context.links.onPeerStreamClosed(this.#peerHandshake, this);
+    this.#peerHandshake = null;
+  }
+
+  /**
+   * Passes on an older peer's proposals, but drops those that cannot be decoded. Such an entry would stop every member, and again
+   * at each start. Its client gets a timeout instead.
+   */
+  #proposeChecked(message: ProposeMessage): void {
+    const { logger, loop } = this.#context;
+    const entries = message.entries.filter(({ data }) => isCommand(data));
+    if (entries.length < message.entries.length)
+      logger.warn({ peer: message.from }, "dropped a forwarded request that cannot be decoded");
+    if (entries.length > 0) loop.receive({ ...message, entries });
+  }
+
+  #end(status: Status, message: string): void {
+    this.onClose();
+    this.#call.end(status, message);
+  }
+
+  /**
+   * Answers the peer's handshake, and accepts or rejects the peer. There are two reasons to reject it:
+   *
+   * - The peer is foreign, such as a removed member or a member of another cluster.
+   * - `admission` finds a conflict between what the two members know of each other's history.
+   *
+   * Unless the peer is foreign, the answer includes what this member knows (`evidence`), so that both reach the same verdict.
+   */
+  #onHandshake(theirs: Handshake | null): void {
+    if (theirs === null) {
+      this.#call.end(Status.failedPrecondition, "a peer stream begins with a handshake");
+      return;
+    }
+    const { admission, identity, logger } = this.#context;
+    const from = theirs.from as MemberId;
+    // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
+    const foreignError = reasonToRejectPeer(this.#context, theirs, neededProtocol(this.#context));
+    const isForeign = foreignError !== "";
+    if (!isForeign) admission.onHandshake(theirs);
+    const error = isForeign ? foreignError : admission.meet(theirs, this);
+    const evidence = isForeign ? null : admission.evidenceFor(from);
+    const handshake = { ...makeHandshake(identity, from, error), ...evidence };
+    this.#call.send(encodePeerMessages(peerMessages({ handshake })));
+    if (error === "") {
+      this.#peerHandshake = theirs;
+      this.#context.links.onPeerHandshake(theirs, this);
+      return;
+    }
+    logger.warn({ peer: from, reason: error }, "rejected the connection of a peer");
+    this.#end(Status.failedPrecondition, error);
+  }
+}
+
+function isCommand(data: Uint8Array): boolean {
+  try {
+    return decodeCommand(data).kind !== null;
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return false;
+  }
+}
+
+/** Renews leases for the clients of a peer. Fails unless this member is the leader. */
+async function renewLeases(
+  context: RpcContext,
+  { ids, tellsHolders }: LeaseRenewRequest,
+): Promise<LeaseRenewResponse> {
+  const renewals = await Promise.all(ids.map(async (id) => context.leases.renew(id)));
+  const ttls = renewals.map((renewal) => {
+    if (renewal.kind === "renewed") return renewal.ttl;
+    throw new QuorateError("unavailable", API_ERRORS.notPrimaryLessor.text);
+  });
+  // A peer with an older release does not report which of its clients renew leases, so note the renewals without a client.
+  if (!tellsHolders) for (const id of ids) context.holders.onRenewedByOlderMember(id);
+  return { ttls };
+}
+
+/**
+ * Handles a peer's report that the data of the `condemned` members, which include this one, differs from that of the majority.
+ * The response says whether this member will rebuild its data.
+ */
+function markDivergent(
+  context: RpcContext,
+  integrity: Integrity,
+  { handshake, reason, condemned }: CondemnRequest,
+): CondemnResponse {
+  checkedSender(context, handshake);
+  const rebuilds = integrity.onDivergent(reason, condemned as readonly MemberId[]);
+  return { rebuilds };
+}
+
+/**
+ * Starts an election at the leader's request. This is Raft's TimeoutNow, sent as its own call so that it waits behind no entries.
+ */
+function takeOver(context: RpcContext, request: TakeOverRequest): TakeOverResponse {
+  const from = checkedSender(context, request.handshake);
+  const { leader, term } = context.loop.softState;
+  if (from === leader && request.term === term)
+    context.loop.receive({ kind: "timeoutNow", from, to: context.identity.memberId, term });
+  return {};
+}
+
+/** Returns the ID of the member that sent a request. Throws unless that member shares this member's history. */
+function checkedSender(context: RpcContext, handshake: Handshake | null): MemberId {
+  if (handshake === null)
+    throw new QuorateError("failedPrecondition", "the request has no handshake");
+  assertSameHistory(context, handshake);
+  return handshake.from as MemberId;
+}
+
+/** Tells a peer about this member and its cluster. */
+function describe(
+  context: RpcContext,
+  { isLeaving }: Integrity,
+  padding: Uint8Array,
+): DescribeResponse {
+  const { identity, machine } = context;
+  // A peer may take an answer to mean that it can rely on this member. So the call fails while this member is still joining, if
+  // it has another history than the majority (`isKeptOut`), or if it is about to stop because of damage (`isLeaving`).
+  const isJoining = machine.members.list().length === 0;
+  if (isJoining || context.admission.isKeptOut || isLeaving) throw toError(API_ERRORS.unhealthy);
+  return {
+    clusterId: identity.clusterId,
+    memberId: identity.memberId,
+    incarnation: identity.incarnation,
+    members: apiMembers(context),
+    version: QUORATE_VERSION,
+    clusterVersion: clusterVersionOf(machine),
+    protocolMin: PROTOCOL_MIN,
+    protocolMax: PROTOCOL_MAX,
+    leader: context.leader(),
+    raftAppliedIndex: machine.appliedIndex,
+    padding,
+  };
+}

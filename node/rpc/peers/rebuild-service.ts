@@ -1,0 +1,150 @@
+/**
+ * Sends a snapshot to a peer that is rebuilding itself, which means replacing its damaged data. The peer opens the stream,
+ * because it does not take part in Raft meanwhile. Its first message is the request, and its later messages are replies to the
+ * snapshot.
+ */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { decodeRebuildRequest, snapshotHeader } from "../../../src/api/gen/peer.ts";
+import type { RebuildRequest } from "../../../src/api/gen/peer.ts";
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import type { SealedView } from "../../../src/backend/buffer.ts";
+import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/service.ts";
+import type { MemberId } from "../../../src/raft/types.ts";
+import { failWith } from "../../consensus/fail.ts";
+import { linearize } from "../../consensus/propose.ts";
+import { makeHandshake } from "../../peer/handshake.ts";
+import { SNAPSHOT_FORMAT } from "../../peer/snapshot-format.ts";
+import { SnapshotSender } from "../../peer/snapshot-sender.ts";
+import type { ClusterContext } from "../context.ts";
+import { assertSameHistory } from "./refuse-peer.ts";
+
+/** Time limit for applying the entries that the snapshot must contain. */
+const APPLY_MS_MAX = 20_000;
+const POLL_MS = 20;
+/** The most snapshots that are sent at a time. Each keeps a view of the store open, which shows the store as of one log entry. */
+const STREAMS_MAX = 2;
+
+/** The number of snapshots that this member is sending. All its rebuild streams share one such counter. */
+export interface RebuildLoad {
+  streams: number;
+}
+
+export class RebuildStream implements StreamReceiver {
+  readonly #context: ClusterContext;
+  readonly #call: StreamCall;
+  readonly #load: RebuildLoad;
+  #sender: SnapshotSender | null = null;
+  #hasReceivedRequest = false;
+  #isClosed = false;
+
+  constructor(context: ClusterContext, call: StreamCall, load: RebuildLoad) {
+    this.#context = context;
+    this.#call = call;
+    this.#load = load;
+  }
+
+  onMessage(message: Uint8Array): void {
+    const request = decodeRebuildRequest(message);
+    if (!this.#hasReceivedRequest) {
+      this.#hasReceivedRequest = true;
+      void this.#serve(request).catch((error: unknown) => {
+        failWith(this.#call, error);
+        // This member is damaged, too. Rethrow, so that the process handles the damage.
+        if (QuorateError.from(error).code === "corruption") throw error;
+      });
+    } else if (request.reply !== null) {
+      this.#sender?.onReply(request.reply);
+    }
+  }
+
+  onHalfClose(): void {
+    this.onClose();
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.#sender?.fail(new Error("the peer ended the stream"));
+  }
+
+  async #serve(request: RebuildRequest): Promise<void> {
+    const { logger } = this.#context;
+    const { handshake } = request;
+    if (handshake === null) {
+      throw new QuorateError("invalidArgument", "a rebuild request begins with a handshake");
+    }
+    assertSameHistory(this.#context, handshake);
+    if (this.#load.streams >= STREAMS_MAX) {
+      throw new QuorateError(
+        "resourceExhausted",
+        "this member already sends snapshots to other members",
+      );
+    }
+    const peer = handshake.from as MemberId;
+    this.#load.streams++;
+    try {
+      const sealed = await this.#openViewFor(request);
+      try {
+        logger.info(
+          { peer, index: sealed.appliedIndex },
+          "sending a snapshot to a peer that is being rebuilt",
+        );
+        const size = await this.#send(peer, sealed);
+        logger.info(
+          { peer, index: sealed.appliedIndex, size },
+          "sent a snapshot to a peer that is being rebuilt",
+        );
+      } finally {
+        await sealed.view.close();
+      }
+    } finally {
+      this.#load.streams--;
+    }
+    this.#call.end(Status.ok, "");
+  }
+
+  /**
+   * Waits until this member has applied the entries that the peer needs, and opens a view of the store. `least` is the index of
+   * an entry that the snapshot must include. `fence` is true if the peer has lost its log too, in which case only the leader may
+   * send the snapshot.
+   */
+  async #openViewFor({ fence, least }: RebuildRequest): Promise<SealedView> {
+    const context = this.#context;
+    let neededIndex = least;
+    if (fence) {
+      if (!context.isLeader()) {
+        throw new QuorateError(API_ERRORS.notLeader.code, API_ERRORS.notLeader.text);
+      }
+      // The peer has lost its log. Once a quorum without the peer has confirmed this leader, the leader's log has every entry
+      // that the peer had acknowledged (integrity-2 in node/integrity/DESIGN.md).
+      await linearize(context);
+      neededIndex = Math.max(least, context.raftStatus().lastIndex);
+    }
+    const deadline = performance.now() + APPLY_MS_MAX;
+    while (context.loop.applied < neededIndex) {
+      if (this.#isClosed || performance.now() > deadline) {
+        throw new QuorateError("unavailable", `entry ${neededIndex} is not applied here yet`);
+      }
+      await sleep(POLL_MS);
+    }
+    return await context.machine.buffer.sealedView();
+  }
+
+  /** Sends the view as a snapshot, and resolves with its size. */
+  async #send(peer: MemberId, sealed: SealedView): Promise<number> {
+    const call = this.#call;
+    const header = snapshotHeader({
+      handshake: makeHandshake(this.#context.identity, peer),
+      term: sealed.term,
+      mark: { index: sealed.appliedIndex, term: sealed.term, membership: null },
+      format: SNAPSHOT_FORMAT,
+      streamId: randomBytes(8).readBigUInt64BE(),
+    });
+    if (this.#isClosed) throw new Error("the peer ended the stream");
+    const sender = new SnapshotSender(header);
+    this.#sender = sender;
+    sender.attach((chunk) => call.send(chunk));
+    return await sender.run(sealed.view);
+  }
+}

@@ -1,0 +1,40 @@
+/** Decides which peers this member rejects. */
+import type { Handshake } from "../../../src/api/gen/peer.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import type { MemberId } from "../../../src/raft/types.ts";
+import { refusalOf } from "../../peer/handshake.ts";
+import type { ClusterContext } from "../context.ts";
+
+/**
+ * Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. `protocolNeeded` is the
+ * lowest version of the peer protocol with which a member can apply the log.
+ */
+export function reasonToRejectPeer(
+  { identity, machine, loop }: ClusterContext,
+  theirs: Handshake,
+  protocolNeeded?: number,
+): string {
+  // Report a removal only once it is durable here. The removed member stops when its peers reject it, so none of them may forget
+  // the removal after that.
+  const isRemoved = (id: MemberId): boolean =>
+    loop.hasDurableMembers && machine.members.isRemoved(id);
+  return refusalOf(identity, theirs, isRemoved, protocolNeeded);
+}
+
+/**
+ * Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. The data
+ * is withheld if the member runs on a wrong disk: one that lacks data that it had before, or has another history.
+ */
+export function dataWithheldError({ admission: { problem } }: ClusterContext): QuorateError | null {
+  return problem === null ? null : new QuorateError("unavailable", problem);
+}
+
+/** Throws unless this member and the peer share a history, so that the data of one may replace that of the other. */
+export function assertSameHistory(context: ClusterContext, theirs: Handshake): void {
+  const refusal = reasonToRejectPeer(context, theirs);
+  if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
+  const problem = dataWithheldError(context);
+  if (problem !== null) throw problem;
+  if (context.admission.isApart(theirs.from))
+    throw new QuorateError("failedPrecondition", "the two members have different histories");
+}
