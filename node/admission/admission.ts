@@ -16,7 +16,7 @@
  * A starting member first waits for its peers, and is then admitted: it may exchange Raft messages. It is kept out instead while
  * its history conflicts with that of the cluster.
  *
- * When a peer opens a stream, `rpc/peer-service.ts` calls these methods in turn:
+ * When a peer opens a stream, `rpc/peers/peer-service.ts` calls these methods in turn:
  *
  * 1. `onHandshake` judges the peer's handshake, and updates this member's state.
  * 2. `meet` says whether to reject the stream, because of something that is wrong with the peer.

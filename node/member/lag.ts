@@ -1,6 +1,7 @@
 /**
- * Measures how late a member in trouble applies entries. The member keeps one linearizable read waiting, which ends when the member
- * has applied all that was committed before the read began. That covers every cause alike: the disk, the link, and a backlog.
+ * Measures how late a member in trouble applies entries. The member keeps one linearizable read waiting, which ends when the
+ * member has applied all that was committed before the read began. That covers every cause alike: the disk, the link, and a
+ * backlog.
  */
 import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import { requestTimeoutMs } from "../config/config.ts";

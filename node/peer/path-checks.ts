@@ -1,6 +1,6 @@
 /**
- * Remembers which peers have lost a forwarded call. Such a peer gets no further calls until it has answered a large request. Small
- * messages prove too little, because they also cross a network that drops large packets, as one with a wrong MTU does.
+ * Remembers which peers have lost a forwarded call. Such a peer gets no further calls until it has answered a large request.
+ * Small messages prove too little, because they also cross a network that drops large packets, as one with a wrong MTU does.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";

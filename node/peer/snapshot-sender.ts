@@ -7,7 +7,7 @@
  * chunk has the digest of all rows. The peer's last reply says `complete`.
  *
  * `SnapshotSender` implements the protocol on any stream. The leader uses it through `sendSnapshot`, which opens the streams to a
- * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/rebuild-service.ts`).
+ * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/peers/rebuild-service.ts`).
  */
 import { createHash, type Hash } from "node:crypto";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";

@@ -11,7 +11,7 @@ import { Cluster } from "../support/cluster.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
 import { AGAIN, Connection, outcomeOf } from "./bare-connection.ts";
-import { awaitState, readiness, roles, THREE, VERDICT_MS } from "./sick-members.ts";
+import { awaitState, putAt, watchAt, readiness, roles, THREE, VERDICT_MS } from "./sick-members.ts";
 import { idOf, readAll, withClient } from "./support.ts";
 
 const KEY = { key: Buffer.from("k") };
@@ -118,6 +118,64 @@ it("a member that is cut off rejects what needs a quorum, and ends watches, last
     assert.equal(await (await told.watch()).ended, "refused");
     assert.deepEqual((await told.watch()).revisions, [4], "it takes a watch that has come back");
     assert.match(await quiet.ended, /impaired: its link/);
+  });
+});
+
+it("a watch whose client may not resume it outlasts a short cut, and ends in a long one", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, sick] = await roles(cluster);
+    await withClient(sick, async (client) => {
+      const { next } = await watchAt(client, { ...KEY, startRevision: 1 });
+      using resuming = new Connection(sick);
+      const bout = sickness.begin(sick, { kind: "cut" });
+      await awaitState(sick, "cutOff");
+      // Streams end in the order of their age, so the member has passed the older watch over when this one ends.
+      await until("a later watch is ended", 60_000, async () =>
+        /impaired/.test(await (await resuming.watch(true)).ended),
+      );
+      bout.end();
+      await putAt(leader, "k");
+      assert.equal((await next()).events.length, 1);
+      await awaitState(sick, "serving");
+      sickness.begin(sick, { kind: "cut" });
+      await assert.rejects(next(), /impaired: its link/);
+    });
+  });
+});
+
+/** Waits until the member turns a put of etcd's Go client away, also when it comes back. */
+async function awaitRejections(member) {
+  using connection = new Connection(member);
+  await until("the member rejects a put again and again", 90_000, async () => {
+    for (let attempt = 0; attempt < 6; attempt++)
+      if ((await connection.put("k", 12_000)) !== AGAIN) return false;
+    return true;
+  });
+}
+
+it("a restarted member that its peers cannot reach sends its clients elsewhere", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [, sick] = await roles(cluster);
+    await sick.stop("SIGTERM");
+    const bout = sickness.begin(sick, { kind: "cut", only: "in" });
+    cluster.restart(sick);
+    await awaitState(sick, "leaderless");
+    await awaitRejections(sick);
+    bout.end();
+    await awaitState(sick, "serving");
+    await putAt(sick, "k");
+  });
+});
+
+it("a member whose forwarded calls are lost with all large packets sends its clients elsewhere", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, sick] = await roles(cluster);
+    const bout = sickness.begin(sick, { kind: "narrow", bytes: 6_000 });
+    await putAt(leader, "k", Buffer.alloc(12_000));
+    await awaitRejections(sick);
+    bout.end();
+    await awaitState(sick, "serving");
+    await putAt(sick, "k");
   });
 });
 

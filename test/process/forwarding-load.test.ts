@@ -4,10 +4,12 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { it } from "node:test";
 import { status } from "@grpc/grpc-js";
+import { encodeRangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { counterOf, roles, stall, THREE } from "./sick-members.ts";
+import { Connection } from "./bare-connection.ts";
+import { counterOf, putAt, watchAt, roles, stall, CALM_THREE } from "./sick-members.ts";
 import { withClient } from "./support.ts";
 
 const KEY = Buffer.from("k");
@@ -19,12 +21,15 @@ const ON_THE_WAY_MAX = 10;
 
 /** Runs `body` with a client of a follower whose disk stalls, and with the two healthy members. */
 async function besideStall(flags, body) {
-  await Sickness.use({ ...THREE, flags }, async (sickness, cluster) => {
-    const [leader, sick, other] = await roles(cluster);
-    await stall(sickness, sick, leader);
-    await withClient(sick, (client) => body(client, [leader, other]));
-    assert.ok((await counterOf(sick, "forwarded")) > 0);
-  });
+  await Sickness.use(
+    { ...CALM_THREE, flags: [...CALM_THREE.flags, ...flags] },
+    async (sickness, cluster) => {
+      const [leader, sick, other] = await roles(cluster);
+      await stall(sickness, sick, leader);
+      await withClient(sick, (client) => body(client, [leader, other], sick));
+      assert.ok((await counterOf(sick, "forwarded")) > 0);
+    },
+  );
 }
 
 async function sentEventsOf(member) {
@@ -59,6 +64,47 @@ it("a client that stops reading a forwarded watch holds back the peer, and misse
       versions,
       Array.from({ length: PUTS }, (_, at) => at + 1),
     );
+  });
+});
+
+it("a client that does not read its replies waits at its own member, and holds up no other client", async () => {
+  const GETS = 150;
+  await besideStall([], async (client, [leader], sick) => {
+    // The sick member does not know this value, so it takes each get for a short one at first.
+    await putAt(leader, "k", LARGE);
+    using careless = new Connection(sick);
+    const request = Buffer.from(encodeRangeRequest(rangeRequest({ key: KEY })));
+    const gets = Array.from({ length: GETS }, () => careless.open("KV/Range", request));
+    let replies = 0;
+    for (const { stream } of gets) stream.pause().once("response", () => replies++);
+    await until("replies have begun", 60_000, () => replies > 0);
+    for (let count = 0; count < 20; count++)
+      assert.deepEqual((await client.call("KV/Range", { key: KEY })).kvs[0].value, LARGE);
+    assert.ok(
+      replies <= 50,
+      `${replies} replies of 1 MB wait for the client, whose connection may hold 32`,
+    );
+    for (const { stream } of gets) stream.resume();
+    assert.deepEqual(new Set(await Promise.all(gets.map(({ ended }) => ended))), new Set(["ok"]));
+  });
+});
+
+it("unread watches beyond the response budget leave the peer, and continue once they are read", async () => {
+  await besideStall(["--response-budget-bytes=2097152"], async (client, healthy) => {
+    const watches = await Promise.all([1, 2, 3].map(() => watchAt(client, { key: KEY })));
+    for (const { stream } of watches) stream.pause();
+    const streamsAt = async ({ clientUrl }) =>
+      valueOf((await scrape(clientUrl)).get("etcd_debugging_mvcc_watch_stream_total"));
+    let puts = 0;
+    await until("only one watch is left at the peer", 60_000, async () => {
+      await putAt(healthy[0], "k", LARGE.subarray(0, 200_000));
+      return ++puts > 30 && (await streamsAt(healthy[0])) + (await streamsAt(healthy[1])) === 1;
+    });
+    for (const { stream, next } of watches) {
+      stream.resume();
+      for (let version = 0; version < puts;)
+        for (const { kv } of (await next()).events) assert.equal(Number(kv.version), ++version);
+    }
   });
 });
 

@@ -4,12 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { on } from "node:events";
-import { mkdtempDisposableSync, readFileSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { Client as GrpcClient, credentials, status } from "@grpc/grpc-js";
+import { Client as GrpcClient, credentials, Metadata, status } from "@grpc/grpc-js";
 import { makeHandshake } from "../../node/peer/handshake.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
 import { decodeRangeResponse, encodeRangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
@@ -26,16 +25,21 @@ import { Sickness } from "../support/sickness.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 import { Connection } from "./bare-connection.ts";
-import { awaitState, counterOf, readiness, roles, stall, STALL, THREE } from "./sick-members.ts";
+import {
+  awaitState,
+  counterOf,
+  enableAuth,
+  readerOf,
+  watchAt,
+  readiness,
+  roles,
+  stall,
+  STALL,
+  THREE,
+} from "./sick-members.ts";
 import { idOf, putMany, readAll, withClient } from "./support.ts";
 
 const bytes = (text) => Buffer.from(text);
-
-/** Returns a function that resolves with the next message of the stream. */
-function readerOf(stream) {
-  const messages = on(stream, "data", { signal: AbortSignal.timeout(120_000) });
-  return async () => (await messages.next()).value[0];
-}
 
 /** Sends a serializable read as a peer would forward it. Resolves with the ID of the member that has answered. */
 async function forwardTo(address, head) {
@@ -265,6 +269,38 @@ it("a member that has TLS for its clients sends no password over a plain link to
     },
   );
 });
+
+for (const scheme of ["simple", "jwt"])
+  it(`a ${scheme} token works at the stand-in without crossing the link to it`, async () => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-forwarding-"));
+    const key = join(folder.path, "key");
+    writeFileSync(key, randomBytes(32).toString("hex"));
+    const jwt = scheme === "jwt" ? [`--auth-token=jwt,priv-key=${key},sign-method=HS256`] : [];
+    await Sickness.use(
+      { ...THREE, flags: ["--bcrypt-cost=4", ...jwt] },
+      async (sickness, cluster) => {
+        const [leader, sick] = await roles(cluster);
+        await stall(sickness, sick, leader);
+        const root = await enableAuth(leader);
+        const { token } = await withClient(leader, (client) =>
+          client.call("Auth/Authenticate", root),
+        );
+        const sent = sickness.record(sick);
+        await withClient(sick, async (client) => {
+          const reasonFor = async (each) => {
+            const metadata = Metadata.fromHttp2Headers({ token: each });
+            return (await watchAt(client, { key: bytes("the watched key") }, metadata)).created
+              .cancelReason;
+          };
+          assert.equal(await reasonFor(token), "");
+          assert.match(await reasonFor(`x${token}`), /invalid auth token/);
+        });
+        assert.ok(sent().includes("the watched key"));
+        const secret = token.split(".").at(scheme === "jwt" ? -1 : 0);
+        assert.ok(!sent().includes(secret));
+      },
+    );
+  });
 
 it("the watch of a client that requires a leader outlasts the stall of its member, which was the leader", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {

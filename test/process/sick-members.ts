@@ -1,5 +1,6 @@
 /** Makes a member of a `Sickness` fall sick, and finds out what it has concluded. */
 import assert from "node:assert/strict";
+import { on } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
@@ -8,6 +9,8 @@ import { until } from "../support/tools.ts";
 import { awaitLeader, withClient } from "./support.ts";
 
 export const THREE = { product: "quorate", members: 3 } as const;
+/** The pauses of a busy machine cause no election here, and a test has the time to act before a member notices its stall. */
+export const CALM_THREE = { ...THREE, flags: ["--election-timeout=3000", "--bcrypt-cost=4"] };
 export const STALL: Fault = { kind: "writes", ms: Infinity };
 export const SLOW_DISK: Fault = { kind: "writes", ms: 300 };
 /** Three times as long as a verdict takes. */
@@ -67,10 +70,47 @@ export async function roles(cluster: Cluster): Promise<[Member, Member, Member]>
   return [leader, one, other];
 }
 
-/** Stalls the disk of `sick`, and waits until that member is impaired. */
-export async function stall(sickness: Sickness, sick: Member, healthy: Member) {
-  const bout = sickness.begin(sick, STALL);
+/** Stalls or slows the disk of `sick`, and waits until that member is impaired. */
+export async function stall(sickness: Sickness, sick: Member, healthy: Member, fault = STALL) {
+  const bout = sickness.begin(sick, fault);
   nudge(healthy);
   await awaitState(sick, "impaired");
   return bout;
+}
+
+/** Returns a function that resolves with the next message of the stream. */
+export function readerOf(stream) {
+  const messages = on(
+    stream.on("error", () => {}),
+    "data",
+    { signal: AbortSignal.timeout(180_000) },
+  );
+  return async () => (await messages.next()).value[0];
+}
+
+/** Creates a watcher on a new stream. Resolves with the stream, the response that has created the watcher, and a reader. */
+export async function watchAt(client, createRequest, metadata?) {
+  const stream = client.open("Watch/Watch", metadata);
+  const next = readerOf(stream);
+  stream.write({ createRequest });
+  return { stream, created: await next(), next };
+}
+
+/** Resolves with the revision of the put. */
+export async function putAt(member: Member, key: string, value = Buffer.alloc(0)): Promise<number> {
+  const { header } = await withClient(member, (client) =>
+    client.call("KV/Put", { key: Buffer.from(key), value }),
+  );
+  return Number(header.revision);
+}
+
+/** Turns authentication on, and returns the request with which root logs in. */
+export async function enableAuth(member: Member) {
+  const root = { name: "root", password: "root's password" };
+  await withClient(member, async (client) => {
+    await client.call("Auth/UserAdd", root);
+    await client.call("Auth/UserGrantRole", { user: "root", role: "root" });
+    await client.call("Auth/AuthEnable", {});
+  });
+  return root;
 }

@@ -20,6 +20,10 @@ export class Link {
   kbitPerSecond: number = Infinity;
   /** What is sent during a cut arrives after it, as TCP would send it again. */
   isCut = false;
+  /** A connection hangs from its first larger packet on, as on a network with a wrong MTU. */
+  packetBytesMax: number = Infinity;
+  /** Sees all that crosses the link. */
+  onBytes: (bytes: Buffer) => void = () => {};
   /** Counts what was sent while the link was late, thin or cut. */
   held = 0;
   #freeAt = 0;
@@ -30,6 +34,8 @@ export class Link {
 
   /** Resolves when `bytes` bytes that were sent at `sentAt` arrive. */
   async cross(bytes: number, sentAt: number): Promise<void> {
+    if (bytes > this.packetBytesMax) this.held++;
+    while (bytes > this.packetBytesMax) await sleep(RECHECK_MS, null, { ref: false });
     if (this.isHealthy) return;
     this.held++;
     // Timers are late, so a link that has been idle only for that long counts as busy.
@@ -109,6 +115,7 @@ function carry(source: Socket, link: Link, target: () => Socket | null): void {
   };
   source.on("data", (chunk: Buffer) => {
     const sentAt = performance.now();
+    link.onBytes(chunk);
     queuedBytes += chunk.length;
     if (queuedBytes >= WINDOW_BYTES) source.pause();
     last = last.then(() => pass(chunk, sentAt));

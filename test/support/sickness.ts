@@ -14,6 +14,8 @@ export type Fault =
   | { readonly kind: "thin"; readonly kbitPerSecond: number; readonly peer?: Member }
   /** Peer traffic stops silently: `only` what the member receives or sends, and only that with `peer`. */
   | { readonly kind: "cut"; readonly only?: "in" | "out"; readonly peer?: Member }
+  /** The links drop each packet of more than `bytes`. */
+  | { readonly kind: "narrow"; readonly bytes: number }
   /** The process runs for `runsMs` in every `everyMs`. */
   | { readonly kind: "starved"; readonly runsMs: number; readonly everyMs: number };
 
@@ -96,6 +98,14 @@ export class Sickness {
     return { ...bout, end };
   }
 
+  /** Returns a function that tells what the member has sent to its peers from now on. */
+  record(member: Member): () => Buffer {
+    const sent: Buffer[] = [];
+    for (const peer of this.cluster.members)
+      this.#proxy.link(member, peer).onBytes = (bytes) => sent.push(bytes);
+    return () => Buffer.concat(sent);
+  }
+
   #boutOf(member: Member, fault: Fault): Bout {
     const peers = this.cluster.members.filter((peer) => peer !== member);
     const linksTo = (others: readonly Member[], only?: "in" | "out"): Link[] => [
@@ -117,6 +127,8 @@ export class Sickness {
         );
       case "cut":
         return change(linksTo(fault.peer ? [fault.peer] : peers, fault.only), "isCut", true, false);
+      case "narrow":
+        return change(linksTo(peers), "packetBytesMax", fault.bytes, Infinity);
       case "starved":
         return starve(member, fault.runsMs, fault.everyMs);
     }
@@ -138,7 +150,7 @@ function slowDown(file: string, at: number, ms: number): Bout {
   return { hits: () => readFileSync(file).readDoubleLE(at + 8) - before, end: () => set(0) };
 }
 
-function change<K extends "delayMs" | "kbitPerSecond" | "isCut">(
+function change<K extends "delayMs" | "kbitPerSecond" | "isCut" | "packetBytesMax">(
   links: readonly Link[],
   field: K,
   sick: Link[K],

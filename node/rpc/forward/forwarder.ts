@@ -1,6 +1,6 @@
 /**
- * Passes the calls of this member's clients to the stand-in, as fast as there is room for their requests and replies. Each call has
- * its own relay: a stream of `Peer.Forward`. `DESIGN.md` has the rules.
+ * Passes the calls of this member's clients to the stand-in, as fast as there is room for their requests and replies. Each call
+ * has its own relay: a stream of `Peer.Forward`. `DESIGN.md` has the rules.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
@@ -79,8 +79,8 @@ export class Forwarder {
   }
 
   /**
-   * Called at each heartbeat. Cancels the writes whose clients have gone, which the server does not report. Also aborts the relays
-   * to peers whose link is down, which grpc-js would keep trying for two minutes.
+   * Called at each heartbeat. Cancels the writes whose clients have gone, which the server does not report. Also aborts the
+   * relays to peers whose link is down, which grpc-js would keep trying for two minutes.
    */
   tick(): void {
     for (const relayed of this.#outbound.calls.values()) {

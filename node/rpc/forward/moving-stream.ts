@@ -24,7 +24,7 @@ import { WaitingMessages } from "../waiting-messages.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { RelayedStream } from "./relayed-stream.ts";
-import { RenewalTrail, type Trail, WatchTrail } from "./trail.ts";
+import { RenewalTrail, WatchTrail } from "./trail.ts";
 
 /** A stream while this member serves it. */
 export interface MovableStream extends StreamReceiver {
@@ -44,8 +44,7 @@ export interface MoveContext extends RpcContext {
 /** Where the stream is served. It is also "closed" for a moment during a move. */
 type Place =
   | { readonly kind: "here"; readonly stream: MovableStream }
-  /** `compactRevision` is this member's, as of the move. */
-  | { readonly kind: "peer"; readonly stream: RelayedStream; readonly compactRevision: number }
+  | { readonly kind: "peer"; readonly stream: RelayedStream }
   /** The peer has been asked for the position. */
   | { readonly kind: "recalled"; readonly stream: RelayedStream }
   | { readonly kind: "closed" };
@@ -96,18 +95,16 @@ export class MovingStream implements StreamReceiver {
       // A client that has stopped reading gains nothing from a move.
       if (peer !== null && this.call.queuedBytes === 0)
         this.#continueSafely(this.#leave(place.stream), peer);
-    } else if (place.kind === "peer") {
-      // The trail of a quiet watcher does not advance. Once this member has compacted past it, only a new position helps.
-      const isTrailOld = place.compactRevision !== this.#context.machine.store.compactRevision;
-      if (place.stream.peer === peer && !isTrailOld) return;
+    } else if (place.kind === "peer" && place.stream.peer !== peer) {
       this.#place = { kind: "recalled", stream: place.stream };
       place.stream.recall();
     }
   }
 
   /**
-   * Called before this member ends the stream to send its client to another member (node/rpc/routing/departures.ts). See `MovableStream`.
-   * Returns false unless the stream is served here. In particular, a stream that a peer serves has no reason to end.
+   * Called before this member ends the stream to send its client to another member (node/rpc/routing/departures.ts). See
+   * `MovableStream`. Returns false unless the stream is served here. In particular, a stream that a peer serves has no reason to
+   * end.
    */
   prepareToResume(): boolean {
     const place = this.#place;
@@ -154,8 +151,8 @@ export class MovingStream implements StreamReceiver {
   }
 
   /**
-   * Serves the stream at `peer` or here, and passes on the messages that have waited. Ends the stream instead if this member would
-   * have to serve it, but must not hand out its data (`admission.problem`).
+   * Serves the stream at `peer` or here, and passes on the messages that have waited. Ends the stream instead if this member
+   * would have to serve it, but must not hand out its data (`admission.problem`).
    */
   #continueFrom(position: StreamPosition | null, peer: MemberId | null): void {
     const { admission } = this.#context;
@@ -183,22 +180,17 @@ export class MovingStream implements StreamReceiver {
   }
 
   #forward(position: StreamPosition | null): void {
-    const { forwarder, machine } = this.#context;
-    const trail = this.#trailFrom(position ?? streamPosition());
-    const stream = forwarder.stream(this.#facts, {
-      position,
-      trail,
-      onRecalled: (next) => this.#continueSafely(next, this.#wantedPeer()),
-      onDropped: () => {
-        this.#staysUntilRevision = trail.staysUntilRevision;
-        this.#continueSafely(trail.position(), null);
-      },
-    });
-    this.#place = { kind: "peer", stream, compactRevision: machine.store.compactRevision };
-  }
-
-  #trailFrom(start: StreamPosition): Trail {
-    if (this.call.path !== Watch.watch.path) return new RenewalTrail(start);
-    return new WatchTrail(start, () => this.#context.machine.store.compactRevision);
+    const start = position ?? streamPosition();
+    const trail =
+      this.call.path === Watch.watch.path
+        ? new WatchTrail(start, this.#context)
+        : new RenewalTrail(start);
+    const onReturned = (next: StreamPosition): void => {
+      this.#staysUntilRevision = trail.staysUntilRevision;
+      // A dropped stream waits here for the next heartbeat, so that it does not go back and forth without a pause.
+      this.#continueSafely(next, this.#place.kind === "recalled" ? this.#wantedPeer() : null);
+    };
+    const stream = this.#context.forwarder.stream(this.#facts, { position, trail, onReturned });
+    this.#place = { kind: "peer", stream };
   }
 }

@@ -29,10 +29,8 @@ export interface Move {
   /** Null for a new stream. */
   readonly position: StreamPosition | null;
   readonly trail: Trail;
-  /** The peer has answered a recall. All of its earlier responses have been passed on. */
-  onRecalled(position: StreamPosition): void;
-  /** The peer no longer serves the stream, and has sent no position. The trail has it. */
-  onDropped(): void;
+  /** The peer no longer serves the stream. All responses before `position` have been passed on. */
+  onReturned(position: StreamPosition): void;
 }
 
 export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver {
@@ -64,6 +62,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   }
 
   onClose(): void {
+    this.#move?.trail.close?.();
     this.cancel();
   }
 
@@ -84,7 +83,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     }
     if (end !== null || position !== null) this.relay.close();
     if (end !== null) this.#end(end);
-    else if (position !== null) this.#move?.onRecalled(position);
+    else if (position !== null) this.#giveBack(position);
     else this.#maybePause();
   }
 
@@ -99,14 +98,21 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   }
 
   #end({ status, text }: ForwardEnd): void {
-    if (this.#move !== null && STAND_IN_ERRORS.has(text)) this.#move.onDropped();
+    if (this.#move !== null && STAND_IN_ERRORS.has(text)) this.#giveBack();
     else this.facts.call.end(status as Status, text);
   }
 
   #drop(): void {
     this.cancel();
-    if (this.#move === null) fail(this.facts.call, API_ERRORS.timeoutConnectionLost);
-    else this.#move.onDropped();
+    this.#giveBack();
+  }
+
+  #giveBack(reported?: StreamPosition): void {
+    if (this.#move === null) return fail(this.facts.call, API_ERRORS.timeoutConnectionLost);
+    const { trail } = this.#move;
+    const position = trail.position(reported);
+    trail.close?.();
+    this.#move.onReturned(position);
   }
 
   /**

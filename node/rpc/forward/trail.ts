@@ -12,7 +12,10 @@ import {
 } from "../../../src/api/gen/watch.ts";
 import { DecodeError } from "../../../src/api/reader.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
-import { ALL_WATCHERS } from "../../../src/mvcc/watch/watcher.ts";
+import { ALL_WATCHERS, toWatchId } from "../../../src/mvcc/watch/watcher.ts";
+import { Shadow } from "../../../src/mvcc/watch/shadow.ts";
+import type { WatchContext } from "../context.ts";
+import { toWatchRequest } from "../handlers/watch.ts";
 
 export interface Trail {
   /** This member must reach this revision before the stream leaves it again. */
@@ -23,7 +26,9 @@ export interface Trail {
   onResponse(response: Uint8Array): readonly Uint8Array[] | null;
   /** See `ForwardResponse.authorized`. */
   onAuthorized?(position: StreamPosition): void;
-  position(): StreamPosition;
+  /** Returns where the stream continues. `reported` is the stand-in's own answer, if it has given one. */
+  position(reported?: StreamPosition): StreamPosition;
+  close?(): void;
 }
 
 /** Each renewal gets one response, in order. */
@@ -47,8 +52,8 @@ export class RenewalTrail implements Trail {
     return [response];
   }
 
-  position(): StreamPosition {
-    return { ...this.#start, requests: [...this.#unanswered] };
+  position(reported?: StreamPosition): StreamPosition {
+    return reported ?? { ...this.#start, requests: [...this.#unanswered] };
   }
 }
 
@@ -69,7 +74,8 @@ interface Request {
 
 export class WatchTrail implements Trail {
   staysUntilRevision = 0;
-  readonly #ownCompactRevision: () => number;
+  readonly #context: Pick<WatchContext, "machine">;
+  readonly #shadow: Shadow;
   #authorized: StreamPosition;
   #nextWatchId: number;
   readonly #watchers = new Map<bigint, TrailedWatcher>();
@@ -80,13 +86,14 @@ export class WatchTrail implements Trail {
   /** The fragments of an incomplete response. The client gets all of them or none, because no member could send just the rest. */
   #fragments: Uint8Array[] = [];
 
-  constructor(start: StreamPosition, ownCompactRevision: () => number) {
-    this.#ownCompactRevision = ownCompactRevision;
+  constructor(start: StreamPosition, context: Pick<WatchContext, "machine" | "watch">) {
+    this.#context = context;
+    this.#shadow = new Shadow(context.watch);
     this.#authorized = start;
     this.#nextWatchId = start.nextWatchId;
     for (const request of start.watchers) {
       const nextRevision = request.startRevision;
-      this.#watchers.set(request.watchId, { request, nextRevision, hasBegun: true, cancel: null });
+      this.#add({ request, nextRevision, hasBegun: true, cancel: null });
     }
     for (const request of start.requests) this.onRequest(request);
   }
@@ -118,23 +125,44 @@ export class WatchTrail implements Trail {
       return null;
     }
     if (created) this.#onCreated(response);
-    else if (canceled) this.#watchers.delete(watchId);
+    else if (canceled) this.#delete(watchId);
     else this.#onProgress(response);
     return [...this.#fragments.splice(0), bytes];
   }
 
-  position(): StreamPosition {
-    const watchers = [...this.#watchers];
+  position(reported: StreamPosition = this.#trailedPosition()): StreamPosition {
+    const watchers = reported.watchers.map((each) => ({
+      ...each,
+      startRevision: this.#shadow.advance(toWatchId(each.watchId), each.startRevision),
+    }));
+    return { ...reported, watchers };
+  }
+
+  close(): void {
+    this.#shadow.close();
+  }
+
+  #add(watcher: TrailedWatcher): void {
+    this.#watchers.set(watcher.request.watchId, watcher);
+    this.#shadow.add(toWatchRequest(watcher.request));
+  }
+
+  #delete(watchId: bigint): void {
+    this.#watchers.delete(watchId);
+    this.#shadow.delete(toWatchId(watchId));
+  }
+
+  #trailedPosition(): StreamPosition {
+    const watchers = [...this.#watchers.values()];
     const requests = [
-      ...watchers.map(([, { cancel }]) => cancel),
+      ...watchers.map(({ cancel }) => cancel),
       this.#progressRequest,
       ...Array.from(this.#queued, ({ bytes }) => bytes),
     ];
     return {
       ...this.#authorized,
-      watchers: watchers.map(([watchId, { request, nextRevision }]) => ({
+      watchers: watchers.map(({ request, nextRevision }) => ({
         ...request,
-        watchId,
         startRevision: nextRevision,
       })),
       nextWatchId: this.#nextWatchId,
@@ -145,7 +173,9 @@ export class WatchTrail implements Trail {
   /** Whether this member's history and log still have the changes that the watcher needs. */
   #canContinueHere(watchId: bigint): boolean {
     const watcher = this.#watchers.get(watchId);
-    return watcher?.hasBegun === true && watcher.nextRevision >= this.#ownCompactRevision();
+    if (watcher?.hasBegun !== true) return false;
+    const nextRevision = this.#shadow.advance(toWatchId(watchId), watcher.nextRevision);
+    return nextRevision >= this.#context.machine.store.compactRevision;
   }
 
   #onCreated({ canceled, header, watchId }: WatchResponse): void {
@@ -156,7 +186,7 @@ export class WatchTrail implements Trail {
     if (!canceled) {
       const hasBegun = request.startRevision === 0;
       const nextRevision = hasBegun ? (header?.revision ?? 0) + 1 : request.startRevision;
-      this.#watchers.set(watchId, { request, nextRevision, hasBegun, cancel: null });
+      this.#add({ request: { ...request, watchId }, nextRevision, hasBegun, cancel: null });
       if (request.watchId === 0n) this.#nextWatchId = Number(watchId) + 1;
     }
     this.#dequeueUpToCreate();

@@ -63,7 +63,7 @@ export function openWatch(
   return stream;
 }
 
-function toWatchRequest(request: WatchCreateRequest): WatchRequest {
+export function toWatchRequest(request: WatchCreateRequest): WatchRequest {
   return {
     key: toKey(request.key),
     rangeEnd: toKey(request.rangeEnd),

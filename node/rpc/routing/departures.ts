@@ -143,9 +143,9 @@ export class Departures {
   }
 
   /**
-   * Whether the client gains if its stream ends. A member that still serves, however slowly, ends a stream only if its client would lose
-   * nothing by having to come back to this member. `predatesAsking` is true if the stream was queued before the member began to
-   * ask. A later stream may belong to a client that was sent away and has come back.
+   * Whether the client gains if its stream ends. A member that still serves, however slowly, ends a stream only if its client
+   * would lose nothing by having to come back to this member. `predatesAsking` is true if the stream was queued before the member
+   * began to ask. A later stream may belong to a client that was sent away and has come back.
    */
   #gainsByEnd(call: ServerCall, predatesAsking: boolean): boolean {
     const { calls } = this.#context.states;

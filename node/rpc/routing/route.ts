@@ -147,9 +147,11 @@ function isLeftToWatchdog({ calls }: MemberFacts, call: CallFacts): boolean {
   return (calls === "steer" || calls === "reject") && call.client === "go";
 }
 
-function mustWait({ calls, gate }: MemberFacts, call: CallFacts): boolean {
+function mustWait({ calls, gate, hasLeader }: MemberFacts, call: CallFacts): boolean {
   // The call could also wait in the Raft loop, but from there it could no longer be forwarded.
-  if (calls === "hold" && call.mayDetour && call.needsQuorum) return true;
+  const mayGetStandIn =
+    calls === "hold" || (calls === "steer" && !hasLeader && call.form === "unary");
+  if (mayGetStandIn && call.mayDetour && call.needsQuorum) return true;
   const passesGate = gate === "open" || (gate === "overdue" && call.isDiagnostic);
   return (call.readsState && !passesGate) || call.needsNewerData;
 }

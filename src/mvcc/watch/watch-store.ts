@@ -138,8 +138,13 @@ export class WatchStore {
     return this.#streams.size;
   }
 
+  /** The streams of clients. */
   get streams(): Iterable<WatchStream> {
-    return this.#streams;
+    return [...this.#streams].filter(({ sink }) => sink.isShadow !== true);
+  }
+
+  get revision(): number {
+    return this.#revision;
   }
 
   /** Number of revisions that the watcher still has to read from the history. */

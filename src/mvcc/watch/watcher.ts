@@ -57,6 +57,8 @@ export interface WatchSink {
   readonly connectionQueuedBytes: number;
   /** Whether the connection has so much unsent data that only a stream with nothing queued should get more. */
   readonly hasBackpressure: boolean;
+  /** Set if the stream has no client. See shadow.ts. */
+  readonly isShadow?: true;
 }
 
 /** A WatchCreateRequest. */

@@ -62,6 +62,7 @@ const SITUATIONS = [
   ["impaired", "stalled", "TLS only for clients"],
   ["impaired", "no stand-in"],
   ["impaired", "no leader"],
+  ["impaired", "no leader", "no stand-in"],
   ["impaired", "lost stand-in"],
   ["impaired", "below floor"],
   ["serving", "below floor"],
@@ -131,7 +132,7 @@ function memberIn([own, ...circumstances], report) {
       reason: "the reason",
     },
     wal: { lastIndex: () => 2 },
-    watch: { open: serve },
+    watch: { open: (sink) => sink.isShadow ?? serve() },
   };
   const lastRun = { mayBeBehind: has("crashed"), onCaughtUp() {} };
   member.restartGate = new RestartGate(member, { lastRun, hardState: { commit: 1 } });
