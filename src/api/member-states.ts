@@ -9,9 +9,10 @@
  * the sentence "The member …". A member always handles the calls about itself, such as health checks.
  */
 export const CALL_HANDLINGS = {
-  serve: "serves them",
+  serve: "serves them. If its peers have been silent since its start, it rejects them",
   hold: "holds them until its state changes",
-  forward: "forwards them to a peer that is ready. Without such a peer, it steers them",
+  forward:
+    "forwards them to a peer that is ready, but keeps watches and large reads while it applies entries in time. Without such a peer, it steers them, or rejects them if forwarded calls were lost",
   steer: "serves them slowly, and asks their clients to use another member if they have one",
   reject: "rejects those that need a quorum, and asks their clients to connect again",
   withhold: "rejects all of them, and asks their clients to connect again",

@@ -325,12 +325,9 @@ describe("violations", () => {
   });
 
   it("an import from a later folder of a program is found, types included", () => {
-    const claim = ["node/config/flags.ts may not import node/rpc/handlers/kv.ts"];
+    const claim = ["node/config/flags.ts may not import node/rpc/kv.ts"];
     assert.deepEqual(bad("node/config/flags.ts", 'import type { Kv } from "../rpc/kv.ts";'), claim);
-    assert.deepEqual(
-      bad("node/rpc/handlers/kv.ts", 'import { flags } from "../config/flags.ts";'),
-      [],
-    );
+    assert.deepEqual(bad("node/rpc/kv.ts", 'import { flags } from "../config/flags.ts";'), []);
     assert.equal(bad("src/mvcc/store.ts", 'import { W } from "./watch/watcher.ts";').length, 1);
     assert.equal(bad("operator/cluster/model/a.ts", 'import { b } from "../plan/b.ts";').length, 1);
     assert.equal(
