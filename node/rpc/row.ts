@@ -17,7 +17,7 @@ import type { ServerCall, StreamCall, UnaryCall, StreamReceiver } from "../../sr
 import type { CommandName, CommandValue, Permission } from "../../src/state-machine/authorize.ts";
 import type { MinorVersion } from "../consensus/cluster-version.ts";
 import type { RpcContext } from "./context.ts";
-import type { MovableStream } from "./forward/moving-stream.ts";
+import type { MovableStream } from "./forward/movable.ts";
 import type { HealthService } from "./handlers/health.ts";
 import type { LocalCalls } from "./local-call.ts";
 import type { Principal } from "./access/principal.ts";

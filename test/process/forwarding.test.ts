@@ -293,7 +293,7 @@ for (const scheme of ["simple", "jwt"])
               .cancelReason;
           };
           assert.equal(await reasonFor(token), "");
-          assert.match(await reasonFor(`x${token}`), /invalid auth token/);
+          assert.match(await reasonFor(`x${String(token)}`), /invalid auth token/);
         });
         assert.ok(sent().includes("the watched key"));
         const secret = token.split(".").at(scheme === "jwt" ? -1 : 0);

@@ -23,16 +23,9 @@ import { isForwarded, type MemberFacts } from "../routing/route.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 import type { Forwarder } from "./forwarder.ts";
+import type { MovableStream } from "./movable.ts";
 import type { RelayedStream } from "./relayed-stream.ts";
 import { RenewalTrail, WatchTrail } from "./trail.ts";
-
-/** A stream while this member serves it. */
-export interface MovableStream extends StreamReceiver {
-  /** Returns what another member needs to continue the stream. `onClose` follows, and nothing may be sent after it. */
-  handOver(): StreamPosition;
-  /** Sends what the client needs to open the stream again. Returns false if the client might still lose its place. */
-  prepareToResume(): boolean;
-}
 
 /** `position` is null for a new stream. */
 export type OpenMovable = (position: StreamPosition | null) => MovableStream;

@@ -120,7 +120,7 @@ export class WatchTrail implements Trail {
       this.#fragments.push(bytes);
       return [];
     }
-    if (compactRevision > 0 && this.#canContinueHere(watchId)) {
+    if (compactRevision > 0 && response.cancelReason === "" && this.#canContinueHere(watchId)) {
       this.staysUntilRevision = compactRevision;
       return null;
     }

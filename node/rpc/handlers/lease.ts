@@ -40,7 +40,7 @@ import { fail, failWith } from "../../consensus/fail.ts";
 import { type Answer, linearize, proposeCall } from "../../consensus/propose.ts";
 import type { ClientConnection } from "../../recorder/lease-holder.ts";
 import type { CallContext, LeaseContext } from "../context.ts";
-import type { MovableStream } from "../forward/moving-stream.ts";
+import type { MovableStream } from "../forward/movable.ts";
 import { answerWithHeader, headerOf } from "../headers.ts";
 import {
   fromLogin,

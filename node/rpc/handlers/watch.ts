@@ -35,7 +35,7 @@ import { certificateName } from "../../tls/certificate-name.ts";
 import { headerOf } from "../headers.ts";
 import { redirectConsentOf } from "../routing/client-kind.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
-import type { MovableStream } from "../forward/moving-stream.ts";
+import type { MovableStream } from "../forward/movable.ts";
 import {
   fromLogin,
   identify,

@@ -1,8 +1,10 @@
 /** Watchers that continue on another member. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { encodeKeyValue, keyValue } from "../../../../../src/api/gen/mvcc.ts";
+import { Shadow } from "../../../../../src/mvcc/watch/shadow.ts";
 import { settled } from "./naive-history.ts";
-import { end, Setup } from "./watch-fixture.ts";
+import { end, request, Setup } from "./watch-fixture.ts";
 
 it("each watcher continues with the first revision that its client has not received, and gets no second confirmation", async () => {
   const [from, to] = [new Setup(), new Setup()];
@@ -42,4 +44,36 @@ it("a stream that has moved answers a request for progress before the next write
   to.store.adopt(to.stream, from.store.handOver(from.stream), from.stream.nextId);
   to.store.requestProgress(to.stream);
   assert.match(to.sink.take().join(), /progress 2$/);
+});
+
+it("a shadow advances a watcher only over revisions without an event that its client lacks", () => {
+  const setup = new Setup();
+  setup.turn(["a", "1"]);
+  const shadow = new Shadow(setup.store);
+  shadow.add(request("a"));
+  const advanced = (...revisions) => revisions.map((next) => shadow.advance(0, next));
+  setup.turn(["other", "1"]);
+  assert.deepEqual(advanced(2, 3, 9), [2, 4, 9]);
+  // The shadow decodes the record, which is only a text in this history.
+  const record = Buffer.from(
+    encodeKeyValue(
+      keyValue({ key: Buffer.from("a"), createRevision: 2, modRevision: 4, version: 2 }),
+    ),
+  );
+  setup.store.onChanges(4, [{ ...setup.history.write(["a", "2"])[0], record }]);
+  assert.deepEqual(advanced(3), [4], "the event of revision 4 is still pending");
+  setup.turn(["other", "2"]);
+  assert.deepEqual(advanced(4, 5), [4, 6]);
+  assert.deepEqual([...setup.store.streams], [setup.stream]);
+  shadow.close();
+  assert.equal(setup.store.watcherCount, 0);
+});
+
+it("a watcher without a start revision gets nothing that its client may have seen through a peer", () => {
+  const setup = new Setup();
+  setup.store.create(setup.stream, request("a"), 3);
+  setup.store.requestProgress(setup.stream);
+  assert.deepEqual(setup.sink.take(), ["0 created 3"]);
+  for (const value of ["1", "2", "3"]) setup.turn(["a", value]);
+  assert.deepEqual(setup.sink.eventsOf(0), ["a=3@4"]);
 });
