@@ -16,7 +16,10 @@ interface CheckContext {
 
 export class PathChecks {
   readonly #context: CheckContext;
-  readonly #doubted = new Map<MemberId, "idle" | "checking">();
+  readonly #doubted = new Set<MemberId>();
+  readonly #checking = new Set<MemberId>();
+  /** The peers that have passed a check since a call was last lost. Null if none was ever lost. */
+  #passed: Set<MemberId> | null = null;
 
   constructor(context: CheckContext) {
     this.#context = context;
@@ -28,20 +31,25 @@ export class PathChecks {
 
   onLost(peer: MemberId): void {
     if (this.#doubted.has(peer)) return;
-    this.#doubted.set(peer, "idle");
+    this.#doubted.add(peer);
+    this.#passed = new Set();
     this.#context.logger.warn(
       { peer },
       "a forwarded call did not come back: the peer gets no more until it answers a large request",
     );
   }
 
-  /** Begins a check if the peer is doubted, unless one is running. */
+  /** Begins a check if one is due. After a loss, the other peers are checked too, because the fault may be at this member. */
   maybeCheck(peer: MemberId): void {
-    if (this.#doubted.get(peer) !== "idle") return;
-    this.#doubted.set(peer, "checking");
-    this.#context.peers.describe(peer, PADDING).then(
-      () => this.#doubted.delete(peer),
-      () => this.#doubted.set(peer, "idle"),
-    );
+    if (this.#passed === null || this.#passed.has(peer) || this.#checking.has(peer)) return;
+    this.#checking.add(peer);
+    const onAnswer = (): void => {
+      this.#doubted.delete(peer);
+      this.#passed?.add(peer);
+    };
+    void this.#context.peers
+      .describe(peer, PADDING)
+      .then(onAnswer, () => this.#doubted.add(peer))
+      .finally(() => this.#checking.delete(peer));
   }
 }

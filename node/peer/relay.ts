@@ -2,7 +2,7 @@
  * A member that is impaired or behind forwards the calls of its clients to a peer. A relay is the stream of `Peer.Forward` that
  * carries one such call.
  */
-import type { Client, ClientDuplexStream, Interceptor } from "@grpc/grpc-js";
+import type { Client, ClientDuplexStream, Interceptor, ServiceError } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import {
   decodeForwardResponse,
@@ -19,6 +19,8 @@ export interface RelayListener {
   onClosed(): void;
   /** Follows `onClosed` if the stream has broken. The peer may or may not have executed the call. */
   onLost(): void;
+  /** The connection has failed. This also comes after `close`, because a client often gives up before that is known. */
+  onDisconnected(): void;
 }
 
 /** What all relays of a member share. */
@@ -49,7 +51,11 @@ export class Relay {
     this.#stream.on("data", (response: ForwardResponse) => {
       if (!this.#isClosed) listener.onResponse(response);
     });
-    this.#stream.on("error", () => this.#onEnd()).on("end", () => this.#onEnd());
+    this.#stream.on("end", () => this.#onEnd());
+    this.#stream.on("error", ({ code }: ServiceError) => {
+      if (code === grpcJs().status.UNAVAILABLE) listener.onDisconnected();
+      this.#onEnd();
+    });
   }
 
   /** Sends a request to the peer. The caller may reuse the bytes of `fields.messages` once this returns. */

@@ -143,14 +143,19 @@ it("a watch whose client may not resume it outlasts a short cut, and ends in a l
   });
 });
 
-/** Waits until the member turns a put of etcd's Go client away, also when it comes back. */
+/** Waits until the member turns a put of etcd's Go client away, also when it comes back. The client gives up early. */
 async function awaitRejections(member) {
-  using connection = new Connection(member);
-  await until("the member rejects a put again and again", 90_000, async () => {
-    for (let attempt = 0; attempt < 6; attempt++)
-      if ((await connection.put("k", 12_000)) !== AGAIN) return false;
-    return true;
-  });
+  using connection = new Connection(member, { "grpc-timeout": "500m" });
+  await until(
+    "the member rejects a put again and again",
+    90_000,
+    async () => {
+      for (let attempt = 0; attempt < 6; attempt++)
+        if ((await connection.put("k", 12_000)) !== AGAIN) return false;
+      return true;
+    },
+    4_500,
+  );
 }
 
 it("a restarted member that its peers cannot reach sends its clients elsewhere", async () => {

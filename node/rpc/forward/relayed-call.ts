@@ -46,6 +46,10 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
   }
 
   onLost(): void {
+    this.onDisconnected();
+  }
+
+  onDisconnected(): void {
     this.context.paths.onLost(this.peer);
   }
 
