@@ -237,8 +237,10 @@ export class Requests {
     this.malformed++;
   }
 
-  async compact(member: Endpoint, revision: number): Promise<void> {
-    await this.#client.call(member, KV.compact, compactionRequest({ revision }), TIMEOUT_MS);
+  /** Resolves with whether the compaction was acknowledged. */
+  async compact(member: Endpoint, revision: number): Promise<boolean> {
+    const request = compactionRequest({ revision });
+    return (await this.#client.call(member, KV.compact, request, TIMEOUT_MS)).kind === "ok";
   }
 
   async #send<

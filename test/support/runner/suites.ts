@@ -120,6 +120,10 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     paths: ["test/model/simulation", "test/support/history"],
     adds: ["model/mutants/members.test.ts", "model/simulation/service/repeat.test.ts"],
   },
+  {
+    paths: ["node/rpc", "node/peer", "test/model/simulation", "test/support/history"],
+    adds: ["model/simulation/service/busy-clients.test.ts"],
+  },
 ];
 
 export function isAmong(path: string, entries: readonly string[]): boolean {

@@ -12,16 +12,20 @@ const CANCELLED = 1;
 const UNAVAILABLE = 14;
 /** How long a machine that cannot be reached is tried. A request has its own timeout. */
 const CONNECT_MS_MAX = 3_000;
+/** HTTP/2's initial flow-control window. */
+export const WINDOW_BYTES: number = 64 * 1024;
 
 /** The first payload of a call. `message` is null for a stream. */
 interface Opening {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly message: Uint8Array | null;
+  /** Whether the client reports what it has read. All that exceeds the window then counts as queued at the member. */
+  readonly hasWindow?: boolean;
 }
 
-/** Later payloads from the client: a message, or null for the end of its side. */
-type Upload = Uint8Array | null;
+/** Later payloads from the client: a message, a number of bytes that it has read, or null for the end of its side. */
+type Upload = Uint8Array | number | null;
 
 /** The first one of a stream has neither: it tells that the member can be reached. */
 interface Download {
@@ -38,6 +42,9 @@ export interface CallListener {
 export interface OutgoingCall {
   write(message: Uint8Array): void;
   halfClose(): void;
+  /** Holds back the responses until `resume`. A lost connection is still reported at once. */
+  pause(): void;
+  resume(): void;
   cancel(): void;
 }
 
@@ -59,6 +66,8 @@ class Incoming implements PipeUser {
   readonly #abort = new AbortController();
   #stream: LocalStream | null = null;
   #isOpen = false;
+  #windowBytes = Infinity;
+  #queuedBytes = 0;
 
   constructor(machine: Machine, end: PipeEnd, calls: LocalCalls) {
     this.#machine = machine;
@@ -74,7 +83,10 @@ class Incoming implements PipeUser {
     }
     const upload = payload as Upload;
     if (upload === null) this.#stream?.halfClose();
-    else this.#stream?.write(upload);
+    else if (typeof upload === "number") {
+      this.#windowBytes += upload;
+      this.#drain();
+    } else this.#stream?.write(upload);
   }
 
   onClose(): void {
@@ -82,9 +94,16 @@ class Incoming implements PipeUser {
     this.#stream?.cancel(CANCELLED);
   }
 
-  #begin({ path, headers, message }: Opening): void {
+  #begin({ path, headers, message, hasWindow }: Opening): void {
+    if (hasWindow === true) this.#windowBytes = WINDOW_BYTES;
     const remoteAddress = this.#end.remote;
-    const caller = { header: (name: string) => headers[name], remoteAddress, certificate: null };
+    // Each call has its own connection, so a GOAWAY has no effect. But a member ends streams only if it can send one.
+    const caller = {
+      header: (name: string) => headers[name],
+      remoteAddress,
+      certificate: null,
+      reconnect: () => true,
+    };
     if (message === null) {
       this.#end.send({ message: null, end: null });
       this.#stream = this.#calls.openStream(caller, path, {
@@ -104,10 +123,20 @@ class Incoming implements PipeUser {
 
   /** The member may send more once the client has read this much. */
   #onSent(bytes: number): void {
-    const consume = (): void => this.#stream?.consumed(bytes);
+    const consume = (): void => {
+      this.#queuedBytes += bytes;
+      this.#drain();
+    };
     const { readMs } = this.#machine.world.network;
     if (readMs === 0) queueMicrotask(consume);
     else this.#machine.after(readMs, consume);
+  }
+
+  #drain(): void {
+    const bytes = Math.min(this.#queuedBytes, this.#windowBytes);
+    this.#queuedBytes -= bytes;
+    this.#windowBytes -= bytes;
+    this.#stream?.consumed(bytes);
   }
 
   #finish(message: Uint8Array | null, code: string, text: string): void {
@@ -131,15 +160,29 @@ export function openCall(
     listener.onEnd(code, text);
   };
   const refuse = (): void => finish("refused", "no connection");
+  const unread: Download[] = [];
+  let isPaused = false;
+  let readBytes = 0;
+  const takeNext = (): Download | undefined => (isPaused || isOver ? undefined : unread.shift());
+  const read = (): void => {
+    for (let next = takeNext(); next !== undefined; next = takeNext()) {
+      readBytes += next.message?.length ?? 0;
+      if (next.message !== null) listener.onMessage(next.message);
+      if (next.end !== null) finish(next.end.code, next.end.text);
+    }
+    if (opening.hasWindow !== true || readBytes < WINDOW_BYTES / 2) return;
+    end.send(readBytes);
+    readBytes = 0;
+  };
   const user: PipeUser = {
     onReceive: (payload) => {
-      const { message, end: last } = payload as Download;
-      if (isOver) return;
       if (late !== null) late.isCanceled = true;
-      if (message !== null) listener.onMessage(message);
-      if (last !== null) finish(last.code, last.text);
+      unread.push(payload as Download);
+      read();
     },
-    onClose: () => finish(String(UNAVAILABLE), "the connection was lost"),
+    onClose: () => {
+      if (unread.at(-1)?.end == null) finish(String(UNAVAILABLE), "the connection was lost");
+    },
   };
   const { address, port } = to;
   const end = machine.world.network.open(
@@ -153,6 +196,12 @@ export function openCall(
   return {
     write: (message) => end.send(Uint8Array.from(message)),
     halfClose: () => end.send(null),
+    pause: () => (isPaused = true),
+    resume: () => {
+      if (!isPaused) return;
+      isPaused = false;
+      read();
+    },
     cancel: () => {
       isOver = true;
       if (late !== null) late.isCanceled = true;

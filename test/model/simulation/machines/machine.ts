@@ -197,6 +197,7 @@ export class Machine implements Host {
     }
     this.world.hasRun = true;
     Machine.#running = this;
+    this.process.onEvent?.();
     try {
       act();
     } catch (error) {

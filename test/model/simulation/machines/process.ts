@@ -9,6 +9,10 @@ export class ProcessEnded extends Error {}
 export interface ProcessOwner {
   readonly args: readonly string[];
   onLog(line: string): void;
+  /** The process has begun to serve as the member `id`. */
+  onServing?(id: bigint, knowsLeader: () => boolean): void;
+  /** Called before each event of the process. */
+  onEvent?(): void;
   onExit(code: number): void;
   /** The process replaces itself by another one with these arguments. */
   onRestart(args: readonly string[]): void;

@@ -16,10 +16,17 @@ export type UserOf = (path: string) => User | null;
 export class SimulatedClient implements Client {
   readonly #machine: Machine;
   readonly #userOf: UserOf;
+  readonly #readMs: number;
 
-  constructor(machine: Machine, userOf: UserOf = () => null) {
+  constructor(machine: Machine, userOf: UserOf = () => null, readMs = 0) {
+    this.#readMs = readMs;
     this.#machine = machine;
     this.#userOf = userOf;
+  }
+
+  /** Returns a client that takes this long for each message of a stream. */
+  slowReader(readMs: number): SimulatedClient {
+    return new SimulatedClient(this.#machine, this.#userOf, readMs);
   }
 
   now(): number {
@@ -75,7 +82,7 @@ export class SimulatedClient implements Client {
     let response: Response | null = null;
     const message = Uint8Array.from(method.encodeRequest(request));
     const opening = { path: method.path, headers: headersOf(token), message };
-    const decode = checkingDecoder(to, method);
+    const decode = checkingDecoder(to, method, request);
     const call = openCall(this.#machine, to, opening, {
       onMessage: (reply) => (response = decode(reply)),
       onEnd: (code, text) => {
@@ -121,10 +128,20 @@ export class SimulatedClient implements Client {
     events: StreamEvents<Response>,
     token: string | null,
   ): { cancel(): void } {
-    const opening = { path: method.path, headers: headersOf(token), message: null };
-    const decode = checkingDecoder(to, method);
+    const opening = {
+      path: method.path,
+      headers: headersOf(token),
+      message: null,
+      hasWindow: this.#readMs > 0,
+    };
+    const decode = checkingDecoder(to, method, first);
     const call = openCall(this.#machine, to, opening, {
-      onMessage: (message) => events.onMessage(decode(message)),
+      onMessage: (message) => {
+        events.onMessage(decode(message));
+        if (this.#readMs === 0) return;
+        call.pause();
+        this.#machine.after(this.#readMs, () => call.resume());
+      },
       onEnd: () => events.onEnd(),
     });
     call.write(method.encodeRequest(first));
@@ -136,11 +153,15 @@ export class SimulatedClient implements Client {
 function checkingDecoder<Request, Response>(
   to: Endpoint,
   method: MethodSpec<Request, Response>,
+  request: Request,
 ): (message: Uint8Array) => Response {
-  const onResponse = to instanceof Member ? to.past.onRequest(to.name, method.path) : null;
+  const checks =
+    to instanceof Member
+      ? [to.past.onRequest(to.name, method.path), to.endpoint.onRequest(method.path, request)]
+      : [];
   return (message) => {
     const response = method.decodeResponse(message);
-    onResponse?.(response);
+    for (const onResponse of checks) onResponse(response, message.length);
     return response;
   };
 }

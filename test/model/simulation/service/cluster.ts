@@ -14,6 +14,7 @@ import { Administrator } from "./administrator.ts";
 import { Archive } from "./archive.ts";
 import type { ArchiveProgram } from "./archiver.ts";
 import { Authentication } from "./authentication.ts";
+import { BusyClients } from "./busy-clients.ts";
 import { SimulatedClient } from "./client.ts";
 import { Failovers } from "./failovers.ts";
 import { Faults, type FaultTarget } from "./faults.ts";
@@ -258,6 +259,7 @@ class Cluster implements FaultTarget {
     await this.#await("every request ends", ending, 2 * DRAIN_MS);
     await this.#playWithVoters("failover", Failovers);
     await this.#playWithVoters("sickness", Sickness);
+    await this.#playWithVoters("busyClients", BusyClients);
     await this.#hangTransfer();
     const comparing = this.#workload.compareMembers();
     await this.#await("watchers see the newest revision", comparing, DRAIN_MS);
@@ -351,7 +353,10 @@ class Cluster implements FaultTarget {
     await this.#play(new HungTransfers(this.#scenarioParts("hangs")));
   }
 
-  async #playWithVoters(part: Part, Scenario: typeof Failovers | typeof Sickness): Promise<void> {
+  async #playWithVoters(
+    part: Part,
+    Scenario: typeof Failovers | typeof Sickness | typeof BusyClients,
+  ): Promise<void> {
     if (!this.#settings.has(part)) return;
     const listing = this.#administrator.list();
     await this.#await("a calm cluster serves", listing, DRAIN_MS);
@@ -406,7 +411,11 @@ class Cluster implements FaultTarget {
   #reached(): ReadonlyMap<string, number> {
     const { leases, requests, watchers } = this.#workload;
     const streams = watchers.reduce((sum, each) => sum + each.streams, 0);
+    const seen = new Map<string, number>();
+    for (const { counts } of this.#members)
+      for (const [event, count] of counts) seen.set(event, (seen.get(event) ?? 0) + count);
     return new Map([
+      ...seen,
       ...this.#faults.counts,
       ...this.#administrator.counts,
       ...(this.#mistakes?.counts ?? []),

@@ -78,6 +78,13 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a sick disk does not hold up its own clients",
     needs: ["sickness"],
   },
+  "a member forgets the responses that it has passed on": {
+    file: "node/rpc/forward/read-floor.ts",
+    find: "if (index <= highest.index && revision <= highest.revision) return;",
+    replace: "return;",
+    claim: "an endpoint never takes back what it has said",
+    needs: ["busyClients"],
+  },
   "a watch that moves skips a revision": {
     file: "src/mvcc/watch/watch-store.ts",
     find: "watcher.synced ? this.#revision + 1 : 0",

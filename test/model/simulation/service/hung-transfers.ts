@@ -4,10 +4,10 @@
  */
 import { Maintenance } from "../../../../src/api/gen/methods.ts";
 import type { Prng } from "../../../../src/base/prng.ts";
-import type { Client } from "../../../support/history/client.ts";
 import type { Workload } from "../../../support/history/workload.ts";
 import type { World } from "../machines/world.ts";
 import { pick } from "../random.ts";
+import type { SimulatedClient } from "./client.ts";
 import type { Member } from "./member.ts";
 
 /** Time for a few elections and a snapshot. A receiver that waits for its deadline takes longer. */
@@ -22,7 +22,7 @@ const BULK_KEY_BYTES = 24_000;
 /** For a scenario that begins when the random faults are over. */
 export interface ScenarioParts {
   readonly world: World;
-  readonly client: Client;
+  readonly client: SimulatedClient;
   readonly random: Prng;
   readonly workload: Workload;
   /** All serve. Those of a hung transfer are all voters. */

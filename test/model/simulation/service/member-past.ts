@@ -32,8 +32,9 @@ export class MemberPast {
       check(isCurrent, "a member does not go back in time", () => {
         return `${path} at ${name} has revision ${header.revision}, after ${least}`;
       });
-      // The response to a forwarded call is that of a peer, which may be further than the next one.
-      if (header.memberId === this.memberId)
+      // The response to a forwarded call is that of a peer, which may be further than the next one. A new watch starts after
+      // such responses too. `EndpointPast` checks both, for as long as the process lives.
+      if (header.memberId === this.memberId && created !== true)
         this.#revision = Math.max(this.#revision, header.revision);
     };
   }

@@ -7,6 +7,7 @@ import type * as MemberMain from "../machines/parts/main.ts";
 import type { ProcessOwner } from "../machines/process.ts";
 import type { Program } from "../machines/program.ts";
 import type { World } from "../machines/world.ts";
+import { EndpointPast } from "./endpoint-past.ts";
 import { MemberPast } from "./member-past.ts";
 
 export type MemberProgram = Program<typeof MemberMain>;
@@ -33,6 +34,11 @@ export class Member implements ProcessOwner, Endpoint {
   readonly name: string;
   readonly machine: Machine;
   readonly past: MemberPast = new MemberPast();
+  /** Each process has its own. */
+  endpoint: EndpointPast;
+  /** What its clients have seen, for the statistics. */
+  readonly counts: Map<string, number> = new Map();
+  snapshotsInstalled = 0;
   /** Called when a process of the member begins. */
   onStart: () => void = () => {};
   #program: MemberProgram;
@@ -71,6 +77,7 @@ export class Member implements ProcessOwner, Endpoint {
     },
   ) {
     this.name = `m${number}`;
+    this.endpoint = this.#newEndpoint();
     this.machine = new Machine(world, `10.0.0.${number + 1}`);
     this.#program = parts.before ?? program;
     this.#next = parts.before === null ? null : program;
@@ -195,11 +202,18 @@ export class Member implements ProcessOwner, Endpoint {
     this.#isRestarting = this.#stopsOnFullDisk = false;
     this.args = flags;
     if (this.#release?.program === this.#program) this.#log(`${this.name} runs the last release`);
+    this.endpoint.end();
+    this.endpoint = this.#newEndpoint();
     this.onStart();
     this.machine.begin(() => {
       const { main } = this.#program.load();
       main(flags).catch((error: unknown) => this.machine.onThrown(error));
     });
+  }
+
+  #newEndpoint(): EndpointPast {
+    const { counts, name } = this;
+    return new EndpointPast(name, (event) => counts.set(event, (counts.get(event) ?? 0) + 1));
   }
 
   /** Ends the process at once, with the power of its machine or without. */
@@ -230,7 +244,16 @@ export class Member implements ProcessOwner, Endpoint {
     this.machine.end(true);
   }
 
+  onServing(id: bigint, knowsLeader: () => boolean): void {
+    this.endpoint.onServing(id, knowsLeader);
+  }
+
+  onEvent(): void {
+    this.endpoint.sampleLeader();
+  }
+
   onLog(line: string): void {
+    if (line.includes("installed snapshot from peer")) this.snapshotsInstalled++;
     const [, id] = /^runs as member (\d+)$/.exec(line) ?? [];
     if (id !== undefined) this.past.memberId = BigInt(id);
     if ((this.mayBeRefused || this.#mayExit) && REFUSAL.test(line)) this.refusal = line;

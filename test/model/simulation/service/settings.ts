@@ -42,9 +42,14 @@ const SHARES = {
   sickness: 0.3,
   /** Entries and values are read back from the disk. */
   noCaches: 0.25,
+  /** Such a run takes several times as long as others. */
+  busyClients: 0.1,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
+
+/** These play in a calm cluster with the default timeouts. */
+const CALM_PARTS: readonly Part[] = ["failover", "sickness", "busyClients"];
 
 /** Parses names that are separated by commas. */
 export function partsOf(text: string): readonly Part[] {
@@ -83,7 +88,7 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
   const usesAuthentication = random.chance(0.3) && mayChange;
   // Without a quorum no client gets a token, and the administrator could not find out whether a member was added.
   const changesMembers = random.chance(0.3) && mayChange && !usesAuthentication;
-  const isUpgraded = random.chance(0.1) && mayChange;
+  const isUpgraded = random.chance(0.1) && mayChange && needs?.includes("busyClients") !== true;
   if (isUpgraded) parts.delete("released");
   if (usesAuthentication || changesMembers || isUpgraded) parts.delete("standby");
   // A transfer that hangs needs a known majority, and a log that no reader holds back.
@@ -94,9 +99,11 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
   if (isChanged || parts.has("standby") || parts.has("archive")) parts.delete("mistakes");
   if (parts.has("mistakes")) parts.delete("hangs");
   // Nothing else may cause an election or reject a write.
-  if (usesAuthentication || parts.has("standby") || parts.has("archive") || parts.has("mistakes"))
-    for (const part of ["failover", "sickness"]) parts.delete(part);
+  if (usesAuthentication) for (const part of ["failover", "sickness"]) parts.delete(part);
+  if (parts.has("standby") || parts.has("archive") || parts.has("mistakes"))
+    for (const part of CALM_PARTS) parts.delete(part);
   if (isUpgraded) parts.delete("sickness");
+  if (isUpgraded || parts.has("released")) parts.delete("busyClients");
   const isArchived = parts.has("archive");
   const shortMs = changesMembers ? CHANGING_MS : pick(random, [1_500, 3_000, 5_000]);
   return {
@@ -105,13 +112,17 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
     changesMembers,
     faultsMs: isLong ? LONG_MS : isArchived ? ARCHIVING_MS : shortMs,
     pace: isLong ? 1 : pick(random, isArchived ? [1, 2] : [2, 4]),
-    members: Math.max(isReset || parts.has("mistakes") ? 3 : 1, pick(random, [1, 3, 3, 3, 5])),
+    members: Math.max(
+      isReset || parts.has("mistakes") || parts.has("busyClients") ? 3 : 1,
+      pick(random, [1, 3, 3, 3, 5]),
+    ),
     clockRates: random.chance(0.2) ? CLOCK_RATES : [],
     isUpgraded,
     flags: [
       ...drawFlags(random),
+      ...(parts.has("busyClients") ? drawBusyFlags(random) : []),
       ...(parts.has("hangs") ? SHORT_LOG : []),
-      ...(parts.has("failover") || parts.has("sickness") ? DEFAULT_TIMEOUTS : []),
+      ...(CALM_PARTS.some((part) => parts.has(part)) ? DEFAULT_TIMEOUTS : []),
       ...(parts.has("valueFiles") ? FREQUENT_SCRUB : []),
       ...(parts.has("noCaches") ? NO_CACHES : []),
     ],
@@ -137,6 +148,12 @@ function drawFlags(random: Prng): readonly string[] {
     `--experimental-snapshot-catchup-entries=${pick(random, [5, 50, 500])}`,
     `--wal-segment-bytes=${pick(random, [64, 512, 1_024]) * 1_024}`,
   ];
+}
+
+/** With a long log, no snapshot excuses a compacted watch. With a small budget, large lists wait for each other. */
+function drawBusyFlags(random: Prng): readonly string[] {
+  const flags = ["--experimental-snapshot-catchup-entries=5000", "--response-budget-bytes=1048576"];
+  return flags.filter(() => random.chance(0.6));
 }
 
 /** Requests that are sent together share most of their costs, so there are more of them. */

@@ -6,6 +6,10 @@ import type { Prng } from "../../../../src/base/prng.ts";
 import type { Client, Endpoint } from "../../../support/history/client.ts";
 import type { History } from "../../../support/history/history.ts";
 import { bytes } from "../../../support/history/requests.ts";
+import {
+  isCompleteSnapshot,
+  snapshotRevision,
+} from "../../../support/history/snapshot-revision.ts";
 import { areSame, toRow } from "../../../support/history/state.ts";
 import { check } from "../../../support/history/violation.ts";
 import { exponential } from "../random.ts";
@@ -14,9 +18,6 @@ import type { Member } from "./member.ts";
 /** A pause may be eight times as long, and has to end soon after the faults. */
 const PAUSE_MS = 2_000;
 const TIMEOUT_MS = 10_000;
-/** A complete file ends with a SHA-256 checksum after its pages. */
-const PAGE_BYTES = 512;
-const CHECKSUM_BYTES = 32;
 
 export interface SnapshotParts {
   readonly client: Client;
@@ -57,6 +58,7 @@ export class Snapshots {
     if (this.#file === null) return;
     const revision = await member.restore(this.#file);
     const name = `the snapshot of ${this.#source}`;
+    check(revision === snapshotRevision(this.#file), "a restore keeps the revision", () => name);
     const request = rangeRequest({ key: bytes("\0"), rangeEnd: bytes("\0"), revision });
     for (;;) {
       const answer = await asRoot.call(member, KV.range, request, TIMEOUT_MS);
@@ -89,7 +91,7 @@ export function readSnapshot(client: Client, member: Endpoint): Promise<Buffer |
   const { promise, resolve } = Promise.withResolvers<Buffer | null>();
   const finish = (): void => {
     const file = Buffer.concat(blobs);
-    resolve(file.length % PAGE_BYTES === CHECKSUM_BYTES ? file : null);
+    resolve(isCompleteSnapshot(file.length) ? file : null);
   };
   const call = client.stream(
     member,

@@ -33,6 +33,31 @@ interface Address {
   readonly port: number;
 }
 
+interface InterceptingListener {
+  onReceiveMessage(message: unknown, deliver: (message: unknown) => void): void;
+}
+
+interface Requester {
+  start(
+    metadata: null,
+    listener: null,
+    next: (metadata: null, listener: InterceptingListener) => void,
+  ): void;
+}
+
+/** Intercepts only the messages that arrive. */
+export class InterceptingCall {
+  listener: InterceptingListener | null = null;
+
+  constructor(_next: null, requester: Requester) {
+    requester.start(null, null, (_, listener) => (this.listener = listener));
+  }
+}
+
+interface CallOptions {
+  readonly interceptors?: readonly ((options: null, next: () => null) => InterceptingCall)[];
+}
+
 class Stream<Request, Reply> extends EventEmitter {
   readonly #call: OutgoingCall;
   readonly #encode: Encode<Request>;
@@ -44,13 +69,28 @@ class Stream<Request, Reply> extends EventEmitter {
     path: string,
     encode: Encode<Request>,
     decode: Decode<Reply>,
-    metadata: Metadata | undefined,
+    settings: (Partial<Metadata> & CallOptions) | undefined,
   ) {
     super();
     this.#encode = encode;
-    const opening = { path, headers: metadata?.values ?? {}, message: null };
+    const interceptor = settings?.interceptors?.[0]?.(null, () => null).listener ?? null;
+    const opening = {
+      path,
+      headers: settings?.values ?? {},
+      message: null,
+      hasWindow: interceptor !== null,
+    };
     this.#call = openCall(machine, to, opening, {
-      onMessage: (message) => this.#deliver(() => this.emit("data", decode(Buffer.from(message)))),
+      onMessage: (message) => {
+        const onReply = (reply: unknown): void => this.#deliver(() => this.emit("data", reply));
+        if (interceptor === null) return onReply(decode(Buffer.from(message)));
+        // The library reads no further message until the interceptor has passed this one on.
+        this.#call.pause();
+        interceptor.onReceiveMessage(decode(Buffer.from(message)), (reply) => {
+          onReply(reply);
+          this.#call.resume();
+        });
+      },
       // An error passes what a paused stream holds back.
       onEnd: (code, text) => {
         if (code === "ok") this.#deliver(() => this.emit("end"));
@@ -141,9 +181,9 @@ export class Client {
     path: string,
     encode: Encode<Request>,
     decode: Decode<Reply>,
-    metadata?: Metadata,
+    settings?: Metadata | CallOptions,
   ): Stream<Request, Reply> {
-    return new Stream(this.#to, path, encode, decode, metadata);
+    return new Stream(this.#to, path, encode, decode, settings);
   }
 
   makeServerStreamRequest<Request, Reply>(

@@ -22,6 +22,9 @@ export async function serve(options: ServeOptions): Promise<Running> {
   const running = await serveMember({ ...options, config });
   const { member } = running;
   machine.log(`runs as member ${member.identity.memberId}`);
+  // `Status` tells a client the same, but not for every moment.
+  const knowsLeader = (): boolean => member.leader() !== 0n;
+  machine.process.onServing?.(member.identity.memberId, knowsLeader);
   const onError = (error: unknown): void => options.onFatal(error);
   const answer = (urls: Config["listenClientUrls"], router: Router): void => {
     const calls = new LocalCalls({ router, observer: null, onError });
