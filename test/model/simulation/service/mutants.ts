@@ -106,10 +106,9 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a member does not go back in time",
   },
   "a permission is checked before its member has caught up": {
-    file: "node/rpc/routing/held-calls.ts",
-    find: "if (!this.#maybeHold(call, barrier(call, message)))",
-    replace:
-      "if (call.header('token') !== undefined || !this.#maybeHold(call, barrier(call, message)))",
+    file: "node/rpc/routing/facts.ts",
+    find: "this.readsState = readsState(rpc);",
+    replace: "this.readsState = readsState(rpc) && !hasToken(call);",
     claim: "a restart brings back no permission",
   },
   "a token survives its password": {
