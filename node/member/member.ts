@@ -232,6 +232,8 @@ export class Member implements Replica {
       progressIntervalMs: config.watchProgressMs,
       onFatal: options.onFatal,
       streamBytesMax: config.watchStreamBytes,
+      // The largest put must fit with its previous value, however small the budget is.
+      responseBytesMax: Math.max(config.responseBudgetBytes, 3 * config.maxRequestBytes),
     });
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs, systemTime);
@@ -462,7 +464,7 @@ export class Member implements Replica {
       applied: this.#machine.appliedIndex as Index,
       hardState: this.#options.opened.hardState,
       proposalBudgetBytes: this.config.proposalBudgetBytes,
-      isStoreFull: () => this.#machine.buffer.pendingBytes >= this.config.storeBufferBytes,
+      isStoreFull: () => this.#machine.buffer.memoryBytes >= this.config.storeBufferBytes,
       requestTimeoutMs: requestTimeoutMs(this.config),
       warnApplyMs: this.config.warnApplyMs,
       stats: this.stats,
@@ -476,9 +478,9 @@ export class Member implements Replica {
       isWaiting: (sequence) => this.loop.proposals.isWaiting(sequence),
       onReply: (sequence, reply) =>
         this.loop.proposals.settle(sequence, reply, this.loop.applied + 1),
-      onChanges: (revision, changes, command) => {
+      onChanges: (revision, changes, command, unlisted) => {
         this.authors.note(revision, authorOf(command));
-        this.watch.onChanges(revision, changes);
+        this.watch.onChanges(revision, changes, unlisted);
       },
       onRevoking: (lease, origin, request) => this.holders.onRevoking(lease, origin, request),
       onMembers: () => {

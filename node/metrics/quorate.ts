@@ -40,7 +40,7 @@ function exposeBudgets(registry: Registry, member: Member): void {
   const { config } = member;
   const budgets: readonly (readonly [budget: string, limit: number, used: Read])[] = [
     ["proposals", config.proposalBudgetBytes, () => member.loop.proposals.bytes],
-    ["store-buffer", config.storeBufferBytes, () => member.machine.buffer.pendingBytes],
+    ["store-buffer", config.storeBufferBytes, () => member.machine.buffer.memoryBytes],
     ["raft-cache", config.raftCacheBytes, () => member.raftStatus().cachedBytes],
     ["value-cache", config.valueCacheBytes, () => member.machine.store.cacheBytes],
     ["responses", config.responseBudgetBytes, () => member.responses.bytes],

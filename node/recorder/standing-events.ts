@@ -86,7 +86,7 @@ export class StandingEvents {
       this.#note(cause, isFull ? { kind: "backlog", cause, bytes, limitBytes } : null);
     };
     noteBudget("proposals", loop.proposals.bytes, config.proposalBudgetBytes);
-    noteBudget("storeBuffer", buffer.pendingBytes, config.storeBufferBytes);
+    noteBudget("storeBuffer", buffer.memoryBytes, config.storeBufferBytes);
     noteBudget("responses", responses.bytes, config.responseBudgetBytes);
 
     const noteQueue = (cause: EventCauses["backlog"], count: number, countMax: number): void =>

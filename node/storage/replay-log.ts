@@ -66,5 +66,5 @@ export async function applyEntry(
     await systemScheduler.turn();
     isDone = machine.resume();
   }
-  if (machine.buffer.pendingBytes > ENTRIES_BYTES_MAX) await machine.buffer.drain();
+  if (machine.buffer.memoryBytes > ENTRIES_BYTES_MAX) await machine.buffer.drain();
 }

@@ -4,7 +4,7 @@
  */
 import type {
   Backend,
-  BackendOperation,
+  Batch,
   BackendView,
   PackedFields,
   PackedKeys,
@@ -65,7 +65,7 @@ export class TimedBackend implements Backend {
     };
   }
 
-  async commit(operations: readonly BackendOperation[]): Promise<void> {
+  async commit(operations: Batch): Promise<void> {
     await this.#space?.roomFor("commit");
     const startedMs = performance.now();
     await this.#inner.commit(operations);

@@ -16,6 +16,7 @@
  */
 
 import type { Bucket } from "./buckets.ts";
+import type { PackedPuts } from "./packed-puts.ts";
 import type { Summary } from "./values/summary.ts";
 
 /** Called for each record. `key` and `value` are valid only until it returns. */
@@ -24,6 +25,9 @@ export type RecordVisitor = (key: Uint8Array, value: Uint8Array) => void;
 export type BackendOperation =
   | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: "del"; readonly key: Uint8Array };
+
+/** Operations that are committed together. A commit uses up the `PackedPuts`, and keeps their records out of value files. */
+export type Batch = readonly (BackendOperation | PackedPuts)[];
 
 export type BackendRow = readonly [key: Uint8Array, value: Uint8Array];
 
@@ -110,7 +114,7 @@ export interface Backend extends CommonMethods<BackendView> {
 /** The storage engine below a `Backend`, which is LevelDB. It knows nothing of value files. */
 export interface Records extends CommonMethods<RecordsView> {
   /** Whether the engine may flush on its own, before the next call of `flush`, if it gets this batch. */
-  mayFlushAfter(operations: readonly BackendOperation[]): boolean;
+  mayFlushAfter(operations: Batch): boolean;
 }
 
 /** What a `Backend` and the storage engine below it have in common. */
@@ -141,7 +145,7 @@ interface CommonMethods<View> {
    * Writes a batch atomically, without syncing it. A crash may lose the newest batches, but if a batch survives, all earlier ones
    * do too. The caller waits for the promise before the next commit. After a rejected commit the process must end.
    */
-  commit(operations: readonly BackendOperation[]): Promise<void>;
+  commit(operations: Batch): Promise<void>;
   /** Makes everything that was committed before the call survive a power failure. */
   flush(): Promise<void>;
   /**

@@ -5,6 +5,7 @@
 import { toKey } from "../base/bytes.ts";
 import type { BackendOperation } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
+import { PackedPuts } from "./packed-puts.ts";
 
 /** The value of a record in a batch: null if the batch deletes it, undefined if the batch does not change it. */
 export type Overlaid = Uint8Array | null | undefined;
@@ -21,7 +22,9 @@ const LARGE_OPERATIONS = 256;
  * because `src/mvcc` keeps uncommitted changes in memory itself.
  */
 export class PendingBatch {
-  readonly operations: BackendOperation[] = [];
+  readonly operations: (BackendOperation | PackedPuts)[] = [];
+  /** The number of puts and deletes, including packed ones. */
+  count = 0;
   /** Total size of the record keys and values. */
   bytes = 0;
   /** Index of the last log entry that is contained completely. */
@@ -34,13 +37,15 @@ export class PendingBatch {
   readonly #overlay = new Map<string, Uint8Array | null>();
   /** Operations before this position are in `#overlay`, whatever their bucket. */
   #overlaidCount = 0;
+  /** The last `PackedPuts` in `operations`. */
+  #packed: PackedPuts | null = null;
 
   get isFull(): boolean {
-    return this.bytes >= BYTES_MAX || this.operations.length >= OPERATIONS_MAX;
+    return this.bytes >= BYTES_MAX || this.count >= OPERATIONS_MAX;
   }
 
   get isLarge(): boolean {
-    return this.operations.length >= LARGE_OPERATIONS;
+    return this.count >= LARGE_OPERATIONS;
   }
 
   /** Records that the batch now has all changes of the log entry `appliedIndex`. */
@@ -52,12 +57,25 @@ export class PendingBatch {
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.operations.push({ type: "put", key, value });
+    this.count++;
     this.bytes += key.length + value.length;
     if (key[0] !== Bucket.keys) this.#overlay.set(toKey(key), value);
   }
 
+  /** Counts a put of `size` bytes, and returns where the caller must add it. `find` does not see it. */
+  reservePacked(size: number): PackedPuts {
+    this.count++;
+    this.bytes += size;
+    if (this.#packed?.hasRoom(size) !== true) {
+      this.#packed = new PackedPuts(size);
+      this.operations.push(this.#packed);
+    }
+    return this.#packed;
+  }
+
   delete(key: Uint8Array): void {
     this.operations.push({ type: "del", key });
+    this.count++;
     this.bytes += key.length;
     if (key[0] !== Bucket.keys) this.#overlay.set(toKey(key), null);
   }
@@ -72,7 +90,12 @@ export class PendingBatch {
     const { operations } = this;
     for (let at = this.#overlaidCount; at < operations.length; at++) {
       const operation = operations[at];
-      if (operation === undefined || operation.key[0] !== Bucket.keys) continue;
+      if (
+        operation === undefined ||
+        operation.type === "packed" ||
+        operation.key[0] !== Bucket.keys
+      )
+        continue;
       this.#overlay.set(toKey(operation.key), operation.type === "put" ? operation.value : null);
     }
     this.#overlaidCount = operations.length;

@@ -61,6 +61,8 @@ interface Contribution {
 
 /** Buffered records are allocated from slabs of this size. */
 const SLAB_BYTES = 256 * 1024;
+/** The objects that describe a write until it is committed, here and in `src/mvcc`. */
+const OPERATION_OBJECT_BYTES = 512;
 
 /** Runs a callback within a second. A small batch waits for that callback, so that more writes can join the batch. */
 export type RunSoon = (callback: () => void) => void;
@@ -153,6 +155,13 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return this.#pendingBytes;
   }
 
+  /** Estimates the memory of the writes that are not committed yet. For small records, that is many times `pendingBytes`. */
+  get memoryBytes(): number {
+    let count = this.#filling.operations.length;
+    for (const { operations } of this.#closedBatches) count += operations.length;
+    return this.#pendingBytes + count * OPERATION_OBJECT_BYTES;
+  }
+
   /** Total size of the record keys and values that were committed since the store was opened. */
   get committedBytes(): number {
     return this.#committedBytes;
@@ -200,6 +209,15 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   put(bucket: Bucket, key: Uint8Array, payload: Uint8Array): void {
     this.beginPut(bucket, key, payload.length).set(payload);
     this.finishPut();
+  }
+
+  /** Like `put` into the bucket `keys`, but keeps no object for the record. Reads find it only after it is committed. */
+  putPacked(key: Uint8Array, payload: Uint8Array): void {
+    const size = 1 + key.length + payload.length + CRC_BYTES;
+    this.#filling.reservePacked(size).add(Bucket.keys, key, payload, this.totals(Bucket.keys));
+    this.#pendingBytes += size;
+    this.#recordsPut++;
+    this.#hasUnsealedWrites = true;
   }
 
   /**
@@ -454,7 +472,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#pendingBytes -= batch.bytes;
     this.#committedBytes += batch.bytes;
     this.#flushPolicy.bytes += batch.bytes;
-    this.#flushPolicy.operations += batch.operations.length;
+    this.#flushPolicy.operations += batch.count;
     this.#committedIndex = batch.appliedIndex;
     this.#committedSeal = batch.seal;
     this.#committedState = assertDefined(batch.state, "a committed batch was closed");

@@ -19,7 +19,7 @@ import { assert } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
 import { type Logger, silentLogger } from "../base/ports.ts";
 import {
-  type BackendOperation,
+  type Batch,
   keyAt,
   type PackedFields,
   type PackedKeys,
@@ -54,6 +54,7 @@ interface NativeBatch {
   _del(key: Uint8Array): void;
   _write(options: { readonly sync: boolean }): Promise<void>;
   _clear(): void;
+  close(): Promise<void>;
 }
 
 /** A key above all record keys and `PROBE_KEY`. Compacting the empty range at this key flushes the memtable, and no more. */
@@ -67,6 +68,11 @@ const PROBE_KEY: Uint8Array = Uint8Array.of(0xfe);
 
 /** Operations added to the native batch in one turn of the event loop, which takes about 5 ms. */
 const OPERATIONS_PER_TURN = 8_000;
+/**
+ * A native batch never shrinks. So it is replaced after a commit that may take more than this in a memtable, and the garbage
+ * collector frees it.
+ */
+const REUSED_BATCH_BYTES_MAX = 16 * 1024 * 1024;
 /** Keys in one call into LevelDB. Several calls run in parallel. */
 const KEYS_PER_READ = 256;
 /** Size of the ranges into which a requested compaction is divided. */
@@ -115,7 +121,7 @@ const IDLE_CALLS_PER_MEASUREMENT = 20;
 export class LevelBackend implements Records {
   readonly #level: Level;
   readonly #directory: string;
-  readonly #batch: NativeBatch;
+  #batch: NativeBatch;
   readonly #sliceBytes: number;
   readonly #lookup: TableLookup;
   readonly #flusher: Flusher;
@@ -193,7 +199,7 @@ export class LevelBackend implements Records {
    * Writes the repairs that `planHealing` has found. They are one batch, so a crash leaves all of them or none, and the next
    * start then checks the tables again.
    */
-  async #heal(operations: readonly BackendOperation[]): Promise<void> {
+  async #heal(operations: Batch): Promise<void> {
     if (operations.length > 0) {
       await this.commit(operations);
       await this.flush();
@@ -268,27 +274,31 @@ export class LevelBackend implements Records {
    * Whether these operations may fill the memtable. LevelDB flushes a memtable by itself when the next write finds it full
    * (`MakeRoomForWrite` in db/db_impl.cc).
    */
-  mayFlushAfter(operations: readonly BackendOperation[]): boolean {
+  mayFlushAfter(operations: Batch): boolean {
     const bytes = this.#writePosition - this.#flushedPosition + memtableBytesOf(operations);
     return bytes >= OPTIONS.writeBufferSize * MEMTABLE_SHARE_SAFE;
   }
 
-  async commit(operations: readonly BackendOperation[]): Promise<void> {
+  async commit(operations: Batch): Promise<void> {
     assert(!this.#committing, "one batch is committed at a time");
     this.#committing = true;
     this.#tablesMayLackWrites = true;
-    const endPosition = this.#writePosition + memtableBytesOf(operations);
-    if (operations.some(({ type, key }) => type === "del" && key[0] === Bucket.keys))
+    const bytes = memtableBytesOf(operations);
+    const endPosition = this.#writePosition + bytes;
+    if (operations.some((each) => each.type === "del" && each.key[0] === Bucket.keys))
       this.#lastDeletePosition = endPosition;
     const batch = this.#batch;
-    for (let from = 0; from < operations.length; from += OPERATIONS_PER_TURN) {
+    for (let from = 0; from < operations.length; from = fill(batch, operations, from)) {
       if (from > 0) await new Promise((resolve) => setImmediate(resolve));
-      fill(batch, operations, from, Math.min(from + OPERATIONS_PER_TURN, operations.length));
     }
     await withStorageErrors("write to the store", async () =>
       this.#gate.write(async () => batch._write({ sync: false })),
     );
     batch._clear();
+    if (bytes > REUSED_BATCH_BYTES_MAX && this.#closed === null) {
+      this.#batch = this.#level.batch() as unknown as NativeBatch;
+      await batch.close();
+    }
     this.#writePosition = endPosition;
     this.#committing = false;
   }
@@ -463,27 +473,30 @@ export async function lockDirectory(directory: string): Promise<{ close(): Promi
   });
 }
 
-function memtableBytesOf(operations: readonly BackendOperation[]): number {
+function memtableBytesOf(operations: Batch): number {
   let bytes = 0;
   for (const operation of operations) {
+    if (operation.type === "packed") {
+      bytes += operation.count * MEMTABLE_ENTRY_BYTES + operation.bytes;
+      continue;
+    }
     const valueBytes = operation.type === "put" ? operation.value.length : 0;
     bytes += MEMTABLE_ENTRY_BYTES + operation.key.length + valueBytes;
   }
   return bytes * MEMTABLE_WASTE;
 }
 
-function fill(
-  batch: NativeBatch,
-  operations: readonly BackendOperation[],
-  from: number,
-  end: number,
-): void {
-  for (let at = from; at < end; at++) {
-    const operation = operations[at];
-    if (operation === undefined) continue;
+/** Adds the operations of one turn to the native batch, from the position `from` on. Returns the position of the next one. */
+function fill(batch: NativeBatch, operations: Batch, from: number): number {
+  let at = from;
+  for (let records = 0; at < operations.length && records < OPERATIONS_PER_TURN; at++) {
+    const operation = operations[at] as Batch[number];
     if (operation.type === "put") batch._put(operation.key, operation.value);
-    else batch._del(operation.key);
+    else if (operation.type === "del") batch._del(operation.key);
+    else operation.moveTo((key, value) => batch._put(key, value));
+    records += operation.type === "packed" ? operation.count : 1;
   }
+  return at;
 }
 
 /** Returns a key halfway between two others, or null if their first `SPLIT_BYTES` leave no room for one. */

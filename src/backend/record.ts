@@ -112,9 +112,13 @@ function hex32(value: number): string {
 }
 
 /** Returns a 32-bit hash (FNV-1a) of the record key. The digest in `BucketTotals` is computed from this hash and the CRC. */
-export function hashRecordKey(recordKey: Uint8Array): number {
+export function hashRecordKey(
+  recordKey: Uint8Array,
+  from: number = 0,
+  end: number = recordKey.length,
+): number {
   let hash = FNV_START;
-  for (let at = 0; at < recordKey.length; at++) {
+  for (let at = from; at < end; at++) {
     hash = Math.imul(hash ^ (recordKey[at] as number), FNV_PRIME);
   }
   return hash;

@@ -10,7 +10,7 @@ import { QuorateError } from "../base/errors.ts";
 import { TaskQueue } from "../base/task-queue.ts";
 import {
   type Backend,
-  type BackendOperation,
+  type Batch,
   type BackendView,
   keyAt,
   type PackedFields,
@@ -212,7 +212,7 @@ export class ValueBackend implements Backend, Values {
     this.#files.waitForRoom = wait;
   }
 
-  commit(operations: readonly BackendOperation[]): Promise<void> {
+  commit(operations: Batch): Promise<void> {
     return this.#writer.commit(operations);
   }
 

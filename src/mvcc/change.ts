@@ -6,6 +6,16 @@ import type { ValueRead } from "../backend/backend.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Revision } from "./revision.ts";
 
+/** A revision with more changes, or with more bytes, is large: it is read in parts, and has no object for each change. */
+export const REVISION_CHANGES_MAX = 4_096;
+export const REVISION_BYTES_MAX: number = 4 * 1024 * 1024;
+
+/** The keys from `lowest` up to and including `highest`. */
+export interface KeySpan {
+  readonly lowest: Key;
+  readonly highest: Key;
+}
+
 /** The record of a put that is still in a value file. Its size is known, so it can later be read straight into an event. */
 export interface UnreadRecord {
   readonly main: number;
@@ -30,10 +40,12 @@ export interface Change<RecordType extends EventRecord = Uint8Array> {
 }
 
 export interface ChangeSlice {
-  /** Ordered by (main, sub). All changes of a main revision are in the same slice. */
+  /** Ordered by (main, sub). All changes of a main revision are in the same slice, unless that revision is large. */
   readonly changes: readonly Change<EventRecord>[];
   /** The revision at which the next slice begins; equal to the requested `end` if this was the last one. */
   readonly next: Revision;
+  /** Present if the slice ends within the large revision `next`: the sub revision at which the next slice begins. */
+  readonly nextSub?: number;
 }
 
 /** What watchers need from the store to catch up. */
@@ -45,16 +57,24 @@ export interface History {
   /**
    * The changes of the main revisions [from, end), at most `revisionsMax` of them, or fewer if they are large. Includes writes
    * that are not committed to the backend yet. `from` must not be below `compactRevision`. The caller checks that before the
-   * call and again after it, since a compaction may happen during the read.
+   * call and again after it, since a compaction may happen during the read. `fromSub` is a `nextSub`.
    */
-  readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice>;
+  readChanges(
+    from: Revision,
+    end: Revision,
+    revisionsMax: number,
+    fromSub?: number,
+  ): Promise<ChangeSlice>;
   /**
    * The encoded KeyValue of the key at the revision before `change.main`, for prev_kv. Undefined if the key did not exist or that
-   * version was compacted. Returns it without a promise if it is in memory or in a value file.
+   * version was compacted. Null if it is neither in memory nor in a value file, and so needs `loadPrevious`.
    */
-  previousRecord(
-    change: Change<EventRecord>,
-  ): EventRecord | undefined | Promise<Uint8Array | undefined>;
+  previousRecord(change: Change<EventRecord>): EventRecord | undefined | null;
+  /**
+   * Reads the previous records of changes, in their order, for which `previousRecord` has just returned null. If the records are
+   * large, it reads only those of the first changes, but at least one.
+   */
+  loadPrevious(changes: readonly Change<EventRecord>[]): Promise<readonly Uint8Array[]>;
   /**
    * Reads records from value files without blocking the event loop. Each must belong to a change at revision `from` or later, or
    * be the previous record of such a change. No compaction may have reached `from` since the records were found.

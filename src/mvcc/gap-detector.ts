@@ -26,10 +26,12 @@ export class GapDetector {
   readonly #gaps: Gap[] = [];
   /** The lowest main revision that was not read yet. */
   #nextMain: number;
-  #lastMain = -1;
-  #lastSub = -1;
+  #lastMain: number;
+  #lastSub: number;
 
-  constructor(from: number, compactRevision: number) {
+  constructor(from: number, fromSub: number, compactRevision: number) {
+    this.#lastMain = from;
+    this.#lastSub = fromSub - 1;
     this.#compactRevision = compactRevision;
     this.#nextMain = Math.max(from, compactRevision + 1);
   }

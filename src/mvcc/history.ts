@@ -8,42 +8,63 @@
  * - In a value file, if it is large. LevelDB then holds a summary: the record's size, and the KeyValue without its value.
  */
 import type { BackendIterator, BackendRow, ValueRead } from "../backend/backend.ts";
-import { checkedPayload } from "../backend/record.ts";
-import { summaryOf } from "../backend/values/summary.ts";
-import type { Change, ChangeSlice, EventRecord } from "./change.ts";
+import { Bucket } from "../backend/buckets.ts";
+import { checkedPayload, toRecordKey } from "../backend/record.ts";
+import { LARGE_VALUE_BYTES, summaryOf } from "../backend/values/summary.ts";
+import { assertDefined } from "../base/assert.ts";
+import {
+  type Change,
+  type ChangeSlice,
+  type EventRecord,
+  REVISION_BYTES_MAX,
+  REVISION_CHANGES_MAX,
+} from "./change.ts";
 import { GapDetector } from "./gap-detector.ts";
 import type { Core } from "./core.ts";
 import { recordKeyOf } from "./hash.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { StoredChange } from "./pending.ts";
 import { keyOf } from "./record.ts";
-import { readRevisionKey, type Revision } from "./revision.ts";
+import { readRevisionKey, type Revision, toRevisionKey } from "./revision.ts";
 
 const ROWS_MAX = 512;
 /** A slice ends after the revision with which it reaches this size. A record in a value file counts only with its summary. */
 const SLICE_BYTES = 4 * 1024 * 1024;
+/** A slice also ends after the revision with which it reaches this many changes. */
+const SLICE_CHANGES = 4_096;
+/** The expected size of the records that one call of `loadPrevious` reads. */
+const LOAD_BYTES = 1024 * 1024;
+/** The size that is assumed for a record if the index knows nothing about it, and LevelDB may hold large values. */
+const UNKNOWN_RECORD_BYTES = LOAD_BYTES / 32;
 
-/** Resolves to a slice: the changes of complete revisions from `from` on, up to `end` or a limit. */
+/** Resolves to a slice: the changes from (from, fromSub) on, up to `end` or a limit. */
 export async function readChanges(
   core: Core,
   from: Revision,
   end: Revision,
   revisionsMax: number,
+  fromSub: number,
 ): Promise<ChangeSlice> {
+  // Only the backend gets all deletes of a large write.
+  while (core.pending.firstIncompleteMain < end) {
+    await core.scheduler.turn();
+    await core.buffer.drain();
+  }
   const slice = new Slice(revisionsMax);
   // Nothing is awaited until the view (a snapshot of the backend) is taken. So every change is either pending or in the view, and
   // no revision is split between the two.
-  const pending = core.pending.slice(from, end);
+  const pending = core.pending.slice(from, fromSub, end);
   const storedEnd = Math.min(end, core.pending.firstMain);
   if (from < storedEnd) {
     // `gaps` is told which revisions were read. It throws if a record is missing, which means that the store is damaged.
-    const gaps = new GapDetector(from, core.compactRevision);
+    const gaps = new GapDetector(from, fromSub, core.compactRevision);
     const view = core.backend.view();
     // A summary is usually enough, because the watcher can read the record later. That does not hold at the compact revision: a
     // running compaction may still remove such a record, and then only the view has it. So a read that begins there gets whole
     // records.
     const summaries = from > core.compactRevision;
-    const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd), { summaries });
+    const firstKey = toRecordKey(Bucket.keys, toRevisionKey(from, fromSub, false));
+    const rows = view.iterate(firstKey, recordKeyOf(storedEnd), { summaries });
     try {
       const hasReadAll = await addStoredChanges(slice, rows, gaps);
       if (hasReadAll) gaps.finish(storedEnd);
@@ -54,7 +75,7 @@ export async function readChanges(
     await gaps.check(core);
   }
   for (const change of pending) if (!slice.add(change, change.record.length)) break;
-  return { changes: slice.changes, next: slice.next ?? end };
+  return { changes: slice.changes, ...(slice.rest ?? { next: end }) };
 }
 
 /** Adds the stored records to the slice. Returns false if the slice was full before the last one. */
@@ -87,31 +108,44 @@ function toChange([recordKey, value]: BackendRow): Change<EventRecord> {
   return { key, main, sub, tombstone, record: { main, sub, length: summary.size } };
 }
 
-/** Collects the changes of complete revisions, up to a limit. */
+/** Collects changes up to a limit. Only a large revision is divided. */
 class Slice {
   readonly changes: Change<EventRecord>[] = [];
-  /** The first revision that did not fit. */
-  next: Revision | null = null;
+  /** Where the changes begin that did not fit. */
+  rest: Omit<ChangeSlice, "changes"> | null = null;
   readonly #revisionsMax: number;
   #revisions = 0;
   #lastMain = -1;
   #bytes = 0;
+  /** The number and the size of the changes of `#lastMain`. */
+  #lastChanges = 0;
+  #lastBytes = 0;
 
   constructor(revisionsMax: number) {
     this.#revisionsMax = revisionsMax;
   }
 
-  /** Adds a change. Returns false, without adding it, if it begins a revision that does not fit any more. */
+  /** Adds a change. Returns false, without adding it, if it does not fit any more. */
   add(change: Change<EventRecord>, bytes: number): boolean {
-    if (this.next !== null) return false;
+    if (this.rest !== null) return false;
     if (change.main !== this.#lastMain) {
-      if (this.#revisions >= this.#revisionsMax || this.#bytes >= SLICE_BYTES) {
-        this.next = change.main;
+      if (
+        this.#revisions >= this.#revisionsMax ||
+        this.#bytes >= SLICE_BYTES ||
+        this.changes.length >= SLICE_CHANGES
+      ) {
+        this.rest = { next: change.main };
         return false;
       }
       this.#revisions++;
       this.#lastMain = change.main;
+      this.#lastChanges = this.#lastBytes = 0;
+    } else if (this.#lastChanges >= REVISION_CHANGES_MAX || this.#lastBytes >= REVISION_BYTES_MAX) {
+      this.rest = { next: change.main, nextSub: change.sub };
+      return false;
     }
+    this.#lastChanges++;
+    this.#lastBytes += bytes;
     this.#bytes += bytes;
     this.changes.push(change);
     return true;
@@ -122,13 +156,13 @@ class Slice {
  * Finds the key's record at the revision before the change, for prev_kv. The result depends on where the record is:
  * - In memory: the record.
  * - In a value file: its revision and size, so that it can later be read straight into its event.
- * - In LevelDB: a promise of the record.
+ * - In LevelDB: null. `loadPrevious` reads such records.
  * - Nowhere, because the key did not exist or the revision is compacted: undefined.
  */
 export function previousRecord(
   core: Core,
   change: Change<EventRecord>,
-): EventRecord | undefined | Promise<Uint8Array | undefined> {
+): EventRecord | undefined | null {
   const previousMain = change.main - 1;
   // A pending change knows the version that it replaced. That is the wrong version if the same transaction wrote it.
   const replaced = change instanceof StoredChange ? change.previous : null;
@@ -143,7 +177,7 @@ export function previousRecord(
   if (record !== undefined) return record;
   // The size is -1 unless the record is in a value file.
   const length = core.backend.values.sizeOf(main, sub);
-  return length < 0 ? loadFromBackend(core, main, sub, previousMain) : { main, sub, length };
+  return length < 0 ? null : { main, sub, length };
 }
 
 /** Reads records from value files. Each belongs to a change at the revision `from` or later, or is the previous record of one. */
@@ -174,15 +208,28 @@ export function readRecordNow(core: Core, { main, sub, into, at }: ValueRead): b
   }
 }
 
-async function loadFromBackend(
+/** Reads the previous records of the first changes from LevelDB, up to about `LOAD_BYTES`. */
+export async function loadPrevious(
   core: Core,
-  main: number,
-  sub: number,
-  pinnedMain: number,
-): Promise<Uint8Array | undefined> {
-  const pin = core.pins.pin(pinnedMain);
+  changes: readonly Change<EventRecord>[],
+): Promise<readonly Uint8Array[]> {
+  const { index, backend } = core;
+  const areValuesSmall = backend.values.usesValueFiles && backend.values.isConverted;
+  const mains: number[] = [];
+  const subs: number[] = [];
+  let bytes = 0;
+  for (const { key, main } of changes) {
+    const version = assertDefined(index.at(key, main - 1, SUB_MAX), "a previous record was found");
+    mains.push(version.main);
+    subs.push(version.sub);
+    bytes += areValuesSmall
+      ? Math.max(key.length, LARGE_VALUE_BYTES)
+      : (index.averageSizeAt(key, version.main) ?? UNKNOWN_RECORD_BYTES);
+    if (bytes >= LOAD_BYTES) break;
+  }
+  const pin = core.pins.pin(assertDefined(changes[0], "a record is wanted").main - 1);
   try {
-    return (await core.storedRecords.load([main], [sub]))[0];
+    return await core.storedRecords.load(mains, subs);
   } finally {
     pin.release();
   }

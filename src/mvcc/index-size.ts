@@ -30,7 +30,7 @@ export function estimateIndexSize(index: TreeIndex, revisions: number): IndexSiz
   let leavesWithHistories = 0;
   let sampledHistories = 0;
   index.visit(OPEN_END, OPEN_END, (leaf) => {
-    bufferBytes += LEAF_BUFFER_BYTES + leaf.keys.capacity + leaf.originBytes;
+    bufferBytes += LEAF_BUFFER_BYTES + leaf.keys.capacity + leaf.optionalBytes;
     const pointers = (leaf.histories?.length ?? 0) + (leaf.cached?.length ?? 0);
     leafBytes += LEAF_OBJECT_BYTES + POINTER_BYTES * pointers;
     if (leaf.histories !== null && leavesWithHistories++ % LEAVES_PER_SAMPLE === 0) {

@@ -261,5 +261,6 @@ function copyWithRoom(numbers: readonly number[], spare: number): number[] {
 }
 
 function zeros(count: number): number[] {
+  if (count === 0) return [];
   return count === 1 ? [0] : withRoom(Array.from({ length: count }, () => 0));
 }

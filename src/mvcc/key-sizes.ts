@@ -244,10 +244,9 @@ function noteSize(
   { key, main, sub, generation }: UnsizedRecord,
   bytes: number,
 ): void {
-  if (generation === null) {
-    index.noteSizeOfReadRecord(key, main, sub, bytes);
-    return;
-  }
+  // A generation that has ended may be the copy of a flat history, whose size belongs in the leaf.
+  if (generation === null || generation.ended) index.noteSizeOfReadRecord(key, main, sub, bytes);
+  if (generation === null) return;
   // A generation accepts only the size of its newest revision that has none yet.
   const at = generation.mains.length - generation.sized - 1;
   if (at >= 0 && generation.mains[at] === main && generation.subAt(at) === sub)

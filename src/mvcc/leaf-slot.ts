@@ -6,7 +6,7 @@
  * generations, each from a creation of the key to its deletion. A key whose only revision is a put needs no history.
  */
 import type { Key } from "../base/bytes.ts";
-import { compactGenerations, Generation, hasOnlyPut, versionAt } from "./key-index.ts";
+import { compactGenerations, Generation, hasOnlyPut } from "./key-index.ts";
 import type { Leaf } from "./tree-node.ts";
 import { Version } from "./version.ts";
 
@@ -19,14 +19,16 @@ export function newestAt(leaf: Leaf, slot: number, key: Key): Version | null {
   return new Version(key, create, main, sub, leaf.versionAt(slot), leaf.cachedAt(slot));
 }
 
-/** The version of the key at (main, sub), with its record if that is cached; null if the key was absent or deleted. */
-export function slotVersionAt(leaf: Leaf, slot: number, main: number, sub: number): Version | null {
+/**
+ * The version of the key at (main, sub), with its record if that is cached; null if the key was absent or deleted. A caller that
+ * has the `key` passes it, which saves a string.
+ */
+export function slotVersionAt(leaf: Leaf, slot: number, main: number, sub: number, key: Key | null = null): Version | null {
   const newestMain = leaf.mains[slot] as number;
   const isNewestVisible =
     newestMain < main || (newestMain === main && (leaf.subs[slot] as number) <= sub);
-  if (isNewestVisible) return leaf.isLive(slot) ? newestAt(leaf, slot, leaf.keyAt(slot)) : null;
-  const history = leaf.historyAt(slot);
-  return history === null ? null : versionAt(leaf.keyAt(slot), history, main, sub);
+  if (isNewestVisible) return leaf.isLive(slot) ? newestAt(leaf, slot, key ?? leaf.keyAt(slot)) : null;
+  return leaf.pastVersionAt(slot, main, sub, key);
 }
 
 /** The number of retained revisions of the key. */
@@ -65,6 +67,7 @@ export function compactLeaf(
     const remaining = compactGenerations(history, main);
     if (remaining === null) vanished.push(leaf.keyAt(slot));
     else if (hasOnlyPut(remaining)) leaf.setOnlyPut(slot, remaining.create, remaining.version);
+    else leaf.setHistory(slot, remaining);
   }
   leaf.dropEmptyHistories();
 }

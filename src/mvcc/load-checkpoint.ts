@@ -33,6 +33,8 @@ export interface CheckpointSource {
 }
 
 const BLOCK_BYTES_MAX = 1024 * 1024 * 1024;
+/** Keys that are compacted at a time. Each one that is removed takes a string until then. */
+const COMPACTED_SLOTS = 4_096;
 
 /**
  * Fills `index` from a checkpoint and the records above its revision. Returns null if the checkpoint cannot be used: it is
@@ -86,7 +88,7 @@ export async function loadCheckpoint(
 function compactWholeIndex(index: TreeIndex, progress: CompactionProgress): void {
   // As a start, `OPEN_END` is the lowest key.
   for (let from: Key | null = OPEN_END; from !== null;) {
-    from = index.compactSlice(from, progress.finished, Number.MAX_SAFE_INTEGER);
+    from = index.compactSlice(from, progress.finished, COMPACTED_SLOTS);
   }
 }
 

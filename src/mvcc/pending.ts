@@ -63,10 +63,22 @@ export class PendingChanges {
   #changes: StoredChange[] = [];
   /** Position of the oldest pending change. Those before it are committed. */
   #head = 0;
+  /** The pending main revisions that have more deletes than `#changes` lists, in ascending order. */
+  readonly #incomplete: number[] = [];
 
   /** Main revision of the oldest pending change; infinite if there is none. */
   get firstMain(): number {
     return this.#changes[this.#head]?.main ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The oldest main revision that can be read in full only after its commit; infinite if there is none. */
+  get firstIncompleteMain(): number {
+    return this.#incomplete[0] ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Notes that some deletes of the newest revision are not pushed. */
+  markIncomplete(main: number): void {
+    this.#incomplete.push(main);
   }
 
   push(change: StoredChange): void {
@@ -87,6 +99,7 @@ export class PendingChanges {
       head = 0;
     }
     this.#head = head;
+    while (this.firstIncompleteMain < this.firstMain) this.#incomplete.shift();
   }
 
   /** The record of the put at (main, sub); undefined if that is not pending. */
@@ -97,9 +110,9 @@ export class PendingChanges {
     return change.tombstone ? undefined : change.record;
   }
 
-  /** The pending changes of the main revisions [from, end). */
-  slice(from: number, end: number): readonly StoredChange[] {
-    return this.#changes.slice(this.#search(from, 0), this.#search(end, 0));
+  /** The pending changes from (from, fromSub) on, below the main revision `end`. */
+  slice(from: number, fromSub: number, end: number): readonly StoredChange[] {
+    return this.#changes.slice(this.#search(from, fromSub), this.#search(end, 0));
   }
 
   /** Position of the first pending change at or after (main, sub). */

@@ -130,8 +130,8 @@ function writeKey(bytes: Buffer, at: number, key: Key): number {
 }
 
 /** Size of the stored record of a tombstone. */
-export function tombstoneSize(key: Key): number {
-  return 1 + varintSize(key.length) + key.length;
+export function tombstoneSize({ length }: Pick<Key, "length">): number {
+  return 1 + varintSize(length) + length;
 }
 
 /** Writes the stored record of a tombstone at the offset `at`, and returns the offset after it. */

@@ -23,7 +23,13 @@ import {
 } from "./compaction.ts";
 import { Core, type StoreCounts } from "./core.ts";
 import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
-import { previousRecord, readChanges, readRecordNow, readRecords } from "./history.ts";
+import {
+  loadPrevious,
+  previousRecord,
+  readChanges,
+  readRecordNow,
+  readRecords,
+} from "./history.ts";
 import { estimateIndexSize, type IndexSize } from "./index-size.ts";
 import { forEachRevisionAt, type PastChange, pastChanges } from "./key-history.ts";
 import { SUB_MAX } from "./key-index.ts";
@@ -308,16 +314,23 @@ export class Store implements History {
     return size;
   }
 
-  // The next four methods serve watchers that catch up. `History` documents them.
+  // The next five methods serve watchers that catch up. `History` documents them.
 
-  readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice> {
-    return readChanges(this.#core, from, end, revisionsMax);
+  readChanges(
+    from: Revision,
+    end: Revision,
+    revisionsMax: number,
+    fromSub: number = 0,
+  ): Promise<ChangeSlice> {
+    return readChanges(this.#core, from, end, revisionsMax, fromSub);
   }
 
-  previousRecord(
-    change: Change<EventRecord>,
-  ): EventRecord | undefined | Promise<Uint8Array | undefined> {
+  previousRecord(change: Change<EventRecord>): EventRecord | undefined | null {
     return previousRecord(this.#core, change);
+  }
+
+  loadPrevious(changes: readonly Change<EventRecord>[]): Promise<readonly Uint8Array[]> {
+    return loadPrevious(this.#core, changes);
   }
 
   readRecords(reads: readonly ValueRead[], from: number): Promise<void> {

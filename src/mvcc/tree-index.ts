@@ -86,6 +86,15 @@ export class TreeIndex {
     return this.#leaf.sizes[this.#slot] || null; // The leaf stores an unknown size as 0.
   }
 
+  /** The average size of the records in the generation of `key` that has the revision `main`; null if it is not known. */
+  averageSizeAt(key: Key, main: number): number | null {
+    let generation = this.#seek(key) ? this.#leaf.historyAt(this.#slot) : null;
+    while (generation !== null && generation.create > main) generation = generation.older;
+    if (generation === null) return null;
+    const { bytes, sized, mains } = generation;
+    return (mains[mains.length - sized] ?? Infinity) <= main ? bytes / sized : null;
+  }
+
   /** The cached record of `key`, which counts as used now; null if there is none. */
   cachedRecord(key: Key): CachedRecord | null {
     if (!this.#seek(key)) return null;
@@ -99,7 +108,26 @@ export class TreeIndex {
   /** The version of `key` at (main, sub); null if the key was absent or deleted. */
   at(key: Key, main: number, sub: number): Version | null {
     if (!this.#seek(key)) return null;
-    return slotVersionAt(this.#leaf, this.#slot, main, sub);
+    return slotVersionAt(this.#leaf, this.#slot, main, sub, key);
+  }
+
+  /** Returns the first live key in [from, end), or null. Leaves the cursor there, so that a change of that key needs no search. */
+  firstLive(from: Key, end: Key): Key | null {
+    this.#seek(from);
+    for (;;) {
+      const leaf = this.#leaf;
+      for (let slot = this.#slot; leaf.live > 0 && slot < leaf.count; slot++) {
+        if (!leaf.isLive(slot)) continue;
+        const key = leaf.keyAt(slot);
+        this.#slot = slot;
+        this.#soughtKey = key;
+        this.#isFound = true;
+        return end === OPEN_END || key < end ? key : null;
+      }
+      const next = this.#nextLeafKey;
+      if (next === null || (end !== OPEN_END && next >= end)) return null;
+      this.#seek(next);
+    }
   }
 
   /** Adds a put at (main, sub), the newest revision of all. Returns the previous version, or null if the key was absent. */
@@ -141,12 +169,7 @@ export class TreeIndex {
     const slot = this.#slot;
     const previous = newestAt(leaf, slot, key);
     if (previous === null) return null;
-    const generation = leaf.historyAt(slot) ?? generationOfOnlyPut(leaf, slot);
-    generation.append(main, sub);
-    generation.ended = true;
-    leaf.setHistory(slot, generation);
-    leaf.mains[slot] = main;
-    leaf.subs[slot] = sub;
+    leaf.addTombstone(slot, main, sub);
     this.#addLive(-1);
     const entry = leaf.cachedAt(slot);
     if (entry !== null) {
@@ -158,15 +181,12 @@ export class TreeIndex {
 
   /** Notes the size of the record of the change that was just added or restored. No other key may be looked up in between. */
   noteSizeOfLastChange(bytes: number): void {
-    this.#leaf.sizes[this.#slot] = bytes;
-    this.#leaf.historyAt(this.#slot)?.addSize(bytes);
+    this.#leaf.noteSizeOfNewest(this.#slot, bytes);
   }
 
-  /** Notes the size of a record that was read from the store, if it is still the newest one of its key. */
+  /** Notes the size of a record that was read from the store, if the slot of its key has a place for it. */
   noteSizeOfReadRecord(key: Key, main: number, sub: number, bytes: number): void {
-    if (!this.#seek(key)) return;
-    const { mains, subs, sizes } = this.#leaf;
-    if (mains[this.#slot] === main && subs[this.#slot] === sub) sizes[this.#slot] = bytes;
+    if (this.#seek(key)) this.#leaf.noteSizeOf(this.#slot, main, sub, bytes);
   }
 
   /** Caches the record of the last `put`. There must be no other call in between. */
@@ -296,7 +316,7 @@ export class TreeIndex {
     let visited = 0;
     let next: Key | null = null;
     this.visit(from, OPEN_END, (leaf, first, end) => {
-      if (leaf.histories !== null) compactLeaf(leaf, first, end, main, keysWithoutRevisions);
+      if (leaf.mayHaveHistories) compactLeaf(leaf, first, end, main, keysWithoutRevisions);
       visited += end - first;
       if (visited < slotsMax) return true;
       next = successor(leaf.keyAt(end - 1));

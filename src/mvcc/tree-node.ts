@@ -4,14 +4,17 @@
  *
  * A revision has two parts: `main` numbers the write, and `sub` the change within that write. A key's history is a list of
  * `Generation` objects, newest first, each with the revisions from a creation of the key to its deletion. A key whose only
- * revision is a put has no history, because its slot says all about it.
+ * revision is a put has no history, because its slot says all about it. Deleting such a key creates no object either,
+ * since one request can delete millions: the history is "flat", which means that it is stored in the leaf's arrays.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import { KeyHeads } from "./key-heads.ts";
-import { type Generation, isLiveAt } from "./key-index.ts";
+import { Generation, isLiveAt, versionAt } from "./key-index.ts";
 import { LeafKeys } from "./leaf-keys.ts";
+import { tombstoneSize } from "./record.ts";
 import type { CachedRecord, RecordPlace } from "./value-cache.ts";
+import { Version } from "./version.ts";
 
 export const LEAF_MAX = 128;
 /** A leaf is also full once its keys exceed this size in total, because each insert moves the keys behind it. */
@@ -23,14 +26,17 @@ export type Node = Leaf | Inner;
 /** Copies of this array have exactly the needed size and no holes. */
 const BLANK_SLOTS: readonly null[] = Array.from({ length: LEAF_MAX }, () => null);
 
+/** In place of a main revision in `Leaf.#deletedPuts`: a compaction has removed the put, and has kept only the tombstone. */
+const PUT_REMOVED = -1;
+
 export class Leaf implements RecordPlace {
   readonly keys: LeafKeys;
   /** The newest revision of each key, which may be a tombstone. */
   readonly mains: Float64Array;
   readonly subs: Uint32Array;
-  /** The size of each key's newest record; 0 if that is not known, as after a start from a checkpoint. */
+  /** The size of each key's newest record, or of the put in a flat history; 0 if not known, as after a start from a checkpoint. */
   readonly sizes: Uint32Array;
-  /** The retained revisions of each key; null for a key whose only revision is a put. The array is null if no key needs it. */
+  /** The history of each key; null if it has none, or a flat one. The array is null if no key needs it. */
   histories: (Generation | null)[] | null = null;
   /**
    * The create revision (at `2 * slot`) and the version (at `2 * slot + 1`) of each key without a history. Both are 0 if the
@@ -38,6 +44,11 @@ export class Leaf implements RecordPlace {
    * has removed earlier puts. The array is null if no key needs it.
    */
   #origins: Float64Array | null = null;
+  /**
+   * The main revision (at `2 * slot`) and the sub revision (at `2 * slot + 1`) of the put in each flat history. Its tombstone is
+   * in `mains` and `subs`. The main revision is 0 for all other keys. The array is null if no key needs it.
+   */
+  #deletedPuts: Float64Array | null = null;
   /** The cached record of each key, or null. The array is null if no key needs it. */
   cached: (CachedRecord | null)[] | null = null;
   /** Number of keys that are not deleted. */
@@ -66,9 +77,14 @@ export class Leaf implements RecordPlace {
     return count === LEAF_MAX || (count > 1 && size > LEAF_BYTES_MAX);
   }
 
-  /** The memory that `#origins` takes. */
-  get originBytes(): number {
-    return this.#origins?.byteLength ?? 0;
+  /** The memory that `#origins` and `#deletedPuts` take. */
+  get optionalBytes(): number {
+    return (this.#origins?.byteLength ?? 0) + (this.#deletedPuts?.byteLength ?? 0);
+  }
+
+  /** If this is false, the only revision of each key is a put. */
+  get mayHaveHistories(): boolean {
+    return this.histories !== null || this.#deletedPuts !== null;
   }
 
   keyAt(slot: number): Key {
@@ -80,11 +96,105 @@ export class Leaf implements RecordPlace {
     return this.keys.lowerBound(key);
   }
 
+  /** The key's history. For a flat one this is a copy, so pass it to `setHistory` after a change. */
   historyAt(slot: number): Generation | null {
+    return this.#isFlat(slot) ? this.#expand(slot) : this.#generationAt(slot);
+  }
+
+  /** The version of the key at (main, sub), which is before its newest revision; null if the key was absent or deleted. */
+  pastVersionAt(slot: number, main: number, sub: number, key: Key | null): Version | null {
+    if (!this.#isFlat(slot)) {
+      const generation = this.#generationAt(slot);
+      return generation && versionAt(key ?? this.keyAt(slot), generation, main, sub);
+    }
+    const puts = this.#deletedPuts as Float64Array;
+    const putMain = puts[2 * slot] as number;
+    const putSub = puts[2 * slot + 1] as number;
+    if (putMain === PUT_REMOVED || putMain > main || (putMain === main && putSub > sub)) return null;
+    const create = this.#origins?.[2 * slot] || putMain;
+    return new Version(key ?? this.keyAt(slot), create, putMain, putSub, this.versionAt(slot), null);
+  }
+
+  #generationAt(slot: number): Generation | null {
     return this.histories === null ? null : (this.histories[slot] ?? null);
   }
 
+  #isFlat(slot: number): boolean {
+    return this.#deletedPuts !== null && this.#deletedPuts[2 * slot] !== 0;
+  }
+
+  #expand(slot: number): Generation {
+    const puts = this.#deletedPuts as Float64Array;
+    const putMain = puts[2 * slot] as number;
+    const hasPut = putMain !== PUT_REMOVED;
+    const generation = hasPut
+      ? new Generation(this.#origins?.[2 * slot] || putMain, this.versionAt(slot), null)
+      : new Generation(0, 0, null);
+    if (hasPut) generation.append(putMain, puts[2 * slot + 1] as number);
+    generation.append(this.mains[slot] as number, this.subs[slot] as number);
+    generation.ended = true;
+    generation.addSize(this.#tombstoneSizeAt(slot));
+    if (hasPut && this.sizes[slot] !== 0) generation.addSize(this.sizes[slot] as number);
+    return generation;
+  }
+
+  #flatten(slot: number, history: Generation): void {
+    const putMain = history.mains.length === 2 ? (history.mains[0] as number) : PUT_REMOVED;
+    this.#setGeneration(slot, null);
+    this.#setDeletedPut(slot, putMain, history.subAt(0));
+    if (putMain !== PUT_REMOVED) this.#setOrigin(slot, putMain, history.create, history.version);
+    this.sizes[slot] = history.sized === 2 ? history.bytes - this.#tombstoneSizeAt(slot) : 0;
+  }
+
+  #tombstoneSizeAt(slot: number): number {
+    return tombstoneSize({ length: this.keys.sizeAt(slot) });
+  }
+
+  #setDeletedPut(slot: number, main: number, sub: number): void {
+    this.#deletedPuts ??= new Float64Array(2 * LEAF_MAX);
+    this.#deletedPuts[2 * slot] = main;
+    this.#deletedPuts[2 * slot + 1] = sub;
+  }
+
+  /** Adds a tombstone at (main, sub) to a live key. The caller updates `live`. */
+  addTombstone(slot: number, main: number, sub: number): void {
+    const generation = this.#generationAt(slot);
+    if (generation === null) {
+      this.#setDeletedPut(slot, this.mains[slot] as number, this.subs[slot] as number);
+    } else {
+      generation.append(main, sub);
+      generation.ended = true;
+    }
+    this.mains[slot] = main;
+    this.subs[slot] = sub;
+  }
+
+  /** Notes the size of the record that was just added to the key. */
+  noteSizeOfNewest(slot: number, bytes: number): void {
+    if (this.#isFlat(slot)) return; // The size of its tombstone follows from the key.
+    this.sizes[slot] = bytes;
+    this.#generationAt(slot)?.addSize(bytes);
+  }
+
+  /** Notes the size of the record at (main, sub), if that is the record that `sizes` describes. */
+  noteSizeOf(slot: number, main: number, sub: number, bytes: number): void {
+    const puts = this.#isFlat(slot) ? this.#deletedPuts : null;
+    const sizedMain = puts?.[2 * slot] ?? this.mains[slot];
+    const sizedSub = puts?.[2 * slot + 1] ?? this.subs[slot];
+    if (main === sizedMain && sub === sizedSub) this.sizes[slot] = bytes;
+  }
+
+  /** Sets the key's history. It is stored flat if it has only a tombstone and at most one put. */
   setHistory(slot: number, history: Generation | null): void {
+    if (history !== null && history.ended && history.older === null && history.mains.length <= 2) {
+      this.#flatten(slot, history);
+      return;
+    }
+    if (this.#deletedPuts !== null) this.#deletedPuts[2 * slot] = 0;
+    this.#setGeneration(slot, history);
+  }
+
+  #setGeneration(slot: number, history: Generation | null): void {
     if (this.histories === null) {
       if (history === null) return;
       this.histories = blankSlots<Generation>();
@@ -94,7 +204,7 @@ export class Leaf implements RecordPlace {
 
   /** The revision of the put that created the key. Not for deleted keys. */
   createRevisionAt(slot: number): number {
-    const history = this.historyAt(slot);
+    const history = this.#generationAt(slot);
     if (history !== null) return history.create;
     const create = this.#origins === null ? 0 : (this.#origins[2 * slot] as number);
     return create === 0 ? (this.mains[slot] as number) : create;
@@ -102,7 +212,7 @@ export class Leaf implements RecordPlace {
 
   /** The number of puts since the key was created. Not for deleted keys. */
   versionAt(slot: number): number {
-    const history = this.historyAt(slot);
+    const history = this.#generationAt(slot);
     if (history !== null) return history.version;
     const version = this.#origins === null ? 0 : (this.#origins[2 * slot + 1] as number);
     return version === 0 ? 1 : version;
@@ -111,16 +221,21 @@ export class Leaf implements RecordPlace {
   /** Drops the history of a key whose newest revision is a put. `create` and `version` are those of that put. */
   setOnlyPut(slot: number, create: number, version: number): void {
     this.setHistory(slot, null);
-    const isCreatingPut = create === this.mains[slot] && version === 1;
+    this.#setOrigin(slot, this.mains[slot] as number, create, version);
+  }
+
+  #setOrigin(slot: number, putMain: number, create: number, version: number): void {
+    const isCreatingPut = create === putMain && version === 1;
     if (isCreatingPut && this.#origins === null) return;
     this.#origins ??= new Float64Array(2 * LEAF_MAX);
     this.#origins[2 * slot] = isCreatingPut ? 0 : create;
     this.#origins[2 * slot + 1] = isCreatingPut ? 0 : version;
   }
 
-  /** Frees the array of histories if no key has a history. */
+  /** Frees the arrays of histories that no key needs. */
   dropEmptyHistories(): void {
     if (this.histories?.every((history) => history === null) === true) this.histories = null;
+    if (this.live === this.count) this.#deletedPuts = null;
   }
 
   cachedAt(slot: number): CachedRecord | null {
@@ -144,8 +259,8 @@ export class Leaf implements RecordPlace {
   }
 
   isLive(slot: number): boolean {
-    const history = this.historyAt(slot);
-    return history === null || !history.ended;
+    const history = this.#generationAt(slot);
+    return history === null ? !this.#isFlat(slot) : !history.ended;
   }
 
   /** Whether the key was live at the end of `main`. */
@@ -156,13 +271,9 @@ export class Leaf implements RecordPlace {
 
   /** Number of live keys in the slots [from, end). */
   countLive(from: number, end: number): number {
-    const { histories } = this;
-    if (histories === null) return end - from;
+    if (!this.mayHaveHistories) return end - from;
     let count = 0;
-    for (let slot = from; slot < end; slot++) {
-      const history = histories[slot];
-      if (history === null || history === undefined || !history.ended) count++;
-    }
+    for (let slot = from; slot < end; slot++) if (this.isLive(slot)) count++;
     return count;
   }
 
@@ -177,8 +288,8 @@ export class Leaf implements RecordPlace {
     }
     if (histories !== null) openSlot(histories, slot, count);
     if (cached !== null) openSlot(cached, slot, count);
-    // Moves the pairs up by one slot, and clears the pair of the new key.
-    this.#origins?.copyWithin(2 * slot + 2, 2 * slot, 2 * count).fill(0, 2 * slot, 2 * slot + 2);
+    if (this.#origins !== null) openPair(this.#origins, slot, count);
+    if (this.#deletedPuts !== null) openPair(this.#deletedPuts, slot, count);
     mains[slot] = main;
     subs[slot] = sub;
     sizes[slot] = 0;
@@ -189,6 +300,7 @@ export class Leaf implements RecordPlace {
   append(bytes: Buffer, from: number, end: number, main: number, sub: number): void {
     const slot = this.count;
     this.#origins?.fill(0, 2 * slot, 2 * slot + 2);
+    this.#deletedPuts?.fill(0, 2 * slot, 2 * slot + 2);
     this.mains[slot] = main;
     this.subs[slot] = sub;
     this.sizes[slot] = 0;
@@ -203,7 +315,9 @@ export class Leaf implements RecordPlace {
     if (histories !== null) closeSlot(histories, slot, count);
     if (cached !== null) closeSlot(cached, slot, count);
     this.#origins?.copyWithin(2 * slot, 2 * slot + 2, 2 * count);
+    this.#deletedPuts?.copyWithin(2 * slot, 2 * slot + 2, 2 * count);
     this.keys.remove(slot);
+    if (this.live === this.count) this.#deletedPuts = null;
   }
 
   /** Moves the slots from `from` on to the end of `target`, which must have room for them. */
@@ -212,10 +326,15 @@ export class Leaf implements RecordPlace {
       target.mains[to] = this.mains[slot] as number;
       target.subs[to] = this.subs[slot] as number;
       target.sizes[to] = this.sizes[slot] as number;
-      const history = this.historyAt(slot);
-      if (history === null)
-        target.setOnlyPut(to, this.createRevisionAt(slot), this.versionAt(slot));
-      else target.setHistory(to, history);
+      const generation = this.#generationAt(slot);
+      const puts = this.#isFlat(slot) ? this.#deletedPuts : null;
+      target.setHistory(to, null);
+      target.#setGeneration(to, generation);
+      if (generation === null) {
+        const putMain = puts?.[2 * slot] ?? (this.mains[slot] as number);
+        target.#setOrigin(to, putMain, this.#origins?.[2 * slot] || putMain, this.versionAt(slot));
+        if (puts !== null) target.#setDeletedPut(to, putMain, puts[2 * slot + 1] as number);
+      }
       target.setCached(to, this.cachedAt(slot));
       this.setHistory(slot, null);
       this.setCached(slot, null);
@@ -284,6 +403,10 @@ function blankSlots<T>(): (T | null)[] {
 function openSlot<T>(slots: (T | null)[], slot: number, count: number): void {
   for (let at = count; at > slot; at--) slots[at] = slots[at - 1] ?? null;
   slots[slot] = null;
+}
+
+function openPair(pairs: Float64Array, slot: number, count: number): void {
+  pairs.copyWithin(2 * slot + 2, 2 * slot, 2 * count).fill(0, 2 * slot, 2 * slot + 2);
 }
 
 function closeSlot<T>(slots: (T | null)[], slot: number, count: number): void {

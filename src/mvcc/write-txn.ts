@@ -2,12 +2,15 @@
  * Makes the changes of one log entry, which together are one write. As in etcd, they share one main revision, and the sub
  * revision numbers them from 0. Each change updates the in-memory index of keys, and adds a record to the buffer that is later
  * committed to LevelDB.
+ *
+ * A change is also "listed": it gets an object, for watchers and for reads before the commit. One write can delete millions of
+ * keys, so only its first deletes are listed. Watchers read the others from the history.
  */
 import { assert } from "../base/assert.ts";
-import { type Key, successor } from "../base/bytes.ts";
+import type { Key } from "../base/bytes.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { LARGE_VALUE_BYTES } from "../backend/values/summary.ts";
-import type { Change } from "./change.ts";
+import { type Change, type KeySpan, REVISION_CHANGES_MAX } from "./change.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { StoredChange } from "./pending.ts";
@@ -33,15 +36,21 @@ export interface DeleteSlice {
 /** These buffers are reused for all records, since `BackendBuffer` copies them. */
 const putKey = Buffer.alloc(REVISION_KEY_BYTES);
 const tombstoneKey = Buffer.alloc(REVISION_KEY_BYTES + 1);
-const tombstonePayload = Buffer.alloc(512);
-/** Largest number of keys deleted in one slice, which takes about 5 ms plus garbage collection. */
+let tombstonePayload = Buffer.alloc(0);
+/** Largest number of keys deleted in one slice, which takes about 2 ms. */
 const SLICE_KEYS_MAX = 1_000;
+/** Limits the total size of the keys in one slice, and in the listed deletes of a write. */
+const KEY_BYTES_MAX = 1024 * 1024;
 
 export class WriteTxn {
   /** The revision that the store has after this write, if it changes anything. */
   readonly main: Revision;
   readonly #core: Core;
   readonly #changes: Change[] = [];
+  /** The number of changes, listed or not. */
+  #count = 0;
+  #deletedKeyBytes = 0;
+  #unlisted: { lowest: Key; highest: Key } | null = null;
   #ended = false;
 
   constructor(core: Core) {
@@ -51,21 +60,25 @@ export class WriteTxn {
     this.main = (core.revision + 1) as Revision;
   }
 
-  /** The changes so far, in order. Watchers get them after the write has ended. */
+  /** The listed changes so far, in order. The first change is always listed. Watchers get them after the write has ended. */
   get changes(): readonly Change[] {
     return this.#changes;
   }
 
+  /** Encloses the deleted keys that are not in `changes`; null if there are none. */
+  get unlisted(): KeySpan | null {
+    return this.#unlisted;
+  }
+
   /** The position at which a reader sees the changes so far, and none of the later ones. `SUB_MAX` is the end of a revision. */
   get position(): Position {
-    const { length } = this.#changes;
-    if (length === 0) return { main: this.#core.revision, sub: SUB_MAX };
-    return { main: this.main, sub: length - 1 };
+    if (this.#count === 0) return { main: this.#core.revision, sub: SUB_MAX };
+    return { main: this.main, sub: this.#count - 1 };
   }
 
   /** The revision for the header of a response at this point of the write. */
   get revision(): Revision {
-    return this.#changes.length === 0 ? this.#core.revision : this.main;
+    return this.#count === 0 ? this.#core.revision : this.main;
   }
 
   /** The version of `key` at this point of the write; null if it is absent or deleted. */
@@ -83,7 +96,7 @@ export class WriteTxn {
     core.counts.puts++;
     core.counts.putBytes += key.length + value.length;
     const main = this.main;
-    const sub = this.#changes.length;
+    const sub = this.#count;
     const bytesBefore = this.#trackedSizeOf(key);
     const previous = core.index.put(key, main, sub);
     if (previous === null) {
@@ -104,9 +117,8 @@ export class WriteTxn {
     const goesToValueFile = value.length >= LARGE_VALUE_BYTES && core.backend.values.usesValueFiles;
     if (goesToValueFile) core.index.uncacheLast();
     else core.index.cacheLast(record);
-    this.#addChange(
-      new StoredChange({ key, main, sub }, record, previous, this.#core.buffer.appliedIndex),
-    );
+    this.#list(new StoredChange({ key, main, sub }, record, previous, core.buffer.appliedIndex));
+    this.#advanceHead();
     return previous;
   }
 
@@ -122,23 +134,17 @@ export class WriteTxn {
       if (version !== null) deleted.push(version);
       return { deleted, next: null };
     }
-    const keys: Key[] = [];
+    const { index } = this.#core;
     const limit = Math.min(keysMax, SLICE_KEYS_MAX);
-    const hasVisitedAll = this.#core.index.visit(key, end, (leaf, from, to) => {
-      for (let slot = from; slot < to; slot++) {
-        if (!leaf.isLive(slot)) continue;
-        if (keys.length >= limit) return false;
-        keys.push(leaf.keyAt(slot));
-      }
-      return true;
-    });
-    for (const found of keys) {
-      const version = this.#delete(found);
+    const bytesLimit = this.#deletedKeyBytes + KEY_BYTES_MAX;
+    let next = index.firstLive(key, end);
+    while (next !== null && deleted.length < limit && this.#deletedKeyBytes < bytesLimit) {
+      const version = this.#delete(next);
       assert(version !== null, "a live key has a version to delete");
       deleted.push(version);
+      next = index.firstLive(next, end);
     }
-    const last = keys[keys.length - 1];
-    return { deleted, next: hasVisitedAll || last === undefined ? null : successor(last) };
+    return { deleted, next };
   }
 
   /** Ends the write and returns the revision of the store, which has advanced only if something changed. */
@@ -146,29 +152,41 @@ export class WriteTxn {
     assert(!this.#ended, "a write ends once");
     this.#ended = true;
     this.#core.writing = false;
-    if (this.#changes.length > 0) this.#core.revision = this.main;
+    if (this.#count > 0) this.#core.revision = this.main;
     return this.#core.revision;
   }
 
   #delete(key: Key): Version | null {
     const core = this.#core;
     const main = this.main;
-    const sub = this.#changes.length;
+    const sub = this.#count;
     const bytesBefore = this.#trackedSizeOf(key);
     const previous = core.index.tombstone(key, main, sub);
     if (previous === null) return null;
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, -bytesBefore);
-    this.#addChange(
-      new StoredChange({ key, main, sub }, null, previous, this.#core.buffer.appliedIndex),
-    );
     writeRevisionKey(tombstoneKey, main, sub);
     const size = tombstoneSize(key);
     core.index.noteSizeOfLastChange(size);
-    const payload =
-      size <= tombstonePayload.length ? tombstonePayload.subarray(0, size) : Buffer.alloc(size);
-    writeTombstone(payload, 0, key);
-    core.buffer.put(Bucket.keys, tombstoneKey, payload);
+    if (tombstonePayload.length !== size) tombstonePayload = Buffer.allocUnsafe(size);
+    writeTombstone(tombstonePayload, 0, key);
+    if (sub < REVISION_CHANGES_MAX && this.#deletedKeyBytes < KEY_BYTES_MAX) {
+      core.buffer.put(Bucket.keys, tombstoneKey, tombstonePayload);
+      this.#list(new StoredChange({ key, main, sub }, null, previous, core.buffer.appliedIndex));
+    } else {
+      core.buffer.putPacked(tombstoneKey, tombstonePayload);
+      this.#noteUnlisted(key);
+    }
+    this.#deletedKeyBytes += key.length;
+    this.#advanceHead();
     return previous;
+  }
+
+  #noteUnlisted(key: Key): void {
+    if (this.#unlisted === null) {
+      this.#unlisted = { lowest: key, highest: key };
+      this.#core.pending.markIncomplete(this.main);
+    } else if (key > this.#unlisted.highest) this.#unlisted.highest = key;
+    else if (key < this.#unlisted.lowest) this.#unlisted.lowest = key;
   }
 
   /** The size of the key's current record, for the listeners in `sizeTrackers`. Without listeners, the lookup is skipped. */
@@ -177,11 +195,15 @@ export class WriteTxn {
     return sizeTrackers.length === 0 ? 0 : (index.sizeOf(key) ?? 0);
   }
 
-  /** Keeps the change for watchers, and for readers until it is in LevelDB. The head is the position of the newest change. */
-  #addChange(change: StoredChange): void {
+  /** Keeps the change for watchers, and for readers until it is in LevelDB. */
+  #list(change: StoredChange): void {
     this.#changes.push(change);
     this.#core.pending.push(change);
-    this.#core.headMain = change.main;
-    this.#core.headSub = change.sub;
+  }
+
+  /** Counts a change. The head is the position of the newest one. */
+  #advanceHead(): void {
+    this.#core.headMain = this.main;
+    this.#core.headSub = this.#count++;
   }
 }

@@ -4,7 +4,7 @@ import type { Backend } from "../backend/backend.ts";
 import type { RunSoon } from "../backend/buffer.ts";
 import type { Clock } from "../base/ports.ts";
 import type { CompactionObserver } from "../mvcc/compaction.ts";
-import type { Change } from "../mvcc/change.ts";
+import type { Change, KeySpan } from "../mvcc/change.ts";
 import type { Scheduler } from "../mvcc/scheduler.ts";
 import type { CheckpointSource } from "../mvcc/load-checkpoint.ts";
 import type { Revision } from "../mvcc/revision.ts";
@@ -42,8 +42,16 @@ export interface StateMachineEvents {
   /** Returns whether a call on this member waits for the request. */
   isWaiting(sequence: number): boolean;
   onReply(sequence: number, reply: Reply): void;
-  /** Called with the changes of one revision, in order. For an entry of a followed cluster, `command` is the one from its log. */
-  onChanges(revision: Revision, changes: readonly Change[], command: Command): void;
+  /**
+   * Called with the changes of one revision, in order. Those of a large delete are incomplete, and `unlisted` then encloses the
+   * other deleted keys. For an entry of a followed cluster, `command` is the one from its log.
+   */
+  onChanges(
+    revision: Revision,
+    changes: readonly Change[],
+    command: Command,
+    unlisted: KeySpan | null,
+  ): void;
   /**
    * Called before an entry revokes a lease, even one that does not exist. `origin` is the user or the member that the entry comes
    * from. `request` is valid only until this returns.

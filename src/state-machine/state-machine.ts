@@ -45,11 +45,11 @@ import { type ChangePoint, Following } from "./following.ts";
 import { Members, type Member, type Roles } from "./members.ts";
 import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.ts";
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
+import { deleteKeysOf } from "./revoke.ts";
 import { RunningEntry } from "./running-entry.ts";
 import { Executor, keepsValueOrLease, needsRecords, putsOf, type Work } from "./txn.ts";
 import { type Rules, Versions } from "./versions.ts";
 
-const KEYS_REVOKED_PER_SLICE = 4_000;
 const LEASES_LOADED_PER_SLICE = 4_000;
 
 export class StateMachine {
@@ -519,10 +519,11 @@ export class StateMachine {
 
   /** Ends the transaction and reports its changes. Returns whether it has changed anything. */
   #endWrite(txn: WriteTxn): boolean {
-    const { changes } = txn;
+    const { changes, unlisted } = txn;
     txn.end();
     assert(this.#command !== null, "only a command writes");
-    if (changes.length > 0) this.#events?.onChanges(this.store.revision, changes, this.#command);
+    if (changes.length > 0)
+      this.#events?.onChanges(this.store.revision, changes, this.#command, unlisted);
     return changes.length > 0;
   }
 
@@ -558,14 +559,12 @@ export class StateMachine {
 
   /** Deletes all keys of the lease in one revision, in key order. */
   *#revoke(id: bigint): Work<Reply> {
-    const outcome = this.lessor.revoke(id);
-    if (outcome.kind === "notFound") return this.#error(API_ERRORS.leaseNotFound);
+    const lease = this.lessor.find(id);
+    if (lease === undefined) return this.#error(API_ERRORS.leaseNotFound);
     const txn = this.store.beginWrite();
-    this.store.counts.deletes += outcome.keys.length;
-    for (const [at, key] of outcome.keys.entries()) {
-      txn.deleteRange(key, null, 1);
-      if ((at + 1) % KEYS_REVOKED_PER_SLICE === 0) yield undefined;
-    }
+    this.store.counts.deletes += lease.keyCount;
+    yield* deleteKeysOf(lease, txn, this.lessor);
+    this.lessor.revoke(id);
     this.#endWrite(txn);
     return this.#done();
   }

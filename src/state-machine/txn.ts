@@ -210,10 +210,14 @@ export class Executor {
         this.#lessor.detach(version.key);
         if (isClientWaiting && request.prevKv) previous.push(version);
       }
+      // The count includes the earlier deletes of a transaction, which may have many that each fit into one slice.
+      const { sub } = txn.position;
+      const hasFilledSlice =
+        sub >= DELETED_KEYS_PER_SLICE && sub % DELETED_KEYS_PER_SLICE < slice.deleted.length;
+      if (slice.next !== null || hasFilledSlice) yield undefined;
       if (slice.next === null)
         return { kind: "deleteRange", revision: txn.revision, deleted, previous };
       from = slice.next;
-      yield undefined;
     }
   }
 

@@ -7,7 +7,7 @@ import { copyBytes, toKey } from "../../src/base/bytes.ts";
 import {
   type Backend,
   type BackendIterator,
-  type BackendOperation,
+  type Batch,
   type BackendRow,
   type BackendView,
   keyAt,
@@ -115,7 +115,7 @@ export class MemoryBackend implements Backend {
     return new MemoryView(this.#table.copy());
   }
 
-  async commit(operations: readonly BackendOperation[]): Promise<void> {
+  async commit(operations: Batch): Promise<void> {
     this.#assertOpen();
     assert(!this.#committing, "one batch is committed at a time");
     this.#committing = true;
@@ -123,7 +123,7 @@ export class MemoryBackend implements Backend {
     await this.#disk("commit");
     this.#committing = false;
     if (!this.#open) return await never(); // After a crash there is no caller any more.
-    const changes = operations.map(toChange);
+    const changes = operations.flatMap(toChanges);
     this.#table.apply(changes);
     this.#unflushed.push(changes);
     if (mayFlush || this.#flushes > 0) this.#keepable = this.#unflushed.length;
@@ -142,7 +142,7 @@ export class MemoryBackend implements Backend {
     this.#keepable -= left;
   }
 
-  mayFlushAfter(operations: readonly BackendOperation[]): boolean {
+  mayFlushAfter(operations: Batch): boolean {
     let bytes = operations.reduce((sum, operation) => sum + bytesOf(operation), 0);
     for (const batch of this.#unflushed) {
       if (bytes >= this.#memtableBytes) break;
@@ -311,12 +311,18 @@ class Table {
 }
 
 /** The caller may use the memory of `operation` again. */
-function toChange(operation: BackendOperation): Change {
+function toChanges(operation: Batch[number]): Change[] {
+  if (operation.type === "packed") {
+    const changes: Change[] = [];
+    operation.moveTo((key, value) => changes.push(...toChanges({ type: "put", key, value })));
+    return changes;
+  }
   const value = operation.type === "put" ? Buffer.from(operation.value) : null;
-  return { name: toKey(operation.key), value };
+  return [{ name: toKey(operation.key), value }];
 }
 
-function bytesOf(operation: BackendOperation): number {
+function bytesOf(operation: Batch[number]): number {
+  if (operation.type === "packed") return operation.bytes;
   return operation.key.length + (operation.type === "put" ? operation.value.length : 0);
 }
 

@@ -5,11 +5,14 @@
  */
 import { encodeWatchEventsRaw, type HeaderFields } from "../../../src/api/fast-encoders.ts";
 import { giveBuffer, takeBuffer } from "../../../src/base/buffer-pool.ts";
-import { varintSize, writeVarint } from "../../../src/base/varint.ts";
 import type { StreamCall } from "../../../src/grpc/service.ts";
+import { fieldBytes, writeField } from "../../../src/mvcc/watch/packed-events.ts";
 import { revisionOfEvent } from "../../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseContent } from "../../../src/mvcc/watch/watcher.ts";
 import type { CallContext } from "../context.ts";
+
+export const TOO_LARGE_REASON =
+  "the events of one revision do not fit into --response-budget-bytes: list the keys again, and watch from there";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
@@ -25,8 +28,6 @@ const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
  * allocate new memory.
  */
 const POOLED_BYTES_MIN = 128 * 1024;
-/** The protobuf tag of the field `events` in a WatchResponse. */
-const TAG_EVENTS = 0x5a;
 /** The values of a response's field `fragment`, which tells the client whether to wait for more of the same response. */
 const MORE_FOLLOWS = true;
 const COMPLETE = false;
@@ -36,7 +37,7 @@ type Events = readonly Uint8Array[];
 export function sendEvents(
   context: CallContext,
   call: StreamCall,
-  { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseContent,
+  { watchId, revision, events, packed, fragment: wantsFragments, isLive }: WatchResponseContent,
 ): void {
   const bytes = bytesOf(events);
   // Only a live watcher, which gets the newest events, receives parts. A watcher that is catching up gets the store's current
@@ -55,38 +56,43 @@ export function sendEvents(
     return;
   }
   const header = context.header(revision);
+  const send = packed === undefined ? sendResponse : sendChunks;
+  const pieces = packed?.chunks ?? events;
   if (!wantsFragments) {
-    sendResponse(call, header, watchId, events, COMPLETE);
+    send(call, header, watchId, pieces, COMPLETE);
     return;
   }
-  const fragmentBytesMax = context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
-  sendFragments(call, header, watchId, events, fragmentBytesMax);
+  const fragments = toFragments(pieces, context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES);
+  for (const fragment of fragments)
+    send(call, header, watchId, fragment, fragment === fragments.at(-1) ? COMPLETE : MORE_FOLLOWS);
 }
 
-/** Sends the events in fragments of at most `fragmentBytesMax`. A larger event gets a fragment of its own. */
-function sendFragments(
-  call: StreamCall,
-  header: HeaderFields,
-  watchId: WatchId,
-  events: Events,
-  fragmentBytesMax: number,
-): void {
+/** Divides events, or chunks of them, into fragments of at most `fragmentBytesMax`. A larger one gets a fragment of its own. */
+function toFragments(pieces: Events, fragmentBytesMax: number): Events[] {
+  const fragments: Events[] = [];
   let from = 0;
   let fragmentBytes = 0;
-  for (const [at, event] of events.entries()) {
-    if (at > from && fragmentBytes + event.length > fragmentBytesMax) {
-      sendResponse(call, header, watchId, events.slice(from, at), MORE_FOLLOWS);
+  for (const [at, piece] of pieces.entries()) {
+    if (at > from && fragmentBytes + piece.length > fragmentBytesMax) {
+      fragments.push(pieces.slice(from, at));
       from = at;
       fragmentBytes = 0;
     }
-    fragmentBytes += event.length;
+    fragmentBytes += piece.length;
   }
-  sendResponse(call, header, watchId, events.slice(from), COMPLETE);
+  fragments.push(pieces.slice(from));
+  return fragments;
 }
 
-/** The size of an event in a response: its tag, its length, and its bytes. */
-function fieldBytes({ length }: Uint8Array): number {
-  return 1 + varintSize(length) + length;
+/** Like `sendResponse`, for chunks of `PackedEvents`. They are not copied, so all their watchers share the memory. */
+function sendChunks(
+  call: StreamCall,
+  header: HeaderFields,
+  watchId: WatchId,
+  chunks: Events,
+  fragment: boolean,
+): void {
+  call.sendParts([Buffer.from(encodeWatchEventsRaw(header, watchId, [], fragment)), ...chunks]);
 }
 
 function bytesOf(events: Events): number {
@@ -135,12 +141,7 @@ function sendResponse(
   const message = takeBuffer(head.length + bytes);
   message.set(head);
   let at = head.length;
-  for (const event of events) {
-    message[at] = TAG_EVENTS;
-    at = writeVarint(message, at + 1, event.length);
-    message.set(event, at);
-    at += event.length;
-  }
+  for (const event of events) at = writeField(message, at, event);
   call.sendParts([message.subarray(0, at)]);
   call.onSent(() => giveBuffer(message));
 }

@@ -46,7 +46,7 @@ import {
   toLogin,
 } from "../access/principal.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
-import { sendEvents } from "./watch-responses.ts";
+import { sendEvents, TOO_LARGE_REASON } from "./watch-responses.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
 import type { WatchContext } from "../context.ts";
 
@@ -317,7 +317,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const began = performance.now();
     this.#send(delivery);
     const seconds = (performance.now() - began) / 1000;
-    if (kind === "events") watches.onEvents(seconds, delivery.events.length);
+    if (kind === "events")
+      watches.onEvents(seconds, delivery.packed?.count ?? delivery.events.length);
     else if (kind === "progress") watches.progress.observe(seconds);
     else watches.control.observe(seconds);
   }
@@ -344,6 +345,15 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
           watchId: BigInt(delivery.watchId),
           canceled: true,
           compactRevision: delivery.compactRevision,
+        });
+        break;
+      case "tooLarge":
+        this.#context.recorder.onStreamRequestFailed(this.#call, TOO_LARGE_REASON);
+        this.#respond(0, {
+          watchId: BigInt(delivery.watchId),
+          canceled: true,
+          compactRevision: delivery.compactRevision,
+          cancelReason: TOO_LARGE_REASON,
         });
         break;
       case "progress":

@@ -7,7 +7,7 @@
  */
 import { QuorateError } from "../../base/errors.ts";
 import { TaskQueue } from "../../base/task-queue.ts";
-import type { BackendOperation, BackendRow, Records } from "../backend.ts";
+import type { Batch, BackendRow, Records } from "../backend.ts";
 import { type Position, positionOf } from "./file-index.ts";
 import type { ValueFiles } from "./files.ts";
 import { isLarge, isPutKey, summarize } from "./summary.ts";
@@ -34,7 +34,7 @@ export class ValueWriter {
     this.usesValueFiles = usesValueFiles;
   }
 
-  async commit(operations: readonly BackendOperation[]): Promise<void> {
+  async commit(operations: Batch): Promise<void> {
     await this.#queue.run(async () => {
       const wholeBefore = this.wholeRecords;
       const large: BackendRow[] = [];
@@ -46,8 +46,9 @@ export class ValueWriter {
       await this.#write(stored);
       // Tell the value files, if there are any, which of their records are now dead space.
       if (this.#files.all.length === 0) return;
-      for (const { type, key } of operations) {
-        if (type === "del" && isPutKey(key)) this.#files.onDeleted(key);
+      for (const operation of operations) {
+        if (operation.type === "del" && isPutKey(operation.key))
+          this.#files.onDeleted(operation.key);
       }
     });
   }
@@ -84,13 +85,10 @@ export class ValueWriter {
    * Returns the operations for LevelDB, with summaries in place of the records that go to a value file. Appends those records to
    * `large`, and counts the large records that stay whole.
    */
-  #summarizeLarge(
-    operations: readonly BackendOperation[],
-    large: BackendRow[],
-  ): BackendOperation[] {
+  #summarizeLarge(operations: Batch, large: BackendRow[]): Batch {
     let { last } = this.#files;
     return operations.map((operation) => {
-      if (operation.type === "del" || !isLarge(operation.key, operation.value)) return operation;
+      if (operation.type !== "put" || !isLarge(operation.key, operation.value)) return operation;
       const { key, value } = operation;
       const position = positionOf(key);
       // The value files take revisions only in ascending order, so a record that is out of order stays whole.
@@ -104,7 +102,7 @@ export class ValueWriter {
     });
   }
 
-  async #write(operations: readonly BackendOperation[]): Promise<void> {
+  async #write(operations: Batch): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     // If LevelDB may make this batch durable soon, the records that its summaries refer to must be durable first.
     if (this.#flushesInProgress > 0 || this.#records.mayFlushAfter(operations))

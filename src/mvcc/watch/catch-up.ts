@@ -3,12 +3,16 @@
  * rounds. A round uses one slice (a run of revisions) of the history, and sends at most one response to each watcher.
  *
  * A watcher's `minRevision` is the next revision that it needs. Once that is beyond the newest revision, the watcher is synced,
- * and leaves this queue.
+ * and leaves this queue. It also leaves the queue while `LargeRevisions` serves it, so that the others do not wait for that.
  */
 import type { History } from "../change.ts";
-import type { Scheduler } from "../scheduler.ts";
 import type { Revision } from "../revision.ts";
 import { EventMemory } from "./event-memory.ts";
+import {
+  isReachedByCompaction,
+  type LargeRevisionOptions,
+  LargeRevisions,
+} from "./large-revisions.ts";
 import { type Responses, Slice } from "./slice.ts";
 import type { Watcher, WatchStream } from "./watcher.ts";
 import { WatcherGroup } from "./watcher-group.ts";
@@ -18,20 +22,15 @@ const WATCHERS_PER_SLICE = 512;
 /** Largest number of revisions in one slice, and so in one response, as in etcd. */
 const REVISIONS_PER_SLICE = 1_000;
 
-export interface CatchUpOptions {
-  readonly scheduler: Scheduler;
-  readonly history: () => History;
+export interface CatchUpOptions extends LargeRevisionOptions {
   /** The newest revision that synced watchers have got. */
   readonly revision: () => number;
-  /** Whether the watcher's stream accepts more responses. */
-  readonly isOpen: (watcher: Watcher) => boolean;
   /** Once the events of a response for the watcher reach this size, no further revision is added to the response. */
   readonly responseBytesMax: (watcher: Watcher) => number;
   readonly deliver: (watcher: Watcher, events: readonly Uint8Array[]) => void;
   readonly onCompacted: (watcher: Watcher) => void;
   /** The watcher has reached the newest revision, so the write path feeds it from now on. */
   readonly onSynced: (watcher: Watcher) => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class CatchUp {
@@ -49,9 +48,11 @@ export class CatchUp {
   #slice: Slice | null = null;
   /** Holds the encoded events of the current round. */
   readonly #eventMemory = new EventMemory();
+  readonly #large: LargeRevisions;
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
+    this.#large = new LargeRevisions(options, (watcher) => this.add(watcher));
   }
 
   add(watcher: Watcher): void {
@@ -61,6 +62,7 @@ export class CatchUp {
 
   remove(watcher: Watcher): void {
     this.#waiting.delete(watcher);
+    this.#large.remove(watcher);
     watcher.stream.parked.delete(watcher);
     if (this.#waiting.size === 0) this.#slice = null;
   }
@@ -75,6 +77,7 @@ export class CatchUp {
   /** Drops the kept slice and any round in progress. Called when a snapshot has replaced the history. */
   discardSlice(): void {
     this.#discardCount++;
+    this.#large.discard();
     this.#slice = null;
   }
 
@@ -137,11 +140,9 @@ export class CatchUp {
     const discardCount = this.#discardCount;
     const history = this.#options.history();
     const { compactRevision } = history;
-    // The round is given up if its slice is discarded, or if a new compaction reaches `from`. Even a compaction at exactly `from`
-    // counts: it keeps the changes at `from`, but removes their previous records (prev_kv). The watchers stay in the queue.
+    // If the round is given up, its watchers stay in the queue.
     const mustGiveUp = (): boolean =>
-      discardCount !== this.#discardCount ||
-      (history.compactRevision !== compactRevision && history.compactRevision >= from);
+      discardCount !== this.#discardCount || isReachedByCompaction(history, from, compactRevision);
     try {
       const slice =
         this.#slice?.covers(from) === true ? this.#slice : await this.#readSlice(history, from);
@@ -149,13 +150,17 @@ export class CatchUp {
       this.#slice = slice;
       const group = new WatcherGroup();
       for (const watcher of chosen) if (!watcher.closed) group.add(watcher);
-      // Looks up the previous records for the watchers that want prev_kv.
-      await slice.findPrevious(group, from);
+      const next = await slice.plan(group, from);
       if (mustGiveUp()) return;
+      if (next === from) {
+        this.#divertLarge(from);
+        return;
+      }
       this.#eventMemory.reset();
       const responses = slice.gather(
         group,
         from,
+        next,
         this.#eventMemory,
         this.#options.responseBytesMax,
       );
@@ -168,6 +173,16 @@ export class CatchUp {
       if (isSliceUsedUp || slice.isTooLargeToKeep) this.#slice = null;
     } catch (error) {
       if (!mustGiveUp()) throw error;
+    }
+  }
+
+  /** Passes on all watchers that wait for a large revision, so that it is read once for all of them. */
+  #divertLarge(revision: number): void {
+    this.#slice = null;
+    for (const watcher of this.#waiting) {
+      if (watcher.minRevision !== revision) continue;
+      this.#waiting.delete(watcher);
+      this.#large.add(watcher);
     }
   }
 

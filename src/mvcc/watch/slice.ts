@@ -4,11 +4,17 @@
  *
  * `main` is the revision as clients see it. All changes of one transaction have the same `main`, and go into the same response.
  */
-import type { Change, ChangeSlice, EventRecord, History } from "../change.ts";
+import {
+  type Change,
+  type ChangeSlice,
+  type EventRecord,
+  type History,
+  REVISION_BYTES_MAX,
+} from "../change.ts";
 import type { EventMemory } from "./event-memory.ts";
 import { WatchEvent } from "./watch-event.ts";
 import type { Watcher } from "./watcher.ts";
-import type { WatcherGroup, WatcherSet } from "./watcher-group.ts";
+import type { WatcherGroup } from "./watcher-group.ts";
 
 /** A round ends after the revision at which its events reach this size. An event that watchers share counts once. */
 const ROUND_BYTES = 1024 * 1024;
@@ -43,14 +49,15 @@ export class Slice {
   readonly #from: number;
   readonly #events: readonly WatchEvent[];
   readonly #compactRevision: number;
-  readonly #reusedSets: WatcherSet[] = [];
 
   /** `loaded` has the changes from the revision `from` on. `compactRevision` must have been read before they were loaded. */
   constructor(history: History, from: number, loaded: ChangeSlice, compactRevision: number) {
     this.next = loaded.next;
     this.#history = history;
     this.#from = from;
-    this.#events = loaded.changes.map((change) => new WatchEvent(change));
+    this.#events = loaded.changes
+      .filter(({ main }) => main < loaded.next)
+      .map((change) => new WatchEvent(change));
     this.#compactRevision = compactRevision;
   }
 
@@ -65,43 +72,63 @@ export class Slice {
     return this.#events.reduce((sum, event) => sum + event.previousBytes, 0) > KEPT_BYTES_MAX;
   }
 
-  /** Looks up the previous records that the watchers want, for `gather`. Those in value files are not read yet. */
-  async findPrevious(group: WatcherGroup, from: number): Promise<void> {
-    const loads: Promise<void>[] = [];
-    for (const event of this.#events) {
+  /**
+   * Returns the first revision after a round that begins at `from`. A round ends before a large revision, so the result is `from`
+   * if that one is large. Also looks up the previous records for `gather`. Those in value files are not read yet.
+   */
+  async plan(group: WatcherGroup, from: number): Promise<number> {
+    const wantsPrevious = (change: Change<EventRecord>): boolean =>
+      group
+        .setsOf(change.key)
+        .some(({ watchers }) =>
+          watchers.some((watcher) => watcher.prevKv && watcher.wants(change)),
+        );
+    let main = from;
+    let bytes = 0;
+    let revisionBytes = 0;
+    for (const [at, event] of this.#events.entries()) {
       const { change } = event;
-      if (change.main < from || event.hasLookedUpPrevious) continue;
-      const isWanted = this.#watcherSetsOf(group, change).some(({ watchers }) =>
-        watchers.some((watcher) => watcher.prevKv && wants(watcher, change)),
-      );
-      const load = isWanted ? event.findPrevious(this.#history) : null;
-      if (load !== null) loads.push(load);
+      if (change.main < from) continue;
+      if (change.main > main) {
+        main = change.main;
+        if (bytes >= ROUND_BYTES) return main;
+        revisionBytes = 0;
+      }
+      if (
+        !group
+          .setsOf(change.key)
+          .some(({ watchers }) => watchers.some((watcher) => watcher.wants(change)))
+      )
+        continue;
+      if (wantsPrevious(change) && !event.findPrevious(this.#history))
+        await WatchEvent.loadPrevious(this.#history, this.#events, at, wantsPrevious);
+      bytes += event.size;
+      revisionBytes += event.size;
+      if (revisionBytes > REVISION_BYTES_MAX) return main;
     }
-    await Promise.all(loads);
+    return this.next;
   }
 
   /**
-   * Builds the responses of one round, which begins at the revision `from`, and encodes their events in `memory`. A record that
+   * Builds the responses of one round, which has the revisions [from, next), and encodes their events in `memory`. A record that
    * is still on disk only gets its space there. The caller must then call `memory.read`, which reads just those records.
    */
   gather(
     group: WatcherGroup,
     from: number,
+    next: number,
     memory: EventMemory,
     bytesMaxOf: (watcher: Watcher) => number,
   ): Responses {
     const byWatcher = new Map<Watcher, WatcherResponse>();
-    let previousMain = from;
     for (const event of this.#events) {
       const { change } = event;
       const { main } = change;
       if (main < from) continue;
-      const beginsRevision = main > previousMain;
-      if (beginsRevision && memory.takenBytes >= ROUND_BYTES) return { byWatcher, next: main };
-      previousMain = main;
-      for (const { watchers } of this.#watcherSetsOf(group, change)) {
+      if (main >= next) break;
+      for (const { watchers } of group.setsOf(change.key)) {
         for (const watcher of watchers) {
-          if (!wants(watcher, change)) continue;
+          if (!watcher.wants(change)) continue;
           let response = byWatcher.get(watcher);
           if (response === undefined) {
             response = { events: [], bytes: 0, main, next: null };
@@ -120,18 +147,6 @@ export class Slice {
       // The event must not keep its encoded bytes, because the next round reuses `memory`.
       event.forget();
     }
-    return { byWatcher, next: this.next };
+    return { byWatcher, next };
   }
-
-  /** Returns the sets of watchers that watch the changed key. The array is valid until the next call. */
-  #watcherSetsOf(group: WatcherGroup, { key }: Change<EventRecord>): readonly WatcherSet[] {
-    this.#reusedSets.length = 0;
-    group.collect(key, this.#reusedSets);
-    return this.#reusedSets;
-  }
-}
-
-function wants(watcher: Watcher, change: Change<EventRecord>): boolean {
-  if (watcher.closed || change.main < watcher.minRevision) return false;
-  return change.tombstone ? !watcher.noDelete : !watcher.noPut;
 }

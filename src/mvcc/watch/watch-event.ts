@@ -17,6 +17,8 @@ const TAG_TYPE = 0x08;
 const TYPE_DELETE = 1;
 const TAG_KV = 0x12;
 const TAG_PREVIOUS = 0x1a;
+/** The most events whose previous records are loaded together. */
+const LOADED_EVENTS_MAX = 1_024;
 
 export class WatchEvent {
   readonly change: Change<EventRecord>;
@@ -24,16 +26,32 @@ export class WatchEvent {
   #withPrevious: Uint8Array | null = null;
   /** The key's previous record (prev_kv). Null until it was looked up; undefined if there is none. */
   #previous: EventRecord | undefined | null = null;
-  /** Whether `withPreviousNow` has started a lookup of the previous record that waits for the disk. It starts only one. */
-  #hasStartedDiskLookup = false;
 
   constructor(change: Change<EventRecord>) {
     this.change = change;
   }
 
-  /** Whether the lookup of the previous record has finished, even if it found none. */
-  get hasLookedUpPrevious(): boolean {
-    return this.#previous !== null;
+  /**
+   * Loads the previous record of `events[at]`, for which `findPrevious` has just returned false. The same read covers some of the
+   * following events for which `isWanted` returns true.
+   */
+  static async loadPrevious(
+    history: History,
+    events: readonly WatchEvent[],
+    at: number,
+    isWanted: (change: Change<EventRecord>) => boolean,
+  ): Promise<void> {
+    const missing = events
+      .slice(at, at + LOADED_EVENTS_MAX)
+      .filter((event) => isWanted(event.change) && !event.findPrevious(history));
+    const records = await history.loadPrevious(missing.map(({ change }) => change));
+    for (const [each, record] of records.entries())
+      (missing[each] as WatchEvent).#previous = record;
+  }
+
+  /** Size of the encoded event, with the previous record if that was looked up. */
+  get size(): number {
+    return eventSize(this.change, this.#previous ?? undefined);
   }
 
   /** Size of the previous record if it is in memory. */
@@ -45,16 +63,13 @@ export class WatchEvent {
     return (this.#plain ??= encodeEvent(this.change, undefined, memory));
   }
 
-  /** Looks up prev_kv for `withPrevious`. Returns null if there is nothing to wait for. */
-  findPrevious(history: History): Promise<void> | null {
-    if (this.#previous !== null) return null;
-    const found = history.previousRecord(this.change);
-    if (found instanceof Promise) return found.then((record) => void (this.#previous = record));
-    this.#previous = found;
-    return null;
+  /** Looks up prev_kv for `withPrevious`. Returns false if that needs `loadPrevious`. */
+  findPrevious(history: History): boolean {
+    if (this.#previous === null) this.#previous = history.previousRecord(this.change);
+    return this.#previous !== null;
   }
 
-  /** Returns the event with prev_kv, or the plain event if the key had no previous record. `findPrevious` must have finished. */
+  /** Returns the event with prev_kv, or the plain event if the key had no previous record. That must have been looked up. */
   withPrevious(memory: EventMemory): Uint8Array {
     const previous = this.#previous;
     assert(previous !== null, "the previous record was looked up");
@@ -68,11 +83,7 @@ export class WatchEvent {
    */
   withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
     if (this.#withPrevious !== null) return this.#withPrevious;
-    const load = this.#hasStartedDiskLookup ? null : this.findPrevious(history);
-    if (load !== null) {
-      this.#hasStartedDiskLookup = true;
-      load.catch(() => {}); // The store reports the error itself.
-    }
+    this.findPrevious(history);
     const previous = this.#previous;
     if (previous === null) return null;
     const isInMemory = previous === undefined || previous instanceof Uint8Array;

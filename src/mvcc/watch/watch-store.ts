@@ -15,8 +15,9 @@
 import { assert } from "../../base/assert.ts";
 import type { Random } from "../../base/ports.ts";
 import { CatchUp } from "./catch-up.ts";
-import type { Change, History } from "../change.ts";
+import type { Change, History, KeySpan } from "../change.ts";
 import { EventMemory } from "./event-memory.ts";
+import type { PackedEvents } from "./packed-events.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { WatchEvent } from "./watch-event.ts";
 import {
@@ -58,6 +59,8 @@ export interface WatchStoreOptions {
   /** Called if the history cannot be read because of damage or a failed disk. The process must end. */
   readonly onFatal: (error: unknown) => void;
   readonly streamBytesMax?: number;
+  /** The memory for the responses with large revisions, which also limits each of them. No limit by default. */
+  readonly responseBytesMax?: number;
   readonly crowdWatchers?: number;
 }
 
@@ -97,8 +100,6 @@ export class WatchStore {
   #hasWakeTimer = false;
   /** Watchers that become unsynced at the end of the current write. */
   readonly #fallingBehind: Watcher[] = [];
-  /** The sets of watchers that match one change. `onChanges` reuses this array. */
-  readonly #matchingSets: WatcherSet[] = [];
   /** For each stream whose progress notifications are due, the watchers that have not been notified yet. */
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
   #watcherCount = 0;
@@ -119,7 +120,10 @@ export class WatchStore {
       isOpen: (watcher) => !this.#isOverLimit(watcher.stream),
       responseBytesMax: (watcher) => this.#bytesMaxOf(watcher.stream),
       deliver: (watcher, events) => this.#deliverEvents(watcher, events),
-      onCompacted: (watcher) => this.#endAsCompacted(watcher),
+      packedBytesMax: options.responseBytesMax ?? Infinity,
+      deliverPacked: (watcher, packed) => this.#deliverEvents(watcher, NO_EVENTS, packed),
+      onTooLarge: (watcher) => this.#end(watcher, "tooLarge", watcher.minRevision + 1),
+      onCompacted: (watcher) => this.#end(watcher, "compacted", this.#history.compactRevision),
       onSynced: (watcher) => this.#becomeSynced(watcher),
       onFatal: options.onFatal,
     });
@@ -315,21 +319,32 @@ export class WatchStore {
     return true;
   }
 
-  /** Called by the write path after each entry that changed the key space, in the same turn. `changes` are in order. */
-  onChanges(revision: number, changes: readonly Change[]): void {
+  /**
+   * Called by the write path after each entry that changed the key space, in the same turn. `changes` are in order. If the entry
+   * has deleted further keys, `unlisted` encloses them, and their watchers read the revision from the history.
+   */
+  onChanges(revision: number, changes: readonly Change[], unlisted: KeySpan | null = null): void {
     assert(revision > this.#revision, "revisions ascend");
     this.#revision = revision;
     if (this.#synced.size === 0) return;
+    if (unlisted !== null) this.#leaveToHistory(unlisted, revision);
     for (const change of changes) {
-      const sets = this.#matchingSets;
-      sets.length = 0;
-      this.#synced.collect(change.key, sets);
+      const sets = this.#synced.setsOf(change.key);
       if (sets.length === 0) continue;
       const event = new WatchEvent(change);
       for (const set of sets) this.#feed(set, event);
     }
     for (const watcher of this.#fallingBehind) this.#fallBehind(watcher, revision);
     this.#fallingBehind.length = 0;
+  }
+
+  #leaveToHistory(deleted: KeySpan, revision: number): void {
+    for (const { watchers } of this.#streams) {
+      for (const watcher of watchers.values()) {
+        if (!watcher.synced || watcher.noDelete || watcher.minRevision > revision) continue;
+        if (watcher.overlaps(deleted)) this.#fallBehind(watcher, revision);
+      }
+    }
   }
 
   /** Called at the end of each turn. Delivers each watcher's pending events in one response, unless its crowd rests. */
@@ -530,10 +545,10 @@ export class WatchStore {
     this.#synced.add(watcher);
   }
 
-  #endAsCompacted(watcher: Watcher): void {
+  #end(watcher: Watcher, kind: "compacted" | "tooLarge", compactRevision: number): void {
     this.#remove(watcher);
     watcher.stream.watchers.delete(watcher.id);
-    this.#deliver(watcher.stream, "compacted", watcher.id, NO_EVENTS);
+    this.#deliver(watcher.stream, kind, watcher.id, NO_EVENTS, this.#revision, compactRevision);
   }
 
   /** Removes a watcher from everything but the map of its stream. */
@@ -584,9 +599,9 @@ export class WatchStore {
     return bytes > this.#bytesMaxOf(stream);
   }
 
-  #deliverEvents(watcher: Watcher, events: readonly Uint8Array[]): void {
+  #deliverEvents(watcher: Watcher, events: readonly Uint8Array[], packed?: PackedEvents): void {
     watcher.idle = false;
-    this.#eventsDelivered += events.length;
+    this.#eventsDelivered += packed?.count ?? events.length;
     const { stream, id, fragment } = watcher;
     stream.sink.deliver({
       kind: "events",
@@ -594,6 +609,7 @@ export class WatchStore {
       revision: this.#revision,
       compactRevision: 0,
       events,
+      packed,
       fragment,
       isLive: watcher.synced,
     });
@@ -605,8 +621,8 @@ export class WatchStore {
     watchId: WatchId,
     events: readonly Uint8Array[],
     revision: number = this.#revision,
+    compactRevision: number = 0,
   ): void {
-    const compactRevision = kind === "compacted" ? this.#history.compactRevision : 0;
     stream.sink.deliver({ kind, watchId, revision, compactRevision, events, fragment: false });
   }
 }

@@ -70,10 +70,12 @@ export class WatcherGroup {
     else this.#ranges.remove(key, end);
   }
 
-  /** Adds the sets with the watchers of `key` to `into`. */
-  collect(key: Key, into: WatcherSet[]): void {
-    const set = this.#singleKeys.get(key);
-    if (set !== undefined) into.push(set);
-    if (this.#ranges.size > 0) this.#ranges.collect(key, into);
+  /** Returns the sets with the watchers of `key`. */
+  setsOf(key: Key): readonly WatcherSet[] {
+    const sets: WatcherSet[] = [];
+    const set = this.#singleKeys.size === 0 ? undefined : this.#singleKeys.get(key);
+    if (set !== undefined) sets.push(set);
+    if (this.#ranges.size > 0) this.#ranges.collect(key, sets);
+    return sets;
   }
 }

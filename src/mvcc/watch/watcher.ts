@@ -4,6 +4,8 @@
  * history.
  */
 import type { Key } from "../../base/bytes.ts";
+import type { Change, EventRecord, KeySpan } from "../change.ts";
+import type { PackedEvents } from "./packed-events.ts";
 
 /**
  * The ID of a watcher within its stream. Clients may choose any 64-bit ID, so some IDs need a bigint. Every response with events
@@ -28,7 +30,12 @@ export type WatchResponseKind =
   /** Answers a cancel. */
   | "canceled"
   /** Ends a watcher because its next revision was compacted. Sent as canceled, with compact_revision and without a reason. */
-  | "compacted";
+  | "compacted"
+  /**
+   * Ends a watcher because the events of its next revision do not fit into memory. Sent like "compacted" with a reason, as if that
+   * revision were gone, since only then does a client list again instead of asking for the same events.
+   */
+  | "tooLarge";
 
 /** The content of a WatchResponse. */
 export interface WatchResponseContent {
@@ -36,10 +43,12 @@ export interface WatchResponseContent {
   readonly watchId: WatchId;
   /** The current revision of the store, for the header. */
   readonly revision: number;
-  /** 0 except for the kind "compacted". */
+  /** For the kinds "compacted" and "tooLarge", the first revision that can be watched. Otherwise 0. */
   readonly compactRevision: number;
   /** Encoded mvccpb.Event messages of complete revisions, in order. Shared, and valid only until `deliver` returns. */
   readonly events: readonly Uint8Array[];
+  /** The events of a large revision, in place of `events`. They never change, so the sink need not copy them. */
+  readonly packed?: PackedEvents | undefined;
   /** Whether the response may be split into fragments. They must be sent without another response between them. */
   readonly fragment: boolean;
   /** Whether the events are the newest ones, rather than history. */
@@ -142,6 +151,17 @@ export class Watcher {
     this.noPut = request.noPut;
     this.noDelete = request.noDelete;
     this.fragment = request.fragment;
+  }
+
+  /** Whether the watcher still needs an event for a change of one of its keys. */
+  wants({ main, tombstone }: Change<EventRecord>): boolean {
+    if (this.closed || main < this.minRevision) return false;
+    return tombstone ? !this.noDelete : !this.noPut;
+  }
+
+  overlaps({ lowest, highest }: KeySpan): boolean {
+    if (this.key > highest) return false;
+    return this.isSingleKey ? this.key >= lowest : this.end === null || this.end > lowest;
   }
 
   /** Returns a request that creates the same watcher with another start revision. */

@@ -311,7 +311,7 @@ class Pair {
 
   async #previous(change: Change<EventRecord>): Promise<void> {
     const before = change.main - 1;
-    const record = await this.#fixture.store.previousRecord(change);
+    const record = await this.#fixture.previousOf(change);
     const entry = this.#everything.live(before).find(({ key }) => key === change.key);
     if (before >= this.#model.compactRevision) {
       assert.equal(record && show(this.#read(record)), entry && showEntry(entry));

@@ -7,7 +7,7 @@ import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { giveBuffer } from "../../../../src/base/buffer-pool.ts";
 import { type Key, toKey } from "../../../../src/base/bytes.ts";
-import type { EventRecord } from "../../../../src/mvcc/change.ts";
+import type { Change, EventRecord } from "../../../../src/mvcc/change.ts";
 import type { CompactionObserver, CompactOutcome } from "../../../../src/mvcc/compaction.ts";
 import type { Scheduler } from "../../../../src/mvcc/scheduler.ts";
 import { plainQuery, type RangeOutcome, type RangeQuery } from "../../../../src/mvcc/range.ts";
@@ -104,6 +104,12 @@ export class Fixture {
     const outcome = this.compact(at);
     if (outcome.kind !== "scheduled") throw new Error(`compaction at ${at}: ${outcome.kind}`);
     await outcome.done;
+  }
+
+  /** The previous record of a change, wherever it is. */
+  async previousOf(change: Change<EventRecord>): Promise<EventRecord | undefined> {
+    const found = this.store.previousRecord(change);
+    return found === null ? (await this.store.loadPrevious([change]))[0] : found;
   }
 
   seal(): void {

@@ -72,7 +72,7 @@ describe("damage and crashes", () => {
     const last = changes.at(-1);
     assert.ok(last !== undefined);
     again.backend.damage(recordKey(2), () => null);
-    await assert.rejects(async () => again.store.previousRecord(last), isCorruption);
+    await assert.rejects(async () => again.previousOf(last), isCorruption);
     assert.ok(isCorruption(again.fatal[0]), "the error is reported as fatal");
     await assert.rejects(again.store.readChanges(2 as Revision, 5 as Revision, 10), isCorruption);
     again.backend.damage(recordKey(4), () => null);
@@ -138,7 +138,7 @@ describe("reads while the disk is slow", () => {
       assert.equal(next, 6);
       const last = changes[3];
       assert.ok(last !== undefined && last.tombstone);
-      const previous = await f.store.previousRecord(last);
+      const previous = await f.previousOf(last);
       assert.equal(previous && show(whole(previous)), "a=2 2/3/2");
     };
     await check();

@@ -13,6 +13,7 @@ import { compare, putRequest, rangeRequest } from "../../../../../src/api/gen/kv
 import { leaseGrantRequest, leaseRevokeRequest } from "../../../../../src/api/gen/lease.ts";
 import { AlarmAction, AlarmType, alarmRequest } from "../../../../../src/api/gen/maintenance.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import { AssertionError } from "../../../../../src/base/assert.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import type { Reply } from "../../../../../src/state-machine/reply.ts";
@@ -49,6 +50,16 @@ function alarm(fixture: MachineFixture, action: number, type: number, memberId =
 }
 
 const { addVoter, addLearner, promote, remove, update } = MembershipChangeKind;
+
+async function keysChangedAt({ machine }: MachineFixture, main: number): Promise<string[]> {
+  const keys: string[] = [];
+  for (let sub: number | undefined = 0; sub !== undefined;) {
+    const part = await machine.store.readChanges(main as Revision, (main + 1) as Revision, 1, sub);
+    keys.push(...part.changes.map(({ key }) => key));
+    sub = part.nextSub;
+  }
+  return keys;
+}
 
 describe("StateMachine: members", () => {
   it("adds, promotes, updates and removes members, and reports each change", async () => {
@@ -265,7 +276,7 @@ describe("StateMachine: a long entry", () => {
     assert.ok(reply?.kind === "op" && reply.op.kind === "deleteRange");
     assert.equal(reply.op.deleted, KEYS);
     assert.equal(reply.op.previous.length, KEYS);
-    assert.equal(fixture.changes.get(before + 1)?.length, KEYS);
+    assert.equal((await keysChangedAt(fixture, before + 1)).length, KEYS);
     assert.deepEqual(machine.lessor.keysOf(1n), []);
     assert.equal((await fixture.liveAt(before)).length, KEYS);
     reply.pin?.release();
@@ -286,7 +297,9 @@ describe("StateMachine: a long entry", () => {
     assert.ok(slices > 1);
     assert.equal(fixture.machine.store.revision, before + 1);
     assert.equal((await fixture.live()).length, keys / 2);
-    assert.equal(fixture.changes.get(before + 1)?.length, keys / 2);
+    const deleted = await keysChangedAt(fixture, before + 1);
+    assert.equal(deleted.length, keys / 2);
+    assert.deepEqual(deleted, deleted.toSorted());
   });
 
   it("is applied again completely if a crash interrupts it", async () => {

@@ -86,6 +86,7 @@ interface Watched {
 /** Makes the store slow: reads take several turns in short slices, and every third previous value is on disk. */
 class SlowHistory implements History {
   readonly #store: Store;
+  readonly #withheld = new WeakMap<object, Uint8Array>();
 
   constructor(store: Store) {
     this.#store = store;
@@ -106,12 +107,22 @@ class SlowHistory implements History {
     return slice;
   }
 
-  previousRecord(
-    change: Change<EventRecord>,
-  ): EventRecord | undefined | Promise<Uint8Array | undefined> {
+  previousRecord(change: Change<EventRecord>): EventRecord | undefined | null {
     const record = this.#store.previousRecord(change);
-    if (change.main % 3 !== 0 || (record !== undefined && "main" in record)) return record;
-    return testScheduler.turn().then(() => record);
+    if (change.main % 3 !== 0 || !(record instanceof Uint8Array)) return record;
+    this.#withheld.set(change, record);
+    return null;
+  }
+
+  async loadPrevious(changes: readonly Change<EventRecord>[]): Promise<readonly Uint8Array[]> {
+    const loads = changes
+      .slice(0, 2)
+      .map(
+        async (change) => this.#withheld.get(change) ?? (await this.#store.loadPrevious([change])),
+      );
+    const records = await Promise.all(loads);
+    await testScheduler.turn();
+    return records.flat();
   }
 
   async readRecords(reads: readonly ValueRead[], from: number): Promise<void> {

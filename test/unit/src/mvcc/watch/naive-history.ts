@@ -16,7 +16,7 @@ export class NaiveHistory implements History {
   revision: Revision = 1 as Revision;
   compactRevision: number = -1;
   readonly changes: Change[] = [];
-  /** Whether previous values are returned as promises, like those on disk. */
+  /** Whether previous values need `loadPrevious`, like those on disk. */
   cold = false;
   /** Reads wait for this promise. */
   gate: Promise<void> = Promise.resolve();
@@ -52,14 +52,22 @@ export class NaiveHistory implements History {
     };
   }
 
-  previousRecord(
-    change: Change<EventRecord>,
-  ): EventRecord | undefined | Promise<Uint8Array | undefined> {
+  previousRecord(change: Change<EventRecord>): EventRecord | undefined | null {
+    const put = this.#putBefore(change);
+    return put && (this.cold ? null : this.#stored(put));
+  }
+
+  async loadPrevious(changes: readonly Change<EventRecord>[]): Promise<readonly Uint8Array[]> {
+    return await Promise.resolve(
+      changes.map((change) => (this.#putBefore(change) as Change).record),
+    );
+  }
+
+  #putBefore(change: Change<EventRecord>): Change | undefined {
     const before = this.changes.findLast(
       ({ key, main }) => key === change.key && main < change.main,
     );
-    const put = before?.tombstone === false ? before : undefined;
-    return this.cold ? Promise.resolve(put?.record) : put && this.#stored(put);
+    return before?.tombstone === false ? before : undefined;
   }
 
   async readRecords(reads: readonly ValueRead[]): Promise<void> {

@@ -1,0 +1,46 @@
+/** Collects the events of one response in the form in which they are sent, without an object for each. */
+import { varintSize, writeVarint } from "../../base/varint.ts";
+
+/** The protobuf tag of the field `events` in a WatchResponse. */
+const TAG_EVENTS = 0x5a;
+const CHUNK_BYTES_MAX = 256 * 1024;
+const NO_BYTES: Buffer = Buffer.alloc(0);
+
+/** The size of an event in a response: its tag, its length, and its bytes. */
+export function fieldBytes({ length }: Uint8Array): number {
+  return 1 + varintSize(length) + length;
+}
+
+/** Writes an event as a field of a response at the offset `at`, and returns the offset after it. */
+export function writeField(into: Uint8Array, at: number, event: Uint8Array): number {
+  into[at] = TAG_EVENTS;
+  const eventAt = writeVarint(into, at + 1, event.length);
+  into.set(event, eventAt);
+  return eventAt + event.length;
+}
+
+export class PackedEvents {
+  count = 0;
+  readonly #full: Uint8Array[] = [];
+  #filling = NO_BYTES;
+  #at = 0;
+
+  /** The fields of the response. Each chunk has whole events. */
+  get chunks(): readonly Uint8Array[] {
+    return [...this.#full, this.#filling.subarray(0, this.#at)];
+  }
+
+  /** Adds a copy of an encoded event. */
+  add(event: Uint8Array): void {
+    const size = fieldBytes(event);
+    if (this.#at + size > this.#filling.length) {
+      if (this.#at > 0) this.#full.push(this.#filling.subarray(0, this.#at));
+      // Chunks begin small, because thousands of responses may have one event each. Events of equal size fill them exactly.
+      const events = Math.min(this.count, Math.floor(CHUNK_BYTES_MAX / size));
+      this.#filling = Buffer.allocUnsafe(size * Math.max(1, events));
+      this.#at = 0;
+    }
+    this.#at = writeField(this.#filling, this.#at, event);
+    this.count++;
+  }
+}
