@@ -7,13 +7,15 @@
  */
 import type { History } from "../change.ts";
 import type { Revision } from "../revision.ts";
+import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
 import {
   isReachedByCompaction,
   type LargeRevisionOptions,
   LargeRevisions,
 } from "./large-revisions.ts";
-import { type Responses, Slice } from "./slice.ts";
+import type { SharedEvents } from "./shared-events.ts";
+import { Slice } from "./slice.ts";
 import type { Watcher, WatchStream } from "./watcher.ts";
 import { WatcherGroup } from "./watcher-group.ts";
 
@@ -149,7 +151,8 @@ export class CatchUp {
       if (mustGiveUp()) return;
       this.#slice = slice;
       const group = new WatcherGroup();
-      for (const watcher of chosen) if (!watcher.closed) group.add(watcher);
+      for (const watcher of chosen)
+        if (!watcher.closed && watcher.minRevision < slice.next) group.add(watcher);
       const next = await slice.plan(group, from);
       if (mustGiveUp()) return;
       if (next === from) {
@@ -157,7 +160,7 @@ export class CatchUp {
         return;
       }
       this.#eventMemory.reset();
-      const responses = slice.gather(
+      const events = slice.gather(
         group,
         from,
         next,
@@ -166,9 +169,16 @@ export class CatchUp {
       );
       // Fills the encoded events with the records that are still in value files.
       await this.#eventMemory.read(history, from);
-      // A compaction no longer matters here, because the events now contain all their records.
-      if (discardCount !== this.#discardCount) return;
-      const lowestNeeded = this.#deliver(chosen, responses);
+      const budget = new DeliveryBudget();
+      let lowestNeeded = Infinity;
+      for (const watcher of chosen) {
+        if (budget.isUsedUp) await budget.renew(this.#options.scheduler);
+        // A compaction no longer matters here, because the events now contain all their records.
+        if (discardCount !== this.#discardCount) return;
+        if (watcher.closed) continue;
+        this.#deliver(watcher, events.get(watcher), next, budget);
+        lowestNeeded = Math.min(lowestNeeded, watcher.minRevision);
+      }
       const isSliceUsedUp = lowestNeeded >= slice.next;
       if (isSliceUsedUp || slice.isTooLargeToKeep) this.#slice = null;
     } catch (error) {
@@ -193,23 +203,23 @@ export class CatchUp {
     return new Slice(history, from, read, compactRevision);
   }
 
-  /** Delivers the responses of a round. Returns the lowest revision that one of the watchers still needs. */
-  #deliver(chosen: readonly Watcher[], { byWatcher, next: afterRound }: Responses): number {
-    let lowestNeeded = Infinity;
-    for (const watcher of chosen) {
-      if (watcher.closed) continue;
-      const response = byWatcher.get(watcher);
-      // A watcher with events whose stream is full is skipped. `#choose` parks it next, and it reads the same revisions later.
-      if (response === undefined || this.#options.isOpen(watcher)) {
-        if (response !== undefined) this.#options.deliver(watcher, response.events);
-        // If the response was full, `response.next` is the first revision that did not fit into it.
-        watcher.minRevision = Math.max(watcher.minRevision, response?.next ?? afterRound);
-        this.#waiting.delete(watcher);
-        if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
-        else this.#waiting.add(watcher); // At the end of the queue.
-      }
-      lowestNeeded = Math.min(lowestNeeded, watcher.minRevision);
-    }
-    return lowestNeeded;
+  /** Delivers a watcher's part of a round that ends before the revision `next`. */
+  #deliver(
+    watcher: Watcher,
+    shared: SharedEvents | undefined,
+    next: number,
+    budget: DeliveryBudget,
+  ): void {
+    if (shared?.hasEventsFor(watcher) === true) {
+      // A watcher whose stream is full is skipped. `#choose` parks it next, and it reads the same revisions later.
+      if (!this.#options.isOpen(watcher)) return;
+      const response = shared.responseOf(watcher, this.#options.responseBytesMax(watcher));
+      budget.spend(response.events.length, response.bytes);
+      this.#options.deliver(watcher, response.events);
+      watcher.minRevision = response.next;
+    } else watcher.minRevision = Math.max(watcher.minRevision, next);
+    this.#waiting.delete(watcher);
+    if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
+    else this.#waiting.add(watcher); // At the end of the queue.
   }
 }

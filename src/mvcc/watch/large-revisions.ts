@@ -5,6 +5,7 @@
  */
 import type { History } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
+import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
 import type { PackedEvents } from "./packed-events.ts";
 import { RevisionPass, type SharedResponse } from "./revision-pass.ts";
@@ -16,8 +17,6 @@ const POLL_MS = 50;
 export const STALL_MS = 20_000;
 /** This share of the limit is available even if clients do not read, so that they cannot hold up watchers with few events. */
 const ASSURED_SHARE = 1 / 256;
-/** Responses that are delivered in one turn. */
-const RESPONSES_PER_TURN = 512;
 
 export interface LargeRevisionOptions {
   readonly scheduler: Scheduler;
@@ -139,12 +138,13 @@ export class LargeRevisions {
   }
 
   async #deliver(pass: RevisionPass): Promise<void> {
-    let count = 0;
+    const budget = new DeliveryBudget();
     // A large response fills its stream, so the small ones go first.
     for (const response of pass.responses.toSorted((a, b) => a.bytes - b.bytes)) {
       const unsent: Unsent = new Map();
       for (const watcher of response.watchers) {
-        if (++count % RESPONSES_PER_TURN === 0) await this.#options.scheduler.turn();
+        if (budget.isUsedUp) await budget.renew(this.#options.scheduler);
+        budget.spend(0, response.bytes);
         if (this.#pass !== pass) return;
         if (!watcher.closed) this.#settle(watcher, response, unsent);
       }

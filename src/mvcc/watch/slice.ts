@@ -12,9 +12,10 @@ import {
   REVISION_BYTES_MAX,
 } from "../change.ts";
 import type { EventMemory } from "./event-memory.ts";
+import { SharedEvents } from "./shared-events.ts";
 import { WatchEvent } from "./watch-event.ts";
 import type { Watcher } from "./watcher.ts";
-import type { WatcherGroup } from "./watcher-group.ts";
+import type { WatcherGroup, WatcherSet } from "./watcher-group.ts";
 
 /** A round ends after the revision at which its events reach this size. An event that watchers share counts once. */
 const ROUND_BYTES = 1024 * 1024;
@@ -24,23 +25,6 @@ const ROUND_BYTES = 1024 * 1024;
  * any length of time.
  */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
-
-/** The events of a round for one watcher. */
-interface WatcherResponse {
-  readonly events: Uint8Array[];
-  bytes: number;
-  /** The revision of the last event. */
-  main: number;
-  /** The first revision that did not fit and needs another response; null if the whole round did fit. */
-  next: number | null;
-}
-
-export interface Responses {
-  /** Only the watchers that have events. */
-  readonly byWatcher: ReadonlyMap<Watcher, WatcherResponse>;
-  /** The first revision after the round. */
-  readonly next: number;
-}
 
 export class Slice {
   /** The first revision after the slice. */
@@ -110,7 +94,7 @@ export class Slice {
   }
 
   /**
-   * Builds the responses of one round, which has the revisions [from, next), and encodes their events in `memory`. A record that
+   * Collects the events of one round, which has the revisions [from, next), and encodes them in `memory`. A record that
    * is still on disk only gets its space there. The caller must then call `memory.read`, which reads just those records.
    */
   gather(
@@ -119,34 +103,21 @@ export class Slice {
     next: number,
     memory: EventMemory,
     bytesMaxOf: (watcher: Watcher) => number,
-  ): Responses {
-    const byWatcher = new Map<Watcher, WatcherResponse>();
+  ): ReadonlyMap<Watcher, SharedEvents> {
+    const bySet = new Map<WatcherSet, readonly SharedEvents[]>();
     for (const event of this.#events) {
-      const { change } = event;
-      const { main } = change;
+      const { main, key } = event.change;
       if (main < from) continue;
       if (main >= next) break;
-      for (const { watchers } of group.setsOf(change.key)) {
-        for (const watcher of watchers) {
-          if (!watcher.wants(change)) continue;
-          let response = byWatcher.get(watcher);
-          if (response === undefined) {
-            response = { events: [], bytes: 0, main, next: null };
-            byWatcher.set(watcher, response);
-          }
-          // A full response ends before the next revision, never within one. The rest waits for a later round.
-          const mayEndHere = response.next === null && main > response.main;
-          if (mayEndHere && response.bytes >= bytesMaxOf(watcher)) response.next = main;
-          if (response.next !== null) continue;
-          const bytes = watcher.prevKv ? event.withPrevious(memory) : event.plain(memory);
-          response.events.push(bytes);
-          response.bytes += bytes.length;
-          response.main = main;
-        }
+      for (const set of group.setsOf(key)) {
+        let lists = bySet.get(set);
+        if (lists === undefined) bySet.set(set, (lists = SharedEvents.of(set, next, bytesMaxOf)));
+        for (const list of lists) list.add(event, memory);
       }
       // The event must not keep its encoded bytes, because the next round reuses `memory`.
       event.forget();
     }
-    return { byWatcher, next };
+    const lists = [...bySet.values()].flat();
+    return new Map(lists.flatMap((list) => list.watchers.map((watcher) => [watcher, list])));
   }
 }

@@ -8,18 +8,15 @@
  * has to wait for the disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
  * stream.
  *
- * The events of a synced watcher are pending until the end of the turn, when `flush` delivers them in one response. A key or
- * range with very many watchers is a crowd. A crowd rests after each delivery, and its events stay pending meanwhile. Its clients
- * then get fewer and larger responses, which cost them less time.
+ * The events of a synced watcher are pending until `flush` delivers them in one response (pending-events.ts).
  */
 import { assert } from "../../base/assert.ts";
 import type { Random } from "../../base/ports.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { Change, History, KeySpan } from "../change.ts";
-import { EventMemory } from "./event-memory.ts";
 import type { PackedEvents } from "./packed-events.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { WatchEvent } from "./watch-event.ts";
+import { PendingEvents } from "./pending-events.ts";
 import {
   ALL_WATCHERS,
   lowestIfEmpty,
@@ -30,7 +27,7 @@ import {
   type WatchSink,
   WatchStream,
 } from "./watcher.ts";
-import { WatcherGroup, type WatcherSet } from "./watcher-group.ts";
+import { WatcherGroup } from "./watcher-group.ts";
 
 /** Size of the unsent data of a stream at which its watchers must wait. */
 export const STREAM_BYTES_MAX: number = 1024 * 1024;
@@ -42,12 +39,6 @@ const NOTIFY_JITTER = 0.1;
 /** The most progress notifications per tick, which take about 10 ms. The others wait: a stream can have 100,000 watchers. */
 const NOTIFIED_PER_TICK = 5_000;
 const NO_EVENTS: readonly Uint8Array[] = [];
-/** A key or range with at least this many watchers is a crowd. */
-const CROWD_WATCHERS = 1_000;
-/** How long a crowd rests for each response that was delivered. A client on two cores needs about this long to handle one. */
-const REST_MS_PER_RESPONSE = 0.005;
-/** The longest rest. etcd leaves slow watchers without events for just as long. */
-const REST_MS_MAX = 100;
 
 export interface WatchStoreOptions {
   readonly history: History;
@@ -89,17 +80,7 @@ export class WatchStore {
   readonly #synced = new WatcherGroup();
   readonly #streams = new Set<WatchStream>();
   readonly #catchUp: CatchUp;
-  /** Watchers with pending events, ordered by their first pending event. */
-  readonly #withPending: Watcher[] = [];
-  /** Holds the pending events. */
-  readonly #memory = new EventMemory();
-  readonly #crowdWatchers: number;
-  /** Crowds with pending events. Each lists its watchers with pending events in its own `withPending`, not in `#withPending`. */
-  readonly #crowds = new Set<WatcherSet>();
-  /** A timer will deliver the events of crowds that rest. */
-  #hasWakeTimer = false;
-  /** Watchers that become unsynced at the end of the current write. */
-  readonly #fallingBehind: Watcher[] = [];
+  readonly #pending: PendingEvents;
   /** For each stream whose progress notifications are due, the watchers that have not been notified yet. */
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
   #watcherCount = 0;
@@ -112,7 +93,14 @@ export class WatchStore {
     this.#history = options.history;
     this.#revision = options.history.revision;
     this.#streamBytesMax = options.streamBytesMax ?? STREAM_BYTES_MAX;
-    this.#crowdWatchers = options.crowdWatchers ?? CROWD_WATCHERS;
+    this.#pending = new PendingEvents({
+      scheduler: options.scheduler,
+      history: () => this.#history,
+      crowdWatchers: options.crowdWatchers,
+      deliver: (watcher, events) => this.#deliverPending(watcher, events),
+      fallBehind: (watcher, from) => this.#fallBehind(watcher, from),
+      onFatal: options.onFatal,
+    });
     this.#catchUp = new CatchUp({
       scheduler: options.scheduler,
       history: () => this.#history,
@@ -180,17 +168,15 @@ export class WatchStore {
 
   /** Whether `flush` has to read records from value files. The caller then sends its replies first, so that they do not wait. */
   get hasUnreadRecords(): boolean {
-    return this.#memory.hasUnread;
+    return this.#pending.hasUnreadRecords;
   }
 
   /** Visits all streams, and all watchers if some are unsynced, so only metrics and the recorder call it. */
   backlog(): WatchBacklog {
-    let pendingEvents = 0;
+    const pendingEvents = this.#pending.count();
     let queuedBytes = 0;
     let oldestNeeded = this.#revision + 1;
     const hasUnsynced = this.slowWatcherCount > 0;
-    for (const withPending of this.#listsWithPending())
-      for (const watcher of withPending) pendingEvents += watcher.pending?.length ?? 0;
     for (const stream of this.#streams) {
       queuedBytes += stream.sink.queuedBytes;
       if (!hasUnsynced) continue;
@@ -290,9 +276,8 @@ export class WatchStore {
 
   /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
   requestProgress(stream: WatchStream): void {
-    // Events are flushed only if this stream has some. Clients of idle watchers request progress all the time, which must not cut
-    // a crowd's rest short.
-    for (const { pending } of stream.watchers.values()) if (pending !== null) this.#flushAll();
+    // Only the events of this stream are flushed. Clients request progress all the time, which must not cut a crowd's rest short.
+    this.#pending.flushNow(stream.watchers.values());
     if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
     for (const watcher of stream.watchers.values()) if (!this.#isUpToDate(watcher)) return;
     this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
@@ -330,12 +315,8 @@ export class WatchStore {
     if (unlisted !== null) this.#leaveToHistory(unlisted, revision);
     for (const change of changes) {
       const sets = this.#synced.setsOf(change.key);
-      if (sets.length === 0) continue;
-      const event = new WatchEvent(change);
-      for (const set of sets) this.#feed(set, event);
+      if (sets.length > 0) this.#pending.add(change, sets);
     }
-    for (const watcher of this.#fallingBehind) this.#fallBehind(watcher, revision);
-    this.#fallingBehind.length = 0;
   }
 
   #leaveToHistory(deleted: KeySpan, revision: number): void {
@@ -347,29 +328,14 @@ export class WatchStore {
     }
   }
 
-  /** Called at the end of each turn. Delivers each watcher's pending events in one response, unless its crowd rests. */
+  /** Called at the end of each turn. Delivers each watcher's pending events in one response, or schedules that. */
   flush(): void {
-    this.#readPendingPrevKvs();
-    this.#deliverPending(this.#withPending);
-    if (this.#crowds.size > 0) this.#deliverRested();
-    // The pending events of a crowd that still rests are in this memory.
-    if (this.#crowds.size === 0) this.#memory.reset();
-  }
-
-  /** Delivers the events of the crowds whose rest is over, and sets a timer for the next rest that ends. */
-  #deliverRested(): void {
-    const now = this.#options.scheduler.now();
-    let nextRestEndMs = Infinity;
-    for (const set of this.#crowds) {
-      if (set.restsUntilMs <= now) this.#deliverCrowd(set, now);
-      else nextRestEndMs = Math.min(nextRestEndMs, set.restsUntilMs);
-    }
-    if (nextRestEndMs < Infinity && !this.#hasWakeTimer) this.#wakeAfter(nextRestEndMs - now);
+    this.#pending.flush();
   }
 
   /** Sends progress notifications that are due. Called about every 100 ms with the monotonic time. */
   tick(nowMs: number): void {
-    this.#flushAll();
+    this.flush();
     for (const stream of this.#streams) {
       if (stream.progressNotifyCount === 0) continue;
       if (stream.nextNotifyMs === Infinity) this.#scheduleNotify(stream, nowMs);
@@ -401,7 +367,7 @@ export class WatchStore {
   /** Sends a progress notification if the watcher has had no events for a whole interval, and begins the next interval. */
   #notify(watcher: Watcher): void {
     const { stream, idle, id } = watcher;
-    if (idle && this.#isUpToDate(watcher) && !this.#isOverLimit(stream))
+    if (idle && watcher.pending === null && this.#isUpToDate(watcher) && !this.#isOverLimit(stream))
       this.#deliver(stream, "progress", id, NO_EVENTS);
     watcher.idle = true;
   }
@@ -432,60 +398,23 @@ export class WatchStore {
   }
 
   /**
-   * Like `flush`, but also delivers the events of resting crowds. A response without events promises that the client has
+   * Like `flush`, but delivers all pending events now. A response without events promises that the client has
    * everything up to its revision, so it must not overtake pending events.
    */
   #flushAll(): void {
-    this.#readPendingPrevKvs();
-    this.#deliverPending(this.#withPending);
-    for (const set of this.#crowds) this.#deliverCrowd(set, this.#options.scheduler.now());
-    this.#memory.reset();
+    this.#pending.flushNow();
   }
 
-  /** Reads the prev_kv records that pending events still lack. If a read would wait for the disk, their watchers fall behind. */
-  #readPendingPrevKvs(): void {
-    if (!this.#memory.hasUnread || this.#memory.readNow(this.#history)) return;
-    for (const watcher of this.#listsWithPending().flat()) {
-      if (watcher.prevKv && watcher.pending !== null)
-        this.#fallBehind(watcher, watcher.pendingFrom);
+  /** Delivers the pending events of a watcher. If its stream is full, it falls behind instead. */
+  #deliverPending(watcher: Watcher, pending: readonly Uint8Array[]): void {
+    if (this.#isOverLimit(watcher.stream) || this.#exceedsBusyLimit(watcher, pending)) {
+      this.#fallBehind(watcher, watcher.pendingFrom);
+      return;
     }
-  }
-
-  #listsWithPending(): readonly Watcher[][] {
-    return [this.#withPending, ...Array.from(this.#crowds, (set) => set.withPending ?? [])];
-  }
-
-  #deliverCrowd(set: WatcherSet, now: number): void {
-    this.#crowds.delete(set);
-    const withPending = set.withPending ?? [];
-    set.restsUntilMs = now + Math.min(withPending.length * REST_MS_PER_RESPONSE, REST_MS_MAX);
-    this.#deliverPending(withPending);
-  }
-
-  /** Delivers the pending events of these watchers, and empties the list. A watcher whose stream is full falls behind instead. */
-  #deliverPending(withPending: Watcher[]): void {
-    for (const watcher of withPending) {
-      const { pending } = watcher;
-      if (pending === null) continue;
-      if (this.#isOverLimit(watcher.stream) || this.#exceedsBusyLimit(watcher, pending)) {
-        this.#fallBehind(watcher, watcher.pendingFrom);
-        continue;
-      }
-      watcher.pending = null;
-      // `resumeRevision` is a lower bound. The client resumes after its last event, which is not older than the first of these.
-      watcher.resumeRevision = watcher.pendingFrom + 1;
-      this.#deliverEvents(watcher, pending);
-    }
-    withPending.length = 0;
-  }
-
-  #wakeAfter(restMs: number): void {
-    this.#hasWakeTimer = true;
-    const wake = (): void => {
-      this.#hasWakeTimer = false;
-      this.flush();
-    };
-    this.#options.scheduler.sleep(restMs).then(wake).catch(this.#options.onFatal);
+    watcher.pending = null;
+    // `resumeRevision` is a lower bound. The client resumes after its last event, which is not older than the first of these.
+    watcher.resumeRevision = watcher.pendingFrom + 1;
+    this.#deliverEvents(watcher, pending);
   }
 
   #scheduleNotify(stream: WatchStream, nowMs: number): void {
@@ -498,42 +427,10 @@ export class WatchStore {
     return watcher.synced && watcher.progressRevision <= this.#revision;
   }
 
-  /**
-   * Adds the event to the pending events of the watchers in the set. A watcher that cannot take it now is marked to become
-   * unsynced, because its stream is blocked or its prev_kv has to wait for the disk.
-   */
-  #feed(set: WatcherSet, event: WatchEvent): void {
-    const { main, tombstone } = event.change;
-    const { watchers } = set;
-    const isCrowd = watchers.length >= this.#crowdWatchers;
-    const withPending = isCrowd ? (set.withPending ??= []) : this.#withPending;
-    for (const watcher of watchers) {
-      if (main < watcher.minRevision || watcher.fallsBehind) continue;
-      if (tombstone ? watcher.noDelete : watcher.noPut) continue;
-      const bytes = watcher.stream.blocked ? null : this.#encode(event, watcher);
-      if (bytes === null) {
-        watcher.fallsBehind = true;
-        this.#fallingBehind.push(watcher);
-      } else if (watcher.pending === null) {
-        watcher.pending = [bytes];
-        watcher.pendingFrom = main;
-        withPending.push(watcher);
-      } else {
-        watcher.pending.push(bytes);
-      }
-    }
-    if (isCrowd && withPending.length > 0) this.#crowds.add(set);
-  }
-
-  #encode(event: WatchEvent, { prevKv }: Watcher): Uint8Array | null {
-    return prevKv ? event.withPreviousNow(this.#history, this.#memory) : event.plain(this.#memory);
-  }
-
   /** Makes a watcher unsynced. It continues from its first pending event, or from the revision `from` if there is none. */
   #fallBehind(watcher: Watcher, from: number): void {
     watcher.minRevision = watcher.pending === null ? from : watcher.pendingFrom;
     watcher.pending = null;
-    watcher.fallsBehind = false;
     watcher.synced = false;
     this.#synced.remove(watcher);
     this.#catchUp.add(watcher);
@@ -591,12 +488,10 @@ export class WatchStore {
    * Whether the connection is busy, and these events are too large for one response on it. They are then read again from the
    * history, in smaller parts. A single event cannot be divided, so it is never too large.
    */
-  #exceedsBusyLimit({ stream }: Watcher, events: readonly Uint8Array[]): boolean {
+  #exceedsBusyLimit({ stream, pendingBytes }: Watcher, events: readonly Uint8Array[]): boolean {
     if (events.length === 1 || stream.sink.connectionQueuedBytes < BUSY_CONNECTION_BYTES)
       return false;
-    let bytes = 0;
-    for (const event of events) bytes += event.length;
-    return bytes > this.#bytesMaxOf(stream);
+    return pendingBytes > this.#bytesMaxOf(stream);
   }
 
   #deliverEvents(watcher: Watcher, events: readonly Uint8Array[], packed?: PackedEvents): void {

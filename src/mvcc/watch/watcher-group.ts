@@ -12,8 +12,8 @@ export class WatcherSet {
   /** Created with its first element, since V8 reserves space for 17 when an empty array grows. Most sets have one watcher. */
   readonly watchers: Watcher[];
   /**
-   * The watchers whose events are not delivered yet. Used only if the set has so many watchers that `WatchStore` pauses after
-   * each delivery to them, in order to send fewer and larger responses. `WatchStore` calls such a set a crowd.
+   * The watchers whose events are not delivered yet. Used only if the set has so many watchers that `PendingEvents` pauses after
+   * each delivery to them, in order to send fewer and larger responses. Such a set is called a crowd.
    */
   withPending: Watcher[] | null = null;
   /** The monotonic time at which a crowd's pause ends. */

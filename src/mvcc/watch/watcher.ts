@@ -108,15 +108,12 @@ export class Watcher {
   closed = false;
   /** The watcher's position in its `WatcherSet`. */
   position = -1;
-  /** Events of this turn that are not delivered yet; null if there are none. */
+  /** Events that are not delivered yet; null if there are none. */
   pending: Uint8Array[] | null = null;
   /** Revision of the first pending event. */
   pendingFrom = 0;
-  /**
-   * Set if the watcher could not take an event of the current write, for example because its stream is blocked. It gets no
-   * further events from that write, and becomes unsynced at the end of it.
-   */
-  fallsBehind = false;
+  /** Total size of the pending events. */
+  pendingBytes = 0;
   /**
    * If the stream ends, the client creates the watcher again by itself: after the last event that it has received, or else at its
    * start revision. This is a lower bound of that revision. It is 0 if the revision is unknown, so that the client might miss or

@@ -1,0 +1,197 @@
+/**
+ * Holds the events of synced watchers from the write until their delivery. That is usually at the end of the same turn of the event
+ * loop, with two exceptions:
+ *
+ * - One turn delivers only so much (`DeliveryBudget`). The other watchers follow in the next turns, with any further events.
+ * - A key or range with very many watchers is a crowd. A crowd rests after each delivery. Its clients then get fewer and larger
+ *   responses, which cost them less time. Crowds have their own budget, so no other watcher waits for them.
+ */
+import { type Change, type History, REVISION_BYTES_MAX } from "../change.ts";
+import type { Scheduler } from "../scheduler.ts";
+import { DeliveryBudget } from "./delivery-budget.ts";
+import { EventMemory } from "./event-memory.ts";
+import { WatchEvent } from "./watch-event.ts";
+import type { Watcher } from "./watcher.ts";
+import type { WatcherSet } from "./watcher-group.ts";
+
+/** A key or range with at least this many watchers is a crowd. */
+const CROWD_WATCHERS = 1_000;
+/** How long a crowd rests for each response that was delivered. A client on two cores needs about this long to handle one. */
+const REST_MS_PER_RESPONSE = 0.005;
+/** The longest rest. etcd leaves slow watchers without events for just as long. */
+const REST_MS_MAX = 100;
+/** The most pending events of all watchers of a key together. Each takes a pointer. */
+const EVENTS_MAX = 2_000_000;
+
+export interface PendingOptions {
+  readonly scheduler: Scheduler;
+  readonly history: () => History;
+  readonly crowdWatchers: number | undefined;
+  /** Must deliver the watcher's pending events, or make it unsynced. */
+  readonly deliver: (watcher: Watcher, events: readonly Uint8Array[]) => void;
+  /** Must make the watcher unsynced. Without pending events, it continues at the revision `from`. */
+  readonly fallBehind: (watcher: Watcher, from: number) => void;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export class PendingEvents {
+  readonly #options: PendingOptions;
+  readonly #crowdWatchers: number;
+  #memory = new EventMemory();
+  /** Watchers with pending events, ordered by their first pending event. */
+  readonly #withPending: Watcher[] = [];
+  /** Crowds with pending events. Each lists its watchers with pending events in its own `withPending`, not in `#withPending`. */
+  readonly #crowds = new Set<WatcherSet>();
+  /** The watchers of crowds whose rest is over. */
+  #rested: Watcher[] = [];
+  /** Watchers that become unsynced after the current change. */
+  readonly #fallingBehind: Watcher[] = [];
+  /** The calls of `flush` that are scheduled. */
+  readonly #wakeUps = new Set<"nextTurn" | "afterRest">();
+
+  constructor(options: PendingOptions) {
+    this.#options = options;
+    this.#crowdWatchers = options.crowdWatchers ?? CROWD_WATCHERS;
+  }
+
+  /** Whether a delivery has to read records from value files. */
+  get hasUnreadRecords(): boolean {
+    return this.#memory.hasUnread;
+  }
+
+  count(): number {
+    let count = 0;
+    for (const { pending } of new Set(this.#lists().flat())) count += pending?.length ?? 0;
+    return count;
+  }
+
+  /** Adds the event of a change to the watchers in `sets`. Those that cannot take it now become unsynced. */
+  add(change: Change, sets: readonly WatcherSet[]): void {
+    const event = new WatchEvent(change);
+    let watcherCount = 0;
+    for (const { watchers } of sets) watcherCount += watchers.length;
+    for (const set of sets) this.#feed(set, event, Math.ceil(EVENTS_MAX / watcherCount));
+    if (this.#fallingBehind.length === 0) return;
+    for (const watcher of this.#fallingBehind.splice(0))
+      this.#options.fallBehind(watcher, change.main);
+  }
+
+  /** A watcher cannot take the event if its stream is blocked, if it has too much pending, or if prev_kv has to wait for the disk. */
+  #feed(set: WatcherSet, event: WatchEvent, eventsMax: number): void {
+    const { change } = event;
+    const { watchers } = set;
+    const isCrowd = watchers.length >= this.#crowdWatchers;
+    const withPending = isCrowd ? (set.withPending ??= []) : this.#withPending;
+    for (const watcher of watchers) {
+      if (!watcher.wants(change)) continue;
+      const { pending } = watcher;
+      const isFull =
+        pending !== null &&
+        (pending.length >= eventsMax || watcher.pendingBytes >= REVISION_BYTES_MAX);
+      const bytes = isFull || watcher.stream.blocked ? null : this.#encode(event, watcher);
+      if (bytes === null) {
+        this.#fallingBehind.push(watcher);
+      } else if (pending === null) {
+        watcher.pending = [bytes];
+        watcher.pendingBytes = bytes.length;
+        watcher.pendingFrom = change.main;
+        withPending.push(watcher);
+      } else {
+        pending.push(bytes);
+        watcher.pendingBytes += bytes.length;
+      }
+    }
+    if (isCrowd && withPending.length > 0) this.#crowds.add(set);
+  }
+
+  #encode(event: WatchEvent, { prevKv }: Watcher): Uint8Array | null {
+    return prevKv
+      ? event.withPreviousNow(this.#options.history(), this.#memory)
+      : event.plain(this.#memory);
+  }
+
+  /** Delivers one turn's worth of responses, and schedules the rest. */
+  flush(): void {
+    this.#readPrevious();
+    this.#deliverFirst(this.#withPending);
+    if (this.#crowds.size > 0) this.#collectRested();
+    // A turn may have several calls, but crowds get only one budget in it.
+    if (!this.#wakeUps.has("nextTurn")) this.#deliverFirst(this.#rested);
+    const isDelivered = this.#withPending.length === 0 && this.#rested.length === 0;
+    if (!isDelivered) this.#wake("nextTurn");
+    if (isDelivered && this.#crowds.size === 0) this.#memory.reset();
+    // Under a steady load, some events are always pending. They keep the old memory until they are delivered.
+    else if (!this.#memory.hasRoom(0)) this.#memory = new EventMemory();
+  }
+
+  /** Delivers the pending events of these watchers now. By default, those of all watchers. */
+  flushNow(watchers: Iterable<Watcher> = this.#lists().flat()): void {
+    this.#readPrevious();
+    for (const watcher of watchers)
+      if (watcher.pending !== null) this.#options.deliver(watcher, watcher.pending);
+  }
+
+  /** Serves the first watchers of the list, and removes them from it. */
+  #deliverFirst(watchers: Watcher[]): void {
+    if (watchers.length === 0) return;
+    const budget = new DeliveryBudget();
+    let served = 0;
+    while (served < watchers.length && !budget.isUsedUp) {
+      const watcher = watchers[served++] as Watcher;
+      if (watcher.pending === null) continue;
+      budget.spend(watcher.pending.length, watcher.pendingBytes);
+      this.#options.deliver(watcher, watcher.pending);
+    }
+    if (served === watchers.length) watchers.length = 0;
+    else watchers.splice(0, served);
+  }
+
+  /** Queues the watchers of the crowds whose rest is over, and sets a timer for the next rest that ends. */
+  #collectRested(): void {
+    const now = this.#options.scheduler.now();
+    let nextRestEndMs = Infinity;
+    for (const set of this.#crowds) {
+      // `flushNow` may have left nothing to wait for.
+      if (
+        set.restsUntilMs > now &&
+        set.withPending?.some(({ pending }) => pending !== null) === true
+      ) {
+        nextRestEndMs = Math.min(nextRestEndMs, set.restsUntilMs);
+        continue;
+      }
+      this.#crowds.delete(set);
+      set.restsUntilMs = now + Math.min(set.watchers.length * REST_MS_PER_RESPONSE, REST_MS_MAX);
+      this.#rested = this.#rested.concat(set.withPending ?? []);
+      set.withPending = null;
+    }
+    if (nextRestEndMs < Infinity) this.#wake("afterRest", nextRestEndMs - now);
+  }
+
+  #wake(when: "nextTurn" | "afterRest", restMs: number = 0): void {
+    if (this.#wakeUps.has(when)) return;
+    this.#wakeUps.add(when);
+    const { scheduler, onFatal } = this.#options;
+    const wake = (): void => {
+      this.#wakeUps.delete(when);
+      this.flush();
+    };
+    (when === "nextTurn" ? scheduler.turn() : scheduler.sleep(restMs)).then(wake).catch(onFatal);
+  }
+
+  /** Reads the prev_kv records that pending events still lack. If a read would wait for the disk, their watchers fall behind. */
+  #readPrevious(): void {
+    if (!this.#memory.hasUnread || this.#memory.readNow(this.#options.history())) return;
+    for (const watcher of this.#lists().flat()) {
+      if (watcher.prevKv && watcher.pending !== null)
+        this.#options.fallBehind(watcher, watcher.pendingFrom);
+    }
+  }
+
+  #lists(): readonly Watcher[][] {
+    return [
+      this.#withPending,
+      this.#rested,
+      ...Array.from(this.#crowds, (set) => set.withPending ?? []),
+    ];
+  }
+}
