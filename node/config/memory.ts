@@ -84,13 +84,18 @@ export function buildMemoryReport(
   const cacheBytes = budgets.raftCacheBytes + budgets.valueCacheBytes + budgets.blockCacheBytes;
   const queueBytes =
     budgets.proposalBudgetBytes + budgets.storeBufferBytes + budgets.responseBudgetBytes;
-  const byLimit = Math.max(
+  const room = Math.max(
     0,
     (limitBytes ?? Infinity) - PROCESS_BYTES - GARBAGE_BYTES - cacheBytes - queueBytes,
   );
+  // The keys must also leave room for their own delete. It fills the store's buffer, and holds up the writes that make garbage.
+  const roomWithDelete = room + budgets.storeBufferBytes + GARBAGE_BYTES;
+  const keysShare = keys.bytes > 0 ? keys.bytes / (keys.bytes + keys.toDelete.bytes) : 1;
+  const byLimit = Math.min(room, Math.floor(roomWithDelete * keysShare));
   // Only a part of the keys' memory is in the heap. The estimate assumes that this share stays the same as keys are added.
   const heapRoom = Math.max(0, heapLimitBytes - HEAP_OTHER_BYTES) * HEAP_SHARE;
-  const keyBytesPerHeapByte = keys.heapBytes > 0 ? keys.bytes / keys.heapBytes : 1;
+  const keyBytesPerHeapByte =
+    keys.heapBytes > 0 ? keys.bytes / (keys.heapBytes + keys.toDelete.heapBytes) : 1;
   const byHeap = Math.floor(heapRoom * keyBytesPerHeapByte);
   const report = { keysBytes: keys.bytes, limitBytes, keysBytesMax: Math.min(byLimit, byHeap) };
   return byHeap < byLimit ? { ...report, heapLimitBytes } : report;

@@ -29,7 +29,8 @@ export interface LiveMember {
   readonly config: MemoryBudgets;
   readonly machine: {
     readonly appliedIndex: number;
-    readonly store: { indexSize(): IndexSize };
+    readonly store: { indexSize(leasedKeys: number): IndexSize };
+    readonly lessor: { readonly keyCount: number };
     readonly members: {
       list(): readonly { readonly id: bigint; readonly peerUrls: readonly string[] }[];
     };
@@ -172,7 +173,12 @@ function dnsProblemOf({ identity, machine }: LiveMember): string {
 }
 
 function memoryOf({ config, machine }: LiveMember): MemoryReport {
-  return buildMemoryReport(config, machine.store.indexSize(), memoryLimitBytes(), heapLimitBytes());
+  return buildMemoryReport(
+    config,
+    machine.store.indexSize(machine.lessor.keyCount),
+    memoryLimitBytes(),
+    heapLimitBytes(),
+  );
 }
 
 function progressOf({ wal, machine }: LiveMember): Progress {

@@ -104,14 +104,14 @@ function exposeMemory(registry: Registry, member: Member): void {
   const memoryReport = (): MemoryReport =>
     buildMemoryReport(
       member.config,
-      member.machine.store.indexSize(),
+      member.machine.store.indexSize(member.machine.lessor.keyCount),
       memoryLimitBytes(),
       heapLimitBytes(),
     );
   gauge(
     "keys_bytes",
     "Estimated memory of all keys and their revisions, without values.",
-    () => member.machine.store.indexSize().bytes,
+    () => memoryReport().keysBytes,
   );
   gauge(
     "keys_limit_bytes",

@@ -198,6 +198,11 @@ export class Lessor {
     return this.#leases.size;
   }
 
+  /** The number of keys that have a lease. */
+  get keyCount(): number {
+    return this.#leaseOfKey.size;
+  }
+
   get isPrimary(): boolean {
     return this.#primary;
   }

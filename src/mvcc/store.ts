@@ -146,10 +146,10 @@ export class Store implements History {
     return this.#core.index.liveCount;
   }
 
-  /** Estimates the memory that all keys and their revisions take. Visits each leaf of the index. */
-  indexSize(): IndexSize {
+  /** Estimates the memory that all keys and their revisions take, if `leasedKeys` of them have a lease. Visits each leaf. */
+  indexSize(leasedKeys: number): IndexSize {
     const { index, buffer } = this.#core;
-    return estimateIndexSize(index, buffer.totals(Bucket.keys).count);
+    return estimateIndexSize(index, buffer.totals(Bucket.keys).count, leasedKeys);
   }
 
   /** The average size of a retained revision with its key and value; 0 if there is none. */

@@ -36,17 +36,6 @@ describe("a member under a memory limit", () => {
     assert.equal(await metric("quorate_budget_limit_bytes", "store-buffer"), 100 * MIB);
   });
 
-  it("reports the memory of its keys, without their values", async () => {
-    const client = new MemberClient(cluster.member(0).endpoint);
-    const success = Array.from({ length: 100 }, (_, at) => ({
-      requestPut: { key: Buffer.from(String(at).padEnd(1000, "k")), value: Buffer.alloc(10_000) },
-    }));
-    await client.call("KV/Txn", { success }, 30_000).finally(() => client.close());
-    const { keysBytes } = await report();
-    assert.ok(keysBytes > 100_000 && keysBytes < 200_000, `${keysBytes} bytes`);
-    assert.equal(await metric("quorate_memory_keys_bytes"), keysBytes);
-  });
-
   it("reports more room for keys as soon as the limit is raised", async () => {
     const { limitBytes, keysBytesMax } = await report();
     assert.deepEqual([limitBytes, keysBytesMax], [2048 * MIB, 1404 * MIB]);
@@ -59,5 +48,18 @@ describe("a member under a memory limit", () => {
     assert.equal((await report()).keysBytesMax, 1504 * MIB);
     assert.equal(await metric("quorate_memory_keys_limit_bytes"), 1504 * MIB);
     assert.equal(await metric("quorate_memory_limit_bytes"), 2148 * MIB);
+  });
+
+  it("reports the memory of its keys, without their values", async () => {
+    const client = new MemberClient(cluster.member(0).endpoint);
+    const success = Array.from({ length: 100 }, (_, at) => ({
+      requestPut: { key: Buffer.from(String(at).padEnd(1000, "k")), value: Buffer.alloc(10_000) },
+    }));
+    await client.call("KV/Txn", { success }, 30_000).finally(() => client.close());
+    const { keysBytes } = await report();
+    assert.ok(keysBytes > 100_000 && keysBytes < 200_000, `${keysBytes} bytes`);
+    assert.equal(await metric("quorate_memory_keys_bytes"), keysBytes);
+    const limit = (await report()).keysBytesMax ?? 0;
+    assert.ok(limit > 500 * MIB && limit < 850 * MIB, "their delete takes twice their length");
   });
 });

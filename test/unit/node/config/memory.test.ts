@@ -62,8 +62,10 @@ describe("the memory budgets", () => {
 
 describe("the room for keys", () => {
   const budgets = loadConfig([], {}, 256 * MIB);
+  const toDelete = { bytes: 0, heapBytes: 0 };
   const roomAt = (limit: number | null): number | null =>
-    buildMemoryReport(budgets, { bytes: 200, heapBytes: 100 }, limit, 1072 * MIB).keysBytesMax;
+    buildMemoryReport(budgets, { bytes: 200, heapBytes: 100, toDelete }, limit, 1072 * MIB)
+      .keysBytesMax;
 
   it("is what the current limit leaves beside the process and the budgets of its start", () => {
     assert.equal(roomAt(256 * MIB), 24 * MIB);
@@ -71,10 +73,19 @@ describe("the room for keys", () => {
     assert.equal(roomAt(80 * MIB), 0);
   });
 
+  it("leaves room to delete all keys at once", () => {
+    const keys = { bytes: 200, heapBytes: 100, toDelete: { bytes: 600, heapBytes: 100 } };
+    const rooms = [512 * MIB, null].map(
+      (limit) => buildMemoryReport(budgets, keys, limit, 1072 * MIB).keysBytesMax,
+    );
+    assert.deepEqual(rooms, [((280 + 8 + 64) / 4) * MIB, 800 * MIB]);
+  });
+
   it("ends where the keys' share in the heap would fill it, and then names the heap", () => {
     assert.deepEqual([roomAt(8192 * MIB), roomAt(null)], [1600 * MIB, 1600 * MIB]);
     const named = (heapBytes: number): number | undefined =>
-      buildMemoryReport(budgets, { bytes: 200, heapBytes }, 4096 * MIB, 1072 * MIB).heapLimitBytes;
+      buildMemoryReport(budgets, { bytes: 200, heapBytes, toDelete }, 4096 * MIB, 1072 * MIB)
+        .heapLimitBytes;
     assert.deepEqual([named(100), named(10)], [1072 * MIB, undefined]);
   });
 });

@@ -1,20 +1,12 @@
 /** The estimate of the index, against what V8 has allocated for it. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { collectGarbage } from "../../../../../src/process/collect-garbage.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
-import { estimateIndexSize, type IndexSize } from "../../../../../src/mvcc/index-size.ts";
+import { estimateIndexSize } from "../../../../../src/mvcc/index-size.ts";
 import { TreeIndex } from "../../../../../src/mvcc/tree-index.ts";
+import { usedMemory } from "./used-memory.ts";
 
 const KEYS = 50_000;
-
-function used(): IndexSize {
-  // Buffers are freed in the background after a collection, and the next one waits for that.
-  collectGarbage();
-  collectGarbage();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return { bytes: heapUsed + arrayBuffers, heapBytes: heapUsed };
-}
 
 describe("the estimated size of the index", () => {
   const kept: TreeIndex[] = [];
@@ -25,12 +17,12 @@ describe("the estimated size of the index", () => {
     ["few keys with many revisions", 16, 8 * KEYS, (put: number) => put % 1_000],
   ] as const) {
     it(`is within a quarter of the truth for ${what}`, (t) => {
-      const before = used();
+      const before = usedMemory();
       const index = new TreeIndex(0);
       kept.push(index);
       for (let put = 0; put < puts; put++)
         index.put(String(keyOf(put)).padStart(keyBytes, "0") as Key, put + 2, 0);
-      const [estimate, after] = [estimateIndexSize(index, puts), used()];
+      const [estimate, after] = [estimateIndexSize(index, puts, 0), usedMemory()];
       const heapError = estimate.heapBytes - (after.heapBytes - before.heapBytes);
       assert.ok(Math.abs(heapError) < estimate.bytes / 4, `the heap is off by ${heapError} bytes`);
       const ratio = estimate.bytes / (after.bytes - before.bytes);
