@@ -23,11 +23,18 @@ export function newestAt(leaf: Leaf, slot: number, key: Key): Version | null {
  * The version of the key at (main, sub), with its record if that is cached; null if the key was absent or deleted. A caller that
  * has the `key` passes it, which saves a string.
  */
-export function slotVersionAt(leaf: Leaf, slot: number, main: number, sub: number, key: Key | null = null): Version | null {
+export function slotVersionAt(
+  leaf: Leaf,
+  slot: number,
+  main: number,
+  sub: number,
+  key: Key | null = null,
+): Version | null {
   const newestMain = leaf.mains[slot] as number;
   const isNewestVisible =
     newestMain < main || (newestMain === main && (leaf.subs[slot] as number) <= sub);
-  if (isNewestVisible) return leaf.isLive(slot) ? newestAt(leaf, slot, key ?? leaf.keyAt(slot)) : null;
+  if (isNewestVisible)
+    return leaf.isLive(slot) ? newestAt(leaf, slot, key ?? leaf.keyAt(slot)) : null;
   return leaf.pastVersionAt(slot, main, sub, key);
 }
 

@@ -110,9 +110,17 @@ export class Leaf implements RecordPlace {
     const puts = this.#deletedPuts as Float64Array;
     const putMain = puts[2 * slot] as number;
     const putSub = puts[2 * slot + 1] as number;
-    if (putMain === PUT_REMOVED || putMain > main || (putMain === main && putSub > sub)) return null;
+    if (putMain === PUT_REMOVED || putMain > main || (putMain === main && putSub > sub))
+      return null;
     const create = this.#origins?.[2 * slot] || putMain;
-    return new Version(key ?? this.keyAt(slot), create, putMain, putSub, this.versionAt(slot), null);
+    return new Version(
+      key ?? this.keyAt(slot),
+      create,
+      putMain,
+      putSub,
+      this.versionAt(slot),
+      null,
+    );
   }
 
   #generationAt(slot: number): Generation | null {

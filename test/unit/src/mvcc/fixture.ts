@@ -89,9 +89,7 @@ export class Fixture {
   }
 
   delete(key: string, end: string | null = null): number {
-    return this.write((txn) => {
-      txn.deleteRange(k(key), end === null ? null : k(end), Number.MAX_SAFE_INTEGER);
-    });
+    return this.write((txn) => deleteAll(txn, key, end));
   }
 
   compact(at: number): CompactOutcome {
@@ -133,6 +131,12 @@ export class Fixture {
       ...(cover && { above: await cover(backend) }),
     });
   }
+}
+
+/** Runs all slices of a delete. */
+export function deleteAll(txn: WriteTxn, key: string, end: string | null): void {
+  for (let from: Key | null = k(key); from !== null;)
+    from = txn.deleteRange(from, end === null ? null : k(end), Number.MAX_SAFE_INTEGER).next;
 }
 
 export function k(text: string): Key {

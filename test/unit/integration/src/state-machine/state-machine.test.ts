@@ -9,10 +9,17 @@ import {
   storedMember,
   type CommandKind,
 } from "../../../../../src/api/gen/command.ts";
-import { compare, putRequest, rangeRequest } from "../../../../../src/api/gen/kv.ts";
+import {
+  compare,
+  deleteRangeRequest,
+  putRequest,
+  rangeRequest,
+  txnRequest,
+} from "../../../../../src/api/gen/kv.ts";
 import { leaseGrantRequest, leaseRevokeRequest } from "../../../../../src/api/gen/lease.ts";
 import { AlarmAction, AlarmType, alarmRequest } from "../../../../../src/api/gen/maintenance.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import { toKey } from "../../../../../src/base/bytes.ts";
 import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import { AssertionError } from "../../../../../src/base/assert.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
@@ -300,6 +307,36 @@ describe("StateMachine: a long entry", () => {
     const deleted = await keysChangedAt(fixture, before + 1);
     assert.equal(deleted.length, keys / 2);
     assert.deepEqual(deleted, deleted.toSorted());
+  });
+
+  it("detaches the keys of a lease a slice at a time, in key order whatever the order of their puts", async () => {
+    const fixture = await loaded(0);
+    const { lessor, store } = fixture.machine;
+    const keys = Array.from({ length: 9_000 }, (_, at) => toKey(text(`k${(at * 7_919) % 9_000}`)));
+    for (const key of keys) fixture.put(key, "v", { lease: 1n });
+    let attached = keys.length;
+    const check = async (): Promise<void> => {
+      const left = keys.filter((key) => lessor.leaseOf(key) === 1n).length;
+      assert.ok(attached - left <= 2_000, `${attached - left} keys in one slice`);
+      attached = left;
+      await fixture.turns(1);
+    };
+    await inSlices(fixture, { kind: "leaseRevoke", value: leaseRevokeRequest({ id: 1n }) }, check);
+    await check();
+    assert.deepEqual([attached, lessor.has(1n)], [0, false]);
+    assert.deepEqual(await keysChangedAt(fixture, store.revision), keys.toSorted());
+  });
+
+  it("yields within a transaction of many short deletes", async () => {
+    const fixture = await loaded(9_000);
+    const success = Array.from({ length: 90 }, (_, at) => {
+      const prefix = `k${String(at).padStart(4, "0")}`;
+      const value = deleteRangeRequest({ key: text(prefix), rangeEnd: text(`${prefix}:`) });
+      return { request: { kind: "requestDeleteRange", value } } as const;
+    });
+    const txn: CommandKind = { kind: "txn", value: txnRequest({ success }) };
+    assert.equal(await inSlices(fixture, txn, async () => fixture.turns(1)), 3);
+    assert.equal(fixture.machine.store.keyCount, 0);
   });
 
   it("is applied again completely if a crash interrupts it", async () => {

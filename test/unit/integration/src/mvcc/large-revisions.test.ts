@@ -1,0 +1,170 @@
+/** Watchers of a real store, in which one revision has more events than one turn can handle. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { decodeEvent, type Event } from "../../../../../src/api/gen/mvcc.ts";
+import { decodeWatchResponse } from "../../../../../src/api/gen/watch.ts";
+import { toKey } from "../../../../../src/base/bytes.ts";
+import { WatchStore } from "../../../../../src/mvcc/watch/watch-store.ts";
+import type { WatchRequest, WatchResponseContent } from "../../../../../src/mvcc/watch/watcher.ts";
+import type { WriteTxn } from "../../../../../src/mvcc/write-txn.ts";
+import { deleteAll, Fixture, k, testScheduler } from "../../../src/mvcc/fixture.ts";
+import { RecordingSink, settled } from "../../../src/mvcc/watch/naive-history.ts";
+import { end, request } from "../../../src/mvcc/watch/watch-fixture.ts";
+
+const KEYS = Array.from({ length: 9_000 }, (_, at) => `k${10_000 + at}`);
+/** Enough for one response with the deletes of `KEYS`, without previous values, but not for two. */
+const ONE_RESPONSE_BYTES = 200_000;
+
+class World {
+  readonly fixture: Fixture;
+  readonly watch: WatchStore;
+  nowMs = 0;
+
+  /** Puts the keys at revision 2. */
+  static async open(responseBytesMax = Infinity, keys = KEYS, valueBytes = 20): Promise<World> {
+    const world = new World(await Fixture.open({ cacheBytesMax: 0 }), responseBytesMax);
+    world.write((txn) => {
+      for (const key of keys) txn.put(k(key), Buffer.alloc(valueBytes, key), 0n);
+    });
+    await world.fixture.buffer.drain();
+    return world;
+  }
+
+  private constructor(fixture: Fixture, responseBytesMax: number) {
+    this.fixture = fixture;
+    this.watch = new WatchStore({
+      history: fixture.store,
+      scheduler: { ...testScheduler, now: () => this.nowMs },
+      random: { next: () => 0, between: (from) => from },
+      progressIntervalMs: 1_000,
+      onFatal: assert.ifError,
+      responseBytesMax,
+    });
+  }
+
+  write(work: (txn: WriteTxn) => void): void {
+    const txn = this.fixture.store.beginWrite();
+    work(txn);
+    this.watch.onChanges(txn.end(), txn.changes, txn.unlisted);
+    this.fixture.seal();
+    this.watch.flush();
+  }
+
+  deleteKeys(): void {
+    this.write((txn) => deleteAll(txn, "k", "l"));
+  }
+
+  put(key: string): void {
+    this.write((txn) => txn.put(k(key), Buffer.alloc(1), 0n));
+  }
+
+  /** Watches [key, "l") on a new stream. */
+  client(key: string, options: Partial<WatchRequest> = {}): RecordingSink {
+    const sink = new RecordingSink();
+    this.watch.create(this.watch.open(sink), request(key, { ...end("l"), ...options }));
+    sink.responses.length = 0;
+    return sink;
+  }
+
+  /** Returns the number of turns until only `slow` watchers are behind. */
+  async catchUp(slow = 0): Promise<number> {
+    let turns = 0;
+    for (; this.watch.slowWatcherCount > slow; await settled(1)) assert.ok(++turns < 10_000);
+    return turns;
+  }
+}
+
+function eventsOf({ packed, events }: WatchResponseContent): readonly Event[] {
+  return (
+    packed?.chunks.flatMap((chunk) => decodeWatchResponse(chunk).events) ??
+    events.map((event) => decodeEvent(event))
+  );
+}
+
+/** For each response, its keys, or else its kind and compact revision. */
+function received({ responses }: RecordingSink): unknown[] {
+  return responses.map((response) =>
+    response.kind === "events"
+      ? eventsOf(response).map(({ kv }) => kv && toKey(kv.key))
+      : `${response.kind} ${response.compactRevision}`,
+  );
+}
+
+describe("a large revision", () => {
+  it("reaches each watcher in one response, which takes many turns and is shared", async () => {
+    const world = await World.open();
+    const [first, second] = [
+      world.client("k", { prevKv: true }),
+      world.client("k", { prevKv: true }),
+    ];
+    const lastKey = world.client("k18999", end(""));
+    const onlyPuts = world.client("k", { noDelete: true });
+    const resumed = world.client("k", { startRevision: 2 });
+    const bystander = world.client("z", end(""));
+    world.deleteKeys();
+    world.put("k");
+    world.put("z");
+    assert.deepEqual([bystander, onlyPuts].map(received), [[["z"]], [["k"]]], "these do not wait");
+    assert.ok((await world.catchUp()) > KEYS.length / 1_000);
+    assert.deepEqual(received(first), [KEYS, ["k"]]);
+    assert.deepEqual(received(lastKey), [["k18999"]]);
+    assert.deepEqual(received(resumed), [KEYS, KEYS, ["k"]]);
+    const [response] = first.responses;
+    assert.ok(response?.packed !== undefined && response.packed === second.responses[0]?.packed);
+    assert.deepEqual(
+      eventsOf(response).map(({ prevKv }) => prevKv && toKey(prevKv.value).slice(0, 6)),
+      KEYS,
+    );
+  });
+
+  for (const [what, keys, valueBytes] of [
+    ["many keys", KEYS, 20],
+    ["a few large values", KEYS.slice(0, 6), 1_000_000],
+  ] as const) {
+    it(`of ${what} ends only the watcher whose response cannot fit`, async () => {
+      const world = await World.open(ONE_RESPONSE_BYTES, keys, valueBytes);
+      const clients = [world.client("k", { prevKv: true }), world.client("k")];
+      world.deleteKeys();
+      await world.catchUp();
+      assert.deepEqual(clients.map(received), [["tooLarge 4"], [keys]]);
+    });
+  }
+
+  for (const outcome of ["reads", "stalls"] as const) {
+    it(`waits for the memory of another client's response, until that client ${outcome}`, async () => {
+      const world = await World.open(ONE_RESPONSE_BYTES);
+      const clients = [world.client("j"), world.client("k")];
+      for (const client of clients) client.bytesEach = ONE_RESPONSE_BYTES;
+      world.deleteKeys();
+      await world.catchUp(1);
+      await settled(200);
+      const waiting = clients.filter(({ responses }) => responses.length === 0);
+      if (outcome === "stalls") world.nowMs += 20_000;
+      else for (const client of clients) client.drain();
+      await world.catchUp();
+      assert.deepEqual(waiting.map(received), [[outcome === "reads" ? KEYS : "tooLarge 4"]]);
+    });
+  }
+
+  it("is not delivered in part if a compaction removes it meanwhile", async () => {
+    const world = await World.open();
+    const client = world.client("k", { prevKv: true });
+    world.deleteKeys();
+    world.put("z");
+    await settled(10);
+    await world.fixture.compacted(4);
+    await world.catchUp();
+    assert.deepEqual(received(client), ["compacted 4"]);
+    assert.equal(world.fixture.store.pinCount, 0);
+  });
+
+  it("is delivered once if a snapshot replaces the history meanwhile", async () => {
+    const world = await World.open();
+    const client = world.client("k", { prevKv: true });
+    world.deleteKeys();
+    await settled(10);
+    world.watch.replaceHistory(world.fixture.store);
+    await world.catchUp();
+    assert.deepEqual(received(client), [KEYS]);
+  });
+});
