@@ -36,20 +36,6 @@ describe("a member under a memory limit", () => {
     assert.equal(await metric("quorate_budget_limit_bytes", "store-buffer"), 100 * MIB);
   });
 
-  it("reports more room for keys as soon as the limit is raised", async () => {
-    const { limitBytes, keysBytesMax } = await report();
-    assert.deepEqual([limitBytes, keysBytesMax], [2048 * MIB, 1404 * MIB]);
-    const raised = await run([
-      "prlimit",
-      `--pid=${cluster.member(0).pid}`,
-      `--data=${2148 * MIB}:`,
-    ]);
-    assert.equal(raised.code, 0, raised.stderr);
-    assert.equal((await report()).keysBytesMax, 1504 * MIB);
-    assert.equal(await metric("quorate_memory_keys_limit_bytes"), 1504 * MIB);
-    assert.equal(await metric("quorate_memory_limit_bytes"), 2148 * MIB);
-  });
-
   it("reports the memory of its keys, without their values", async () => {
     const client = new MemberClient(cluster.member(0).endpoint);
     const success = Array.from({ length: 100 }, (_, at) => ({
@@ -59,7 +45,22 @@ describe("a member under a memory limit", () => {
     const { keysBytes } = await report();
     assert.ok(keysBytes > 100_000 && keysBytes < 200_000, `${keysBytes} bytes`);
     assert.equal(await metric("quorate_memory_keys_bytes"), keysBytes);
-    const limit = (await report()).keysBytesMax ?? 0;
-    assert.ok(limit > 500 * MIB && limit < 850 * MIB, "their delete takes twice their length");
+  });
+
+  it("reports more room for keys as soon as the limit is raised", async () => {
+    const { limitBytes, keysBytes, keysBytesMax } = await report();
+    // The keys share their room with their delete, which may also use the store's buffer and the 64 MiB for garbage.
+    const share = keysBytes / (keysBytes + 100 * (112 + 2 * 1000));
+    const limitIn = (roomMiB: number): number => Math.floor((roomMiB + 100 + 64) * MIB * share);
+    assert.deepEqual([limitBytes, keysBytesMax], [2048 * MIB, limitIn(1404)]);
+    const raised = await run([
+      "prlimit",
+      `--pid=${cluster.member(0).pid}`,
+      `--data=${2148 * MIB}:`,
+    ]);
+    assert.equal(raised.code, 0, raised.stderr);
+    assert.equal((await report()).keysBytesMax, limitIn(1504));
+    assert.equal(await metric("quorate_memory_keys_limit_bytes"), limitIn(1504));
+    assert.equal(await metric("quorate_memory_limit_bytes"), 2148 * MIB);
   });
 });
