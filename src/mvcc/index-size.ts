@@ -28,8 +28,8 @@ const POINTER_BYTES = 8;
 /** A key with a lease, without its bytes: a string, and its places in the lessor's map and in the lease's set. */
 const LEASED_KEY_BYTES = 88;
 /**
- * A delete is one atomic batch, so each tombstone is in LevelDB's batch and in its memtable at once. That takes twice the key, and
- * this much, which includes the index's part.
+ * A delete is one atomic batch, so each tombstone is in LevelDB's batch and in its memtable at once. That takes twice the key,
+ * and this much, which includes the index's part.
  */
 const TOMBSTONE_BYTES = 112;
 /** What a tombstone adds to a `Generation`: mostly the array of sub revisions. */

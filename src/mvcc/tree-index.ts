@@ -111,7 +111,7 @@ export class TreeIndex {
     return slotVersionAt(this.#leaf, this.#slot, main, sub, key);
   }
 
-  /** Returns the first live key in [from, end), or null. Leaves the cursor there, so that a change of that key needs no search. */
+  /** Returns the first live key in [from, end), or null. Leaves the cursor there, so that changing that key needs no search. */
   firstLive(from: Key, end: Key): Key | null {
     this.#seek(from);
     for (;;) {

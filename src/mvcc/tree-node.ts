@@ -34,7 +34,7 @@ export class Leaf implements RecordPlace {
   /** The newest revision of each key, which may be a tombstone. */
   readonly mains: Float64Array;
   readonly subs: Uint32Array;
-  /** The size of each key's newest record, or of the put in a flat history; 0 if not known, as after a start from a checkpoint. */
+  /** The size of each key's newest record, or of the put in a flat history; 0 if unknown, as after a start from a checkpoint. */
   readonly sizes: Uint32Array;
   /** The history of each key; null if it has none, or a flat one. The array is null if no key needs it. */
   histories: (Generation | null)[] | null = null;

@@ -1,6 +1,6 @@
 /**
- * Holds the events of synced watchers from the write until their delivery. That is usually at the end of the same turn of the event
- * loop, with two exceptions:
+ * Holds the events of synced watchers from the write until their delivery. That is usually at the end of the same turn of the
+ * event loop, with two exceptions:
  *
  * - One turn delivers only so much (`DeliveryBudget`). The other watchers follow in the next turns, with any further events.
  * - A key or range with very many watchers is a crowd. A crowd rests after each delivery. Its clients then get fewer and larger
@@ -76,7 +76,7 @@ export class PendingEvents {
       this.#options.fallBehind(watcher, change.main);
   }
 
-  /** A watcher cannot take the event if its stream is blocked, if it has too much pending, or if prev_kv has to wait for the disk. */
+  /** A watcher cannot take the event if its stream is blocked, if it has too much pending, or if prev_kv needs the disk. */
   #feed(set: WatcherSet, event: WatchEvent, eventsMax: number): void {
     const { change } = event;
     const { watchers } = set;
@@ -124,8 +124,16 @@ export class PendingEvents {
     else if (!this.#memory.hasRoom(0)) this.#memory = new EventMemory();
   }
 
-  /** Delivers the pending events of these watchers now. By default, those of all watchers. */
-  flushNow(watchers: Iterable<Watcher> = this.#lists().flat()): void {
+  /** Delivers all pending events now. */
+  flushAll(): void {
+    for (const list of this.#lists()) {
+      this.flushNow(list);
+      list.length = 0;
+    }
+  }
+
+  /** Delivers the pending events of these watchers now. */
+  flushNow(watchers: Iterable<Watcher>): void {
     this.#readPrevious();
     for (const watcher of watchers)
       if (watcher.pending !== null) this.#options.deliver(watcher, watcher.pending);

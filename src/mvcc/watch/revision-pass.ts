@@ -1,5 +1,5 @@
 /**
- * Reads one large revision in parts, and builds the responses of its watchers. Only the responses stay in memory, and watchers with
+ * Reads one large revision in parts, and builds its watchers' responses. Only the responses stay in memory, and watchers with
  * the same request share one. A response for which there is no room is only measured, so that a later pass can plan for it.
  */
 import type { Change, EventRecord, History } from "../change.ts";

@@ -402,7 +402,7 @@ export class WatchStore {
    * everything up to its revision, so it must not overtake pending events.
    */
   #flushAll(): void {
-    this.#pending.flushNow();
+    this.#pending.flushAll();
   }
 
   /** Delivers the pending events of a watcher. If its stream is full, it falls behind instead. */

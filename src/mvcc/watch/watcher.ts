@@ -32,7 +32,7 @@ export type WatchResponseKind =
   /** Ends a watcher because its next revision was compacted. Sent as canceled, with compact_revision and without a reason. */
   | "compacted"
   /**
-   * Ends a watcher because the events of its next revision do not fit into memory. Sent like "compacted" with a reason, as if that
+   * Ends a watcher because the events of its next revision need too much memory. Sent like "compacted" with a reason, as if that
    * revision were gone, since only then does a client list again instead of asking for the same events.
    */
   | "tooLarge";
