@@ -23,21 +23,16 @@ import type {
   SnapshotMark,
   Term,
 } from "../../src/raft/types.ts";
+import { ApplyTimer } from "./apply-timer.ts";
 import type { LoopStateMachine, LoopOptions } from "./loop-options.ts";
 import { Proposals, type Proposal } from "./proposals.ts";
 import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
 import { Timeline } from "../stats/log-timeline.ts";
 
-/** A turn stops applying entries when it reads the clock and finds that this much time has passed. */
+/** A turn stops applying entries after this much time. It checks after each entry, because even a small one may take long. */
 const TURN_APPLY_MS = 8;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
-/**
- * While entries are applied, the clock is read after this many entries or bytes, whichever comes first. Reading it after every
- * entry would add a tenth to the time of a small one.
- */
-const ENTRIES_PER_CLOCK_READ = 16;
-const BYTES_PER_CLOCK_READ = 16_384;
 /**
  * A turn also ends after it has applied this many bytes of entries. Clients then get their replies, and prepare their next large
  * writes while the remaining entries are applied. Flushing the replies within the turn would not work, because a TLS socket takes
@@ -88,9 +83,7 @@ export class RaftLoop {
   #isPartlyApplied = false;
   /** The disk read for which the partly applied entry waits, or null. */
   #pendingLoad: Promise<void> | null = null;
-  /** Start time and first index of the entries that were applied since the clock was last read. */
-  #applyTimerStartMs = 0;
-  #applyTimerFirstIndex = 0;
+  readonly #applyTimer: ApplyTimer;
   #applied: Index;
   /** The index of the last entry that was appended to the log, if it was the only entry of its disk write. Otherwise 0. */
   #loneIndex = 0;
@@ -114,6 +107,7 @@ export class RaftLoop {
     this.#options = options;
     this.#raft = options.raft;
     this.#applied = options.applied;
+    this.#applyTimer = new ApplyTimer(options, this.timeline);
     this.#hardState = options.hardState;
     this.#durableCommit = options.hardState.commit;
     this.proposals = new Proposals(options.proposalBudgetBytes, options.requestTimeoutMs);
@@ -329,6 +323,7 @@ export class RaftLoop {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const appliedBefore = this.#applied;
       const hasMoreToApply = this.#applyUntil(deadlineMs);
+      this.#applyTimer.endGroup();
       this.#maybeDropApplied();
       if (this.#applied > appliedBefore) this.#raft.step({ kind: "applied", index: this.#applied });
       this.reads.release(this.#applied, now);
@@ -485,10 +480,8 @@ export class RaftLoop {
   #applyUntil(deadlineMs: number): boolean {
     if (this.#nextToApply === this.#committed.length || this.#pendingLoad !== null) return false;
     const machine = this.#options.machine();
-    let entriesSinceClock = 0;
-    let bytesSinceClock = 0;
     let turnBytes = 0;
-    if (!this.#isPartlyApplied) this.#startApplyTimer(this.#options.clock.now());
+    if (!this.#isPartlyApplied) this.#applyTimer.start(this.#options.clock.now());
     while (this.#nextToApply < this.#committed.length) {
       const entry = this.#committed[this.#nextToApply];
       assert(entry !== undefined, "the queue of committed entries has no hole");
@@ -497,20 +490,13 @@ export class RaftLoop {
         const waitsForDisk = this.#maybeLoad(machine);
         return !waitsForDisk;
       }
-      bytesSinceClock += entry.data.length;
-      entriesSinceClock++;
-      if (entriesSinceClock >= ENTRIES_PER_CLOCK_READ || bytesSinceClock >= BYTES_PER_CLOCK_READ) {
-        turnBytes += bytesSinceClock;
-        entriesSinceClock = 0;
-        bytesSinceClock = 0;
-        const now = this.#options.clock.now();
-        this.#recordApplyTime(now);
-        const isAtByteLimit = turnBytes >= TURN_APPLY_BYTES;
-        if (now >= deadlineMs || (isAtByteLimit && !this.#isLagging(now))) break;
-        if (isAtByteLimit) turnBytes = 0;
-      }
+      const now = this.#options.clock.now();
+      this.#applyTimer.onApplied(entry, now);
+      turnBytes += entry.data.length;
+      const isAtByteLimit = turnBytes >= TURN_APPLY_BYTES;
+      if (now >= deadlineMs || (isAtByteLimit && !this.#isLagging(now))) break;
+      if (isAtByteLimit) turnBytes = 0;
     }
-    if (entriesSinceClock > 0) this.#recordApplyTime(this.#options.clock.now());
     return this.applyBacklog > 0;
   }
 
@@ -545,29 +531,6 @@ export class RaftLoop {
       if (isAwaited()) this.#options.onFatal(error);
     });
     return true;
-  }
-
-  #startApplyTimer(now: number): void {
-    this.#applyTimerStartMs = now;
-    this.#applyTimerFirstIndex = this.#applied + 1;
-  }
-
-  /**
-   * Records how long the entries since the last reading of the clock took, warns if that was too long, and restarts the timer.
-   * For an entry that was applied in parts, the time includes the turns in between.
-   */
-  #recordApplyTime(now: number): void {
-    const { stats, logger, warnApplyMs } = this.#options;
-    const tookMs = now - this.#applyTimerStartMs;
-    this.timeline.applied.add(this.#applied, now);
-    if (tookMs > warnApplyMs) {
-      stats.slowApplies++;
-      const entries = { first: this.#applyTimerFirstIndex, last: this.#applied };
-      const operations = stats.applies.pendingOps();
-      logger.warn({ ...entries, operations, ms: Math.round(tookMs) }, "apply took too long");
-    }
-    stats.applies.endGroup(tookMs / 1000);
-    this.#startApplyTimer(now);
   }
 
   /** Applies an entry, or its next part. Returns true once the entry is applied completely. */

@@ -86,6 +86,16 @@ describe("the Raft loop of a single member", () => {
     await cluster.close();
   });
 
+  it("ends its turn after one small entry that takes long", async () => {
+    const cluster = await Cluster.of(1);
+    const only = await cluster.elect(0);
+    cluster.applyMs = 65;
+    for (let put = 0; put < 20; put++) only.put("key");
+    await cluster.settle();
+    assert.deepEqual([only.version("key"), only.appliedInTurnMax], [20, 1]);
+    await cluster.close();
+  });
+
   it("holds clients' proposals when an eighth of the budget is in flight, and answers all in order", async () => {
     const cluster = await Cluster.of(1);
     const only = await cluster.elect(0);
