@@ -81,7 +81,7 @@ export const GATES: ReadonlyMap<string, Gate> = new Map<string, Gate>([
       stage: "beta",
       flag: "",
       always: true,
-      help: "always on: an existing lease is renewed without waiting for entries to be applied",
+      help: "always on: an existing lease is renewed without waiting for writes to be applied",
     },
   ],
   [

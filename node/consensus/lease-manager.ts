@@ -4,12 +4,12 @@
  * while it is "primary", from `promote` until `demote`.
  *
  * Renewals are not written to the log, and another member may have become the leader without this member knowing. So this member
- * asks a quorum to confirm that it still leads (`linearize`) in two cases, which are tracked separately:
+ * asks a quorum to confirm that it still leads in two cases, which are tracked separately:
  *
  * - Before it renews a lease, unless an earlier renewal has just had a confirmation and the other conditions in `renew` hold. Any
  *   newer leader was elected after that confirmation, and then gave the lease its TTL plus an election timeout. That ends later
  *   than the TTL that this member promises, so the renewal holds even though the new leader never hears of it. A lease does not
- *   expire while its renewal waits for the confirmation, or for this member's disk.
+ *   expire while its renewal waits for the confirmation, or for an entry that blocks it (renewal-blockers.ts).
  * - After a stall, which is more than half an election timeout in which neither `tick` nor `renew` ran. A newer leader may have
  *   renewed leases in that time, so no lease expires here until the confirmation has succeeded or failed.
  */
@@ -122,8 +122,8 @@ export class LeaseManager {
   /**
    * Renews a lease. A TTL of 0 in the result means that there is no such lease.
    *
-   * Answers at once if this member was just confirmed as the leader, and has applied everything that any leader may have
-   * acknowledged. Otherwise waits for a quorum first, because the lease may have been granted or revoked without this member's
+   * Answers at once if this member was just confirmed as the leader, and has applied every committed entry that matters to this
+   * lease. Otherwise waits for a quorum first, because the lease may have been granted or revoked without this member's
    * knowledge. "No such lease" always waits for a quorum, because the client then gives up everything that depends on the lease.
    *
    * `renewer` is passed on to the lessor only for a renewal that is tried at once, and not for one that waits for a quorum.
@@ -137,7 +137,7 @@ export class LeaseManager {
     const wallAgeMs = Math.abs(this.#clock.wall() - this.#renewalConfirmedAtUnixMs);
     const ageMs = Math.max(now - this.#renewalConfirmedAtMs, wallAgeMs);
     const isConfirmed = ageMs < CONFIRMED_ELECTIONS * this.#electionMs;
-    if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
+    if (!isConfirmed || loop.renewalBlockers.blocks(id)) return this.#renewSlowly(id);
     this.#assertNotFrozen();
     const outcome = machine.lessor.renew(id, now, renewer);
     if (outcome.kind !== "renewed") return this.#renewSlowly(id);
@@ -174,13 +174,9 @@ export class LeaseManager {
     const waiting = { id };
     this.#waitingRenewals.add(waiting);
     this.#context.machine.lessor.postpone(id, askedAtMs);
-    try {
-      await linearize(this.#context);
-    } catch {
-      return { kind: "lost" };
-    } finally {
-      this.#waitingRenewals.delete(waiting);
-    }
+    const mayRenew = await this.#confirmFor(id);
+    this.#waitingRenewals.delete(waiting);
+    if (!mayRenew) return { kind: "lost" };
     // Several renewals may wait at once. Both times are those of the renewal that asked last, whichever finishes last.
     if (askedAtMs >= this.#renewalConfirmedAtMs) this.#renewalConfirmedAtUnixMs = askedAtUnixMs;
     this.#renewalConfirmedAtMs = Math.max(this.#renewalConfirmedAtMs, askedAtMs);
@@ -207,6 +203,25 @@ export class LeaseManager {
       }
     }
     return { kind: "lost" };
+  }
+
+  /**
+   * Resolves with true once a quorum has confirmed the leader, and no entry blocks the lease's renewal. It waits at most until the
+   * read index is applied, because all later entries were committed after the renewal arrived. False means no confirmation.
+   */
+  #confirmFor(id: bigint): Promise<boolean> {
+    const { loop } = this.#context;
+    return new Promise((resolve) => {
+      const renewal = { id, onUnblocked: () => resolve(true) };
+      loop.linearize({
+        onConfirmed: () => loop.renewalBlockers.wait(renewal),
+        onReadable: () => {
+          loop.renewalBlockers.cancel(renewal);
+          resolve(true);
+        },
+        onReadFailure: () => resolve(false),
+      });
+    });
   }
 
   #revokeExpired(): void {

@@ -19,6 +19,8 @@ export interface ReadWaiter {
   onReadFailure(failure: ReadFailure): void;
   /** Set by a waiter that wants to know when the member has caught up, however long that takes. */
   readonly outlastsStall?: true;
+  /** Called before `onReadable`, as soon as a quorum has confirmed the leader. */
+  onConfirmed?(): void;
 }
 
 /** Reads that share a read index. Each of the `ReadTimes` is 0 until the batch reaches that stage. */
@@ -118,6 +120,7 @@ export class LinearizableReads {
       batch.confirmedAtMs = now;
       longest = Math.max(longest, now - batch.askedAtMs);
       this.#confirmed.push({ index, batch });
+      for (const waiter of batch.waiters) waiter.onConfirmed?.();
     }
     return longest;
   }

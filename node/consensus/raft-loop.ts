@@ -27,6 +27,7 @@ import { ApplyTimer } from "./apply-timer.ts";
 import type { LoopStateMachine, LoopOptions } from "./loop-options.ts";
 import { Proposals, type Proposal } from "./proposals.ts";
 import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
+import { RenewalBlockers } from "./renewal-blockers.ts";
 import { Timeline } from "../stats/log-timeline.ts";
 
 /** A turn stops applying entries after this much time. It checks after each entry, because even a small one may take long. */
@@ -60,6 +61,7 @@ export class RaftLoop {
   readonly #raft: Raft;
   readonly proposals: Proposals;
   readonly reads: LinearizableReads;
+  readonly renewalBlockers: RenewalBlockers;
   readonly timeline: Timeline = new Timeline();
   /** Called when the known leader changes, or is lost. */
   readonly leaderWatchers: Set<() => void> = new Set();
@@ -112,6 +114,7 @@ export class RaftLoop {
     this.#durableCommit = options.hardState.commit;
     this.proposals = new Proposals(options.proposalBudgetBytes, options.requestTimeoutMs);
     this.reads = new LinearizableReads(options.requestTimeoutMs);
+    this.renewalBlockers = new RenewalBlockers(options.raft, options.applied);
   }
 
   get applied(): Index {
@@ -131,8 +134,6 @@ export class RaftLoop {
   get softState(): SoftState {
     return this.#softState;
   }
-
-  readonly isLeaderUpToDate = (): boolean => this.#raft.isLeaderUpToDate();
 
   leadsIn(term: Term): boolean {
     return this.#raft.leadsIn(term);
@@ -325,11 +326,16 @@ export class RaftLoop {
       const hasMoreToApply = this.#applyUntil(deadlineMs);
       this.#applyTimer.endGroup();
       this.#maybeDropApplied();
-      if (this.#applied > appliedBefore) this.#raft.step({ kind: "applied", index: this.#applied });
+      if (this.#applied > appliedBefore) this.#reportApplied();
       this.reads.release(this.#applied, now);
       if (hasMoreToApply) this.schedule();
       if (hasMoreToApply || !this.#raft.hasReady()) return;
     }
+  }
+
+  #reportApplied(): void {
+    this.#raft.step({ kind: "applied", index: this.#applied });
+    this.renewalBlockers.onApplied(this.#applied);
   }
 
   #handle(ready: Ready, now: number): void {
@@ -448,7 +454,7 @@ export class RaftLoop {
       this.#raft.step({ kind: "persisted", index: mark.index, term: mark.term });
       this.#turnAfterDurable();
     });
-    this.#raft.step({ kind: "applied", index: mark.index });
+    this.#reportApplied();
     this.proposals.failSent("leaderChanged");
   }
 

@@ -64,8 +64,8 @@ export class PeerCalls {
   readonly #dial: PeerDialer;
   readonly #routeTo: (id: MemberId) => Route | null;
   readonly #clients = new Map<MemberId, PeerClients>();
-  /** The renewals of this event-loop turn; null if there are none. */
-  #renewals: Renewals | null = null;
+  /** The renewals of this event-loop turn, by user. */
+  readonly #renewals = new Map<string, Renewals>();
 
   constructor(
     member: (id: MemberId) => Member | null,
@@ -78,14 +78,14 @@ export class PeerCalls {
   }
 
   /**
-   * Renews a lease at the leader. Returns the TTL in seconds, or 0 if there is no such lease. All renewals of one event-loop turn
-   * share one call.
+   * Renews a lease at the leader. Returns the TTL in seconds, or 0 if there is no such lease. A user's renewals of one event-loop
+   * turn share one call. Users do not share a call, because its answer waits for the slowest renewal.
    */
-  async renewLease(leader: MemberId, id: bigint): Promise<number> {
-    let batch = this.#renewals;
-    if (batch === null || batch.leader !== leader || batch.ids.length >= RENEWALS_MAX) {
-      batch = this.#beginRenewals(leader);
-      this.#renewals = batch;
+  async renewLease(leader: MemberId, id: bigint, user: string = ""): Promise<number> {
+    let batch = this.#renewals.get(user);
+    if (batch === undefined || batch.leader !== leader || batch.ids.length >= RENEWALS_MAX) {
+      batch = this.#beginRenewals(leader, user);
+      this.#renewals.set(user, batch);
     }
     const at = batch.ids.push(id) - 1;
     const { ttls } = await batch.answer;
@@ -93,11 +93,11 @@ export class PeerCalls {
   }
 
   /** Returns an empty batch, which is sent at the end of this event-loop turn with the IDs that it has by then. */
-  #beginRenewals(leader: MemberId): Renewals {
+  #beginRenewals(leader: MemberId, user: string): Renewals {
     const ids: bigint[] = [];
     const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = turnEnded.then(() => {
-      if (this.#renewals?.ids === ids) this.#renewals = null;
+      if (this.#renewals.get(user)?.ids === ids) this.#renewals.delete(user);
       // A holder is the client that renews a lease. `tellsHolders` promises that this member reports the holders separately
       // (`lease-holders.ts`). Older releases leave it false, and the leader then records their renewals without a client.
       return this.ask(leader, Peer.leaseRenew, { ids, tellsHolders: true });

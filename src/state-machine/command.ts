@@ -146,6 +146,26 @@ export function readRequestId(entry: Uint8Array, into: RequestId): void {
   into.prefix = Math.floor(middle / TWO_20) + high * 256;
 }
 
+/** Returns the `CommandField` of an entry without decoding its request; 0 if the entry has none. */
+export function readCommandField(entry: Uint8Array): number {
+  let at = 0;
+  const readVarint = (): number => {
+    let value = 0;
+    for (let factor = 1; ; factor *= 0x80) {
+      const byte = entry[at++] ?? 0;
+      value += (byte & 0x7f) * factor;
+      if (byte < 0x80) return value;
+    }
+  };
+  while (at < entry.length) {
+    const tag = readVarint();
+    const valueOrLength = readVarint();
+    if (tag === USER_TAG) at += valueOrLength;
+    else if (tag % 8 === LENGTH_DELIMITED) return tag >>> 3;
+  }
+  return 0;
+}
+
 /** Writes the id after its tag at offset 0, always as a varint of ten bytes. Returns the offset after it. */
 function writeRequestId(bytes: Buffer, prefix: number, sequence: number): number {
   assert(prefix >= 0 && prefix < 0x1_0000, "the prefix of a request id has 16 bits");

@@ -185,7 +185,7 @@ class KeepAliveCall implements MovableStream, Renewer {
         return;
       }
       this.#context.holders.onRenewalAttempted(id, this.#connection, this.#user);
-      this.#answerLater(id, revision, renewedTtl(this.#context, id, renewal));
+      this.#answerLater(id, revision, renewedTtl(this.#context, id, this.#user, renewal));
     } catch (error) {
       failWith(this.#call, error);
     }
@@ -263,7 +263,7 @@ class KeepAliveCall implements MovableStream, Renewer {
     const { auth, following } = context.machine;
     if (following.isActive) throw toError(FOLLOW_ERRORS.following);
     const error = auth.enabled ? this.#permissionError(id) : null;
-    if (error === null) return await renewedTtl(context, id, context.leases.renew(id));
+    if (error === null) return await renewedTtl(context, id, this.#user, context.leases.renew(id));
     context.holders.onRejected(id, this.#connection);
     throw toError(error);
   }
@@ -310,6 +310,7 @@ class KeepAliveCall implements MovableStream, Renewer {
 async function renewedTtl(
   context: LeaseContext,
   id: bigint,
+  user: string,
   first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
   if (!(first instanceof Promise) && first.kind === "renewed") return first.ttl;
@@ -326,7 +327,7 @@ async function renewedTtl(
       if (renewal.kind !== "renewed") throw toError(API_ERRORS.notLeader);
       return renewal.ttl;
     },
-    (leader) => context.peers.renewLease(leader, id),
+    (leader) => context.peers.renewLease(leader, id, user),
   );
 }
 

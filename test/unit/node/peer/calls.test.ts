@@ -62,6 +62,13 @@ describe("lease renewals that a follower forwards", () => {
     assert.deepEqual(asked, [[3, 1, 2], [5]]);
   });
 
+  it("share no call with those of another user", async () => {
+    const { calls, asked } = await leaders(1);
+    const users = ["alice", "bob", "alice"];
+    await Promise.all(users.map((user, at) => calls.renewLease(0n as MemberId, BigInt(at), user)));
+    assert.deepEqual(asked.map(String).toSorted(), ["0,2", "1"]);
+  });
+
   it("go to the current leader, at most a thousand in one call, and fail together", async () => {
     const { calls, asked } = await leaders(2);
     const many = Array.from({ length: 1_001 }, (_, at) =>

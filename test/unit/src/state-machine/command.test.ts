@@ -12,6 +12,8 @@ import { AssertionError } from "../../../../src/base/assert.ts";
 import {
   CommandField,
   encodeCommand,
+  INTERNAL_ORIGIN,
+  readCommandField,
   readRequestId,
 } from "../../../../src/state-machine/command.ts";
 
@@ -36,6 +38,18 @@ describe("encodeCommand", () => {
         assert.deepEqual(id, { prefix, sequence });
       }
     }
+  });
+
+  it("readCommandField finds every kind of command behind every origin", () => {
+    // The bytes of this name look like the tag of a put.
+    const user = { user: '"'.repeat(200), authRevision: 2 ** 40, own: false };
+    for (const field of Object.values(CommandField))
+      for (const origin of [null, INTERNAL_ORIGIN, user])
+        assert.equal(
+          readCommandField(encodeCommand(0xffff, 34, field, Buffer.of(), origin)),
+          field,
+        );
+    assert.equal(readCommandField(Buffer.of()), 0);
   });
 
   it("readRequestId also reads the shorter varints of the generated encoder", () => {

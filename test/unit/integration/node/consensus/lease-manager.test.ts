@@ -6,15 +6,32 @@ import { type Renewal, LeaseManager } from "../../../../../node/consensus/lease-
 import { MemberStats } from "../../../../../node/stats/stats.ts";
 import { RequestIds } from "../../../../../node/consensus/request-ids.ts";
 import { proposeInternal } from "../../../../../node/consensus/propose.ts";
+import { type CommandKind, followChange } from "../../../../../src/api/gen/command.ts";
+import { putRequest, txnRequest } from "../../../../../src/api/gen/kv.ts";
+import { AlarmAction, alarmRequest, AlarmType } from "../../../../../src/api/gen/maintenance.ts";
 import { encodeLeaseGrantRequest } from "../../../../../src/api/gen/lease.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";
 import { CommandField } from "../../../../../src/state-machine/command.ts";
 import type { MemberId } from "../../../../../src/raft/types.ts";
-import { PREFIX } from "../../../src/state-machine/fixture.ts";
+import { deletion, PREFIX, text } from "../../../src/state-machine/fixture.ts";
 import { Cluster, type Member } from "../../../node/consensus/loop-member.ts";
 
 const ELECTION_MS = 1_000;
 const TTL_S = 10;
+const RENEWED: Renewal = { kind: "renewed", ttl: TTL_S };
+const GONE: Renewal = { kind: "renewed", ttl: 0 };
+
+const ADD_ROLE: CommandKind = { kind: "authRoleAdd", value: { name: "role" } };
+const grantOf = (id: bigint): CommandKind => ({ kind: "leaseGrant", value: { id, ttl: TTL_S } });
+const revokeOf = (id: bigint): CommandKind => ({ kind: "leaseRevoke", value: { id } });
+const checkpointOf = (...ids: bigint[]): CommandKind => ({
+  kind: "leaseCheckpoint",
+  value: { leases: ids.map((id) => ({ id, remainingTtl: 5 })) },
+});
+const alarmOf = (action: AlarmAction): CommandKind => ({
+  kind: "alarm",
+  value: alarmRequest({ action, alarm: AlarmType.nospace }),
+});
 
 /** The leader of a cluster, with its lease manager and a lease with the id 7. */
 class LeaseLeader {
@@ -219,7 +236,7 @@ describe("the lease manager", () => {
     await leader.grant(1);
     let renewed: Renewal[] = [];
     await cluster.withHeldDisk(member, async () => {
-      leader.grant(2).catch(() => {}); // The followers commit it, and the leader cannot apply it.
+      member.propose(ADD_ROLE); // The followers commit it, and the leader cannot apply it.
       await leader.tick(1);
       renewed = watched(manager.renew(7n));
       await leader.tick(3 * TTL_S * 10);
@@ -252,5 +269,105 @@ describe("the lease manager", () => {
     await leader.tick(20);
     assert.equal(leader.hasLease, false);
     await leader.cluster.close();
+  });
+});
+
+describe("a renewal behind committed entries that the leader has not applied", () => {
+  it("does not wait for writes, logins, lists of alarms, or other leases", async () => {
+    const leader = await LeaseLeader.of(3);
+    const { cluster, member, manager } = leader;
+    const unrelated: CommandKind[] = [
+      { kind: "put", value: putRequest({ key: text("a"), lease: 7n }) },
+      { kind: "deleteRange", value: deletion("a", "z") },
+      { kind: "txn", value: txnRequest() },
+      { kind: "compaction", value: { revision: 1, physical: false } },
+      { kind: "authenticate", value: { name: "user", digest: "digest" } },
+      alarmOf(AlarmAction.get),
+      grantOf(8n),
+      checkpointOf(8n),
+      revokeOf(8n),
+    ];
+    await cluster.withHeldDisk(member, async () => {
+      for (const command of unrelated) member.propose(command);
+      await leader.tick(1);
+      assert.equal(cluster.member(1).loop.applied, member.loop.applied + unrelated.length);
+      await leader.confirm();
+      assert.deepEqual(manager.renew(7n), RENEWED, "at once after the confirmation");
+    });
+    await cluster.close();
+  });
+
+  const awaited: readonly (readonly [string, CommandKind, bigint, Renewal])[] = [
+    ["the grant of its lease", grantOf(8n), 8n, RENEWED],
+    ["the end of its lease", revokeOf(7n), 7n, GONE],
+    ["a checkpoint of its lease", checkpointOf(6n, 7n), 7n, RENEWED],
+    ["a change of permissions", ADD_ROLE, 7n, RENEWED],
+    ["a raised alarm", alarmOf(AlarmAction.activate), 7n, RENEWED],
+    ["a disarmed alarm", alarmOf(AlarmAction.deactivate), 7n, RENEWED],
+    ["a change of following", { kind: "follow", value: followChange() }, 7n, RENEWED],
+    ["a promotion", { kind: "promotion", value: { bumpRevision: 0 } }, 7n, RENEWED],
+  ];
+  for (const [what, command, id, expected] of awaited)
+    it(`waits for ${what}, even if the leader was just confirmed`, async () => {
+      const leader = await LeaseLeader.of(3);
+      const { cluster, member, manager } = leader;
+      await leader.confirm();
+      let renewed: Renewal[] = [];
+      await cluster.withHeldDisk(member, async () => {
+        member.put("before");
+        member.propose(command);
+        member.put("after");
+        await cluster.settle();
+        renewed = watched(manager.renew(id));
+        await leader.tick(3);
+        assert.deepEqual(renewed, []);
+      });
+      assert.deepEqual(renewed, [expected]);
+      await cluster.close();
+    });
+
+  it("waits no longer than for the last entry about its lease", async () => {
+    const leader = await LeaseLeader.of(3);
+    const { cluster, member, manager } = leader;
+    let putsAtRenewal = Promise.resolve(Infinity);
+    await cluster.withHeldDisk(member, async () => {
+      member.propose(grantOf(8n));
+      await cluster.settle();
+      for (let put = 0; put < 100; put++) member.put("key", "", undefined, false);
+      await cluster.settle();
+      putsAtRenewal = Promise.resolve(manager.renew(8n)).then(() => member.version("key"));
+      await cluster.settle();
+      cluster.applyMs = 1;
+    });
+    const puts = await putsAtRenewal;
+    assert.ok(puts < 50, `renewed after ${puts} puts`);
+    await cluster.close();
+  });
+
+  it("waits for a new leader's first entry, and so for a revoke by the old leader", async () => {
+    const leader = await LeaseLeader.of(3);
+    const { cluster, member, manager } = leader;
+    const old = cluster.member(1);
+    member.loop.transfer(old.id);
+    await leader.tick(1);
+    // The member stores the revoke, but does not learn that it is committed.
+    cluster.onMessage = ({ kind, to }): void => {
+      if (kind === "append" && to === member.id) cluster.cut.add(`${old.id}>${member.id}`);
+    };
+    const revoked = old.propose(revokeOf(7n));
+    await cluster.settle();
+    assert.deepEqual([revoked, leader.hasLease], [["applied"], true]);
+    let renewed: Renewal[] = [];
+    member.onTurnEnd = (): void => {
+      if (member.loop.softState.role !== "leader") return;
+      member.onTurnEnd = (): void => {};
+      assert.ok(leader.hasLease && member.loop.renewalBlockers.blocks(7n));
+      renewed = watched(manager.renew(7n));
+    };
+    cluster.isolate(old);
+    for (const at of [0, 2]) cluster.member(at).loop.onDisconnected(old.id, 5);
+    await leader.tick(3);
+    assert.deepEqual(renewed, [GONE]);
+    await cluster.close();
   });
 });
