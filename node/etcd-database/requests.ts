@@ -112,7 +112,7 @@ function isCheckedOnApply(
 ): boolean {
   // A revocation needs a check only if the user is not root, and the lease has keys.
   if (kind.kind === "leaseRevoke")
-    return auth.rootError(user) !== null && (lessor.keysOf(kind.value.id)?.length ?? 0) > 0;
+    return auth.rootError(user) !== null && (lessor.find(kind.value.id)?.keyCount ?? 0) > 0;
   return ["put", "deleteRange", "txn"].includes(kind.kind) || kind.kind.startsWith("auth");
 }
 

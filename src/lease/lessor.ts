@@ -18,6 +18,7 @@ import type { Key } from "../base/bytes.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BucketWriter } from "../backend/backend.ts";
 import { ExpiryHeap, heapEntry, type HeapEntry } from "./expiry-heap.ts";
+import { LeaseKeys, type PermittedKeys } from "./lease-keys.ts";
 import { decodeLease, encodeLease, type LeaseRecord, toLeaseKey } from "./lease-record.ts";
 
 /** The id that names no lease. */
@@ -82,8 +83,6 @@ export interface LeaseTime {
   /** Whole seconds left; the granted TTL on members that do not lead. */
   readonly ttl: number;
   readonly grantedTtl: number;
-  /** In key order. */
-  readonly keys: readonly Key[];
 }
 
 /** A lease, for those that report on it. */
@@ -106,7 +105,7 @@ class Lease implements LeaseRecord, LeaseView {
   /** The `remainingTtl` of the last checkpoint that this member has proposed; null if there is none, or once it is applied. */
   proposedTtl: number | null = null;
   /** A single key is stored without a set. Most leases have one key, and a set would take more memory than the whole lease. */
-  #keys: Key | Set<Key> | null = null;
+  #keys: Key | LeaseKeys | null = null;
   /** In the heap of deadlines while this member leads, until the revoke is proposed. */
   readonly expiry: HeapEntry<Lease> = heapEntry<Lease>(this);
   /** The entry in the heap of due checkpoints. Null for a lease that never had enough time left for a checkpoint. */
@@ -122,21 +121,26 @@ class Lease implements LeaseRecord, LeaseView {
   attach(key: Key): void {
     const keys = this.#keys;
     if (keys === null) this.#keys = key;
-    else if (keys instanceof Set) keys.add(key);
-    else this.#keys = new Set([keys, key]);
+    else if (keys instanceof LeaseKeys) keys.add(key);
+    else this.#keys = new LeaseKeys(keys, key);
   }
 
   detach(key: Key): void {
-    if (this.#keys instanceof Set) this.#keys.delete(key);
+    if (this.#keys instanceof LeaseKeys) this.#keys.delete(key);
     else if (this.#keys === key) this.#keys = null;
   }
 
+  areKeysIn(permitted: PermittedKeys): boolean {
+    if (this.#keys instanceof LeaseKeys) return this.#keys.areAllIn(permitted);
+    return this.#keys === null || permitted.has(this.#keys);
+  }
+
   get keyCount(): number {
-    return this.#keys instanceof Set ? this.#keys.size : Number(this.#keys !== null);
+    return this.#keys instanceof LeaseKeys ? this.#keys.all.size : Number(this.#keys !== null);
   }
 
   keys(): Iterable<Key> {
-    if (this.#keys instanceof Set) return this.#keys;
+    if (this.#keys instanceof LeaseKeys) return this.#keys.all;
     return this.#keys === null ? [] : [this.#keys];
   }
 }
@@ -317,10 +321,9 @@ export class Lessor {
     return lease === undefined ? undefined : sorted(lease.keys());
   }
 
-  /** Whether `predicate` returns true for all keys of the lease; true if the lease does not exist. */
-  everyKey(id: bigint, predicate: (key: Key) => boolean): boolean {
-    for (const key of this.#leases.get(id)?.keys() ?? []) if (!predicate(key)) return false;
-    return true;
+  /** Whether `permitted` has all keys of the lease; true if the lease does not exist. */
+  areKeysIn(id: bigint, permitted: PermittedKeys): boolean {
+    return this.#leases.get(id)?.areKeysIn(permitted) ?? true;
   }
 
   // Deadlines, which only the leader has. Other members may call these methods too, but expire and renew nothing.
@@ -385,7 +388,7 @@ export class Lessor {
   timeToLive(id: bigint, nowMs: number): LeaseTime | undefined {
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
-    return { ttl: this.secondsLeft(id, nowMs), grantedTtl: lease.ttl, keys: sorted(lease.keys()) };
+    return { ttl: this.secondsLeft(id, nowMs), grantedTtl: lease.ttl };
   }
 
   /** Whole seconds until the lease expires. The granted TTL on a member that does not lead, and 0 if the lease does not exist. */

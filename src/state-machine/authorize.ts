@@ -171,9 +171,9 @@ export class Authorizer {
       case "txn":
         return this.#allowsTxn(grants, request.value);
       case "leaseWrite":
-        return this.#lessor.everyKey(request.id, (key) => grants.write.covers(singleKey(key)));
+        return this.#lessor.areKeysIn(request.id, grants.write);
       case "leaseRead":
-        return this.#lessor.everyKey(request.id, (key) => grants.read.covers(singleKey(key)));
+        return this.#lessor.areKeysIn(request.id, grants.read);
     }
   }
 

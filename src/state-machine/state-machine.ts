@@ -444,7 +444,7 @@ export class StateMachine {
       this.#endWrite(txn);
     }
     for (const id of followed.revokedLeases)
-      if (this.lessor.keysOf(id)?.length === 0) this.lessor.revoke(id);
+      if (this.lessor.find(id)?.keyCount === 0) this.lessor.revoke(id);
     return this.#done();
   }
 

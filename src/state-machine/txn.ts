@@ -167,8 +167,8 @@ export class Executor {
       ? this.#takeLoadedContent(txn, key, request)
       : request;
     const previous = txn.put(key, value, lease);
-    this.#lessor.detach(key);
-    if (lease !== NO_LEASE) this.#lessor.attach(lease, key);
+    if (lease === NO_LEASE) this.#lessor.detach(key);
+    else this.#lessor.attach(lease, key);
     return {
       kind: "put",
       revision: txn.revision,

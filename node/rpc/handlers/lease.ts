@@ -416,7 +416,7 @@ async function timeToLiveAsLeader(
   const header = headerOf(context, store.revision);
   const time = lessor.timeToLive(request.id, performance.now());
   if (time === undefined) return { header, id: request.id, ttl: -1, grantedTtl: 0, keys: [] };
-  const keys = request.keys ? time.keys.map(fromKey) : [];
+  const keys = request.keys ? (lessor.keysOf(request.id) ?? []).map(fromKey) : [];
   return { header, id: request.id, ttl: time.ttl, grantedTtl: time.grantedTtl, keys };
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { Coverage, singleKey } from "../../../../src/auth/permission.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
@@ -123,18 +124,9 @@ describe("Lessor, when entries are applied,", () => {
     lessor.attach(2n, key("k"));
     assert.deepEqual(lessor.keysOf(1n), []);
     assert.deepEqual(lessor.keysOf(2n), ["k"]);
-    assert.equal(
-      lessor.everyKey(2n, (key) => key === "k"),
-      true,
-    );
-    assert.equal(
-      lessor.everyKey(2n, () => false),
-      false,
-    );
-    assert.equal(
-      lessor.everyKey(404n, () => false),
-      true,
-    );
+    assert.equal(lessor.areKeysIn(2n, new Coverage([singleKey(key("k"))])), true);
+    assert.equal(lessor.areKeysIn(2n, new Coverage([])), false);
+    assert.equal(lessor.areKeysIn(404n, new Coverage([])), true);
     assert.equal(lessor.leaseOf(key("k")), 2n);
     lessor.detach(key("k"));
     lessor.detach(key("never"));
@@ -206,7 +198,8 @@ describe("Lessor, on the leader,", () => {
     lessor.grant(1n, 10, 0);
     lessor.attach(1n, key("b"));
     lessor.attach(1n, key("a"));
-    assert.deepEqual(lessor.timeToLive(1n, 1), { ttl: 9, grantedTtl: 10, keys: ["a", "b"] });
+    assert.deepEqual(lessor.timeToLive(1n, 1), { ttl: 9, grantedTtl: 10 });
+    assert.deepEqual(lessor.keysOf(1n), ["a", "b"]);
     assert.equal(lessor.timeToLive(1n, 60_000)?.ttl, 0);
     assert.equal(lessor.timeToLive(2n, 0), undefined);
   });

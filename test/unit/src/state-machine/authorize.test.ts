@@ -7,6 +7,7 @@ import { compare, putRequest, requestOp, txnRequest } from "../../../../src/api/
 import type { PutRequest, RequestOpRequest, TxnRequest } from "../../../../src/api/gen/kv.ts";
 import { API_ERRORS, type ApiError } from "../../../../src/api/api-errors.ts";
 import { alarmRequest } from "../../../../src/api/gen/maintenance.ts";
+import { Coverage } from "../../../../src/auth/permission.ts";
 import { digestOf } from "../../../../src/auth/token.ts";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import type { Origin } from "../../../../src/state-machine/command.ts";
@@ -230,5 +231,59 @@ describe("StateMachine: entries while authentication is enabled", () => {
     assert.equal(again.machine.auth.revision, fixture.machine.auth.revision);
     assert.equal(applyAs(again, "writer", put("a")), null);
     assert.equal(applyAs(again, "reader", put("a")), API_ERRORS.permissionDenied);
+  });
+});
+
+describe("a put with a lease that has many keys", () => {
+  const leasedPut = (key: string): CommandKind => ({
+    kind: "put",
+    value: putRequest({ key: text(key), lease: 1n }),
+  });
+
+  /** The user `writer` may also write the keys [c, d). */
+  async function withLease(): Promise<MachineFixture> {
+    const fixture = await open();
+    const second = permission({ permType: WRITE, key: text("c"), rangeEnd: text("d") });
+    fixture.machine.auth.grantPermission(`writer ${WRITE}`, second);
+    fixture.machine.lessor.grant(1n, 10, 0);
+    return fixture;
+  }
+
+  for (const [what, users, prefixes] of [
+    ["two users share a prefix", ["writer", "both"], "aa"],
+    ["a user has two prefixes", ["writer", "writer"], "ac"],
+  ] as const)
+    it(`does not check each of them if ${what}`, async ({ mock }) => {
+      const fixture = await withLease();
+      const spies = (["has", "covers"] as const).map((name) =>
+        mock.method(Coverage.prototype, name),
+      );
+      for (let at = 0; at < 100; at++)
+        assert.equal(
+          applyAs(fixture, users[at % 2] ?? "", leasedPut(`${prefixes[at % 2]}${at}`)),
+          null,
+        );
+      const lookups = spies.reduce((sum, spy) => sum + spy.mock.callCount(), 0);
+      assert.ok(lookups < 400, `${lookups} lookups`);
+    });
+
+  it("is denied exactly while the lease has a key that the user may not write", async () => {
+    const fixture = await withLease();
+    for (const own of ["a1", "a2", "c1"]) {
+      for (const foreign of ["0", "b", "d"]) {
+        assert.equal(applyAs(fixture, "writer", leasedPut(own)), null);
+        applyAs(fixture, "root", leasedPut(foreign));
+        assert.equal(applyAs(fixture, "writer", leasedPut(own)), API_ERRORS.permissionDenied);
+        applyAs(fixture, "root", { kind: "deleteRange", value: deletion(foreign) });
+      }
+    }
+    assert.equal(applyAs(fixture, "writer", leasedPut("a1")), null);
+    assert.equal(applyAs(fixture, "both", leasedPut("a1")), API_ERRORS.permissionDenied);
+  });
+
+  it("leaves a key that it rewrites in its place", async () => {
+    const fixture = await withLease();
+    for (const key of ["a1", "a2", "a1"]) applyAs(fixture, "writer", leasedPut(key));
+    assert.deepEqual([...(fixture.machine.lessor.find(1n)?.keys() ?? [])], ["a1", "a2"]);
   });
 });
