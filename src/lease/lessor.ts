@@ -31,15 +31,9 @@ export const CHECKPOINT_INTERVAL_MS: number = 5 * 60_000;
 /** A new leader writes its first checkpoints sooner. Otherwise long leases would never end while the leader keeps changing. */
 export const FIRST_CHECKPOINT_MS: number = 30_000;
 const CHECKPOINTS_PER_BATCH = 1_000;
-/** At most `EXPIRIES_PER_SCAN` leases expire in each interval of this length, which is called a scan. */
-const SCAN_INTERVAL_MS = 500;
-const EXPIRIES_PER_SCAN = 500;
+/** Keeps expiries from filling the log ahead of other writes. */
 const REVOKES_IN_FLIGHT = 16;
 const REVOKE_RETRY_MS = 3_000;
-/** With more leases than this, a new leader spreads their deadlines over time. */
-const SPREAD_ABOVE_LEASES = 1_000;
-/** The most deadlines that fall into one second after they were spread. */
-const EXPIRIES_PER_SECOND = 750;
 
 export type GrantOutcome =
   | { readonly kind: "granted"; readonly ttl: number }
@@ -174,10 +168,6 @@ export class Lessor {
   readonly #checkpoints = new ExpiryHeap<Lease>();
   /** Leases whose revoke is proposed, at most `REVOKES_IN_FLIGHT`. */
   readonly #revoking = new Map<bigint, PendingRevoke>();
-  /** When the current scan began. The initial value makes the first call of `takeDueRevokes` begin a scan. */
-  #scanStartMs = Number.NEGATIVE_INFINITY;
-  /** Number of leases that have expired in the current scan. */
-  #expiredInScan = 0;
 
   // Statistics for the metrics, since this lessor was created.
 
@@ -340,7 +330,6 @@ export class Lessor {
     let next = 0;
     for (const lease of leases) deadlines[next++] = nowMs + extendMs + secondsLeft(lease) * 1000;
     const order = ascendingOrder(deadlines);
-    if (leases.length > SPREAD_ABOVE_LEASES) spread(deadlines, order);
     const entries = leases.map((lease) => lease.expiry);
     this.#expiries.fill(entries, deadlines, order);
     for (const lease of leases) this.#scheduleCheckpoint(lease, nowMs, FIRST_CHECKPOINT_MS);
@@ -355,7 +344,6 @@ export class Lessor {
     this.#expiries.clear();
     this.#checkpoints.clear();
     this.#revoking.clear();
-    this.#scanStartMs = Number.NEGATIVE_INFINITY;
   }
 
   renew(id: bigint, nowMs: number, renewer?: Renewer): RenewOutcome {
@@ -400,29 +388,24 @@ export class Lessor {
   }
 
   /**
-   * Returns the expired leases whose revoke must be proposed now: at most 500 in half a second, and 16 in flight. Each is
+   * Returns the expired leases whose revoke must be proposed now, so that at most 16 are in flight. Each is
    * returned again after 3 s if it still exists. Call this again after a revoke was applied, or after `revokeFailed`.
    */
   takeDueRevokes(nowMs: number): readonly bigint[] {
     if (!this.#primary) return [];
-    if (nowMs - this.#scanStartMs >= SCAN_INTERVAL_MS) {
-      this.#scanStartMs = nowMs;
-      this.#expiredInScan = 0;
-    }
     const ids: bigint[] = [];
     for (const revoking of this.#revoking.values()) {
       if (revoking.retryMs > nowMs) continue;
       revoking.retryMs = nowMs + REVOKE_RETRY_MS;
       ids.push(revoking.lease.id);
     }
-    while (this.#revoking.size < REVOKES_IN_FLIGHT && this.#expiredInScan < EXPIRIES_PER_SCAN) {
+    while (this.#revoking.size < REVOKES_IN_FLIGHT) {
       const entry = this.#expiries.peek();
       if (entry === undefined || entry.at > nowMs) break;
       const lease = entry.item;
       const revoking = { lease, deadlineMs: entry.at, retryMs: nowMs + REVOKE_RETRY_MS };
       this.#revoking.set(lease.id, revoking);
       this.#expiries.remove(entry);
-      this.#expiredInScan++;
       ids.push(lease.id);
     }
     return ids;
@@ -485,18 +468,6 @@ export class Lessor {
  */
 function secondsLeft({ remainingTtl, ttl }: LeaseRecord): number {
   return remainingTtl > 0 ? remainingTtl : ttl;
-}
-
-/**
- * Delays deadlines until no second has more expirations than the leader can handle beside its other work. `order` has the indexes
- * of `deadlines`, earliest first. Each deadline ends up at least a second after the one `EXPIRIES_PER_SECOND` places before it.
- */
-function spread(deadlines: Float64Array, order: Uint32Array): void {
-  for (let next = EXPIRIES_PER_SECOND; next < order.length; next++) {
-    const earlierMs = deadlines[order[next - EXPIRIES_PER_SECOND] as number] as number;
-    const at = order[next] as number;
-    deadlines[at] = Math.max(deadlines[at] as number, earlierMs + 1000);
-  }
 }
 
 function sorted(keys: Iterable<Key>): Key[] {

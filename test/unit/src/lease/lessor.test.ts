@@ -350,33 +350,14 @@ describe("Lessor, on the leader,", () => {
     assert.equal(lessor.takeDueRevokes(13_001).length, 1, "one that failed makes room at once");
   });
 
-  it("revokes no more than 500 leases in half a second", () => {
-    const { lessor } = leader();
-    for (let id = 1n; id <= 900n; id++) lessor.grant(id, 10, 0);
-    let revoked = 0;
-    const drain = (now: number): void => {
-      for (let ids = lessor.takeDueRevokes(now); ids.length > 0; ids = lessor.takeDueRevokes(now)) {
-        for (const id of ids) lessor.revoke(id);
-        revoked += ids.length;
-      }
-    };
-    drain(10_000);
-    drain(10_499);
-    assert.equal(revoked, 500);
-    drain(10_500);
-    assert.equal(revoked, 900);
-  });
-
-  it("spreads the deadlines of many leases when it begins to lead", () => {
-    const { lessor } = setup();
-    for (let id = 1n; id <= 3_000n; id++) lessor.grant(id, 10, 0);
-    lessor.promote(0, ELECTION_MS);
-    const due = [0, 0, 0, 0, 0];
-    for (let id = 1n; id <= 3_000n; id++) {
-      const left = lessor.timeToLive(id, 0)?.ttl ?? 0;
-      assert.ok(left >= 11, "spreading only lengthens");
-      due[left - 11] = (due[left - 11] ?? 0) + 1;
-    }
-    assert.deepEqual(due, [750, 750, 750, 750, 0]);
-  });
+  for (const since of ["grant", "election"])
+    it(`revokes any number of leases one TTL after their ${since}`, () => {
+      const { lessor } = leader();
+      for (let id = 1n; id <= 3_000n; id++) lessor.grant(id, 10, 0);
+      if (since === "election") lessor.promote(0, 0);
+      assert.deepEqual(lessor.takeDueRevokes(9_999), []);
+      for (let round = 0; round < 3_000 / 16; round++)
+        for (const id of lessor.takeDueRevokes(10_000)) lessor.revoke(id);
+      assert.equal(lessor.size, 0);
+    });
 });
