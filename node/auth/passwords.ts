@@ -17,7 +17,13 @@ const IDLE_MS = 10_000;
 /** bcrypt ignores the bytes of a password beyond this length. */
 const PASSWORD_BYTES_MAX = 72;
 
+/** The call that wants a result. If it ends while its task waits for a thread, the task is dropped. */
+export interface Caller {
+  readonly ended: boolean;
+}
+
 interface PendingTask {
+  readonly caller: Caller | undefined;
   readonly task: PasswordTask;
   readonly resolve: (answer: string) => void;
   readonly reject: (error: unknown) => void;
@@ -33,7 +39,7 @@ interface Thread {
 export class Passwords {
   readonly #cost: number;
   readonly #threads = new Set<Thread>();
-  readonly #waiting: PendingTask[] = [];
+  #waiting: PendingTask[] = [];
 
   /** `cost` is bcrypt's cost factor. Each increase by one doubles the time that a hash takes. */
   constructor(cost: number) {
@@ -45,26 +51,26 @@ export class Passwords {
    * hash would have a new salt, so it would count as a change of the password and end the user's streams. Rejects with etcd's
    * error if the password is too long, or if too many requests wait.
    */
-  async hash(password: string, current: string | null = null): Promise<string> {
+  async hash(password: string, current: string | null = null, caller?: Caller): Promise<string> {
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) {
       throw new QuorateError("unknown", API_ERRORS.passwordTooLong.text);
     }
     // A bcrypt hash has the form `$2a$COST$…`.
     const hasSameCost = current !== null && Number(current.split("$")[2]) === this.#cost;
-    if (hasSameCost && (await this.matches(password, current))) return current;
-    return await this.#run({ kind: "hash", password, cost: this.#cost });
+    if (hasSameCost && (await this.matches(password, current, caller))) return current;
+    return await this.#run({ kind: "hash", password, cost: this.#cost }, caller);
   }
 
   /**
    * Returns whether the password matches the hash. If `hash` is null, returns false, but takes as long as a real comparison, so
    * that the response time does not reveal which users exist.
    */
-  async matches(password: string, hash: string | null): Promise<boolean> {
+  async matches(password: string, hash: string | null, caller?: Caller): Promise<boolean> {
     if (hash === null) {
-      await this.#run({ kind: "hash", password, cost: this.#cost });
+      await this.#run({ kind: "hash", password, cost: this.#cost }, caller);
       return false;
     }
-    return (await this.#run({ kind: "compare", password, hash })) === "true";
+    return (await this.#run({ kind: "compare", password, hash }, caller)) === "true";
   }
 
   /** Ends the threads. Waiting requests fail with "server stopped". */
@@ -77,15 +83,26 @@ export class Passwords {
     }
   }
 
-  #run(task: PasswordTask): Promise<string> {
+  #run(task: PasswordTask, caller: Caller | undefined): Promise<string> {
+    this.#dropAbandoned();
     if (this.#waiting.length >= WAITING_MAX) {
       const { code, text } = API_ERRORS.tooManyRequests;
       return Promise.reject(new QuorateError(code, text));
     }
     const { promise, resolve, reject } = Promise.withResolvers<string>();
-    this.#waiting.push({ task, resolve, reject });
+    this.#waiting.push({ caller, task, resolve, reject });
     this.#assign();
     return promise;
+  }
+
+  #dropAbandoned(): void {
+    const wanted: PendingTask[] = [];
+    for (const pending of this.#waiting) {
+      if (pending.caller?.ended === true)
+        pending.reject(new QuorateError("cancelled", "the call has ended"));
+      else wanted.push(pending);
+    }
+    this.#waiting = wanted;
   }
 
   /** Hands the waiting tasks to idle threads, and starts further threads up to `THREADS`. */
@@ -124,6 +141,7 @@ export class Passwords {
     thread.current = null;
     if (answer.kind === "done") current?.resolve(answer.answer);
     else current?.reject(new QuorateError("internal", "could not check the password"));
+    this.#dropAbandoned();
     this.#assign();
     if (thread.current !== null) return;
     thread.worker.unref();

@@ -123,7 +123,7 @@ function hashAndPropose(
   } else if (password === "" && !isEmptyAPassword) propose("");
   else {
     context.authenticator.passwords
-      .hash(password, currentHash)
+      .hash(password, currentHash, call)
       .then((hash) => propose(Buffer.from(hash).toString("base64")))
       .catch((error: unknown) => failWith(call, error));
   }
@@ -192,7 +192,7 @@ const AUTHENTICATE_ATTEMPTS = 10;
 
 export function authenticate(context: CallContext, call: UnaryCall, message: Uint8Array): void {
   const { name, password } = decodeAuthenticateRequest(message);
-  login(context, name, password).then(
+  login(context, call, name, password).then(
     ({ token, reply }) => {
       const header = headerOf(context, reply?.revision ?? context.machine.store.revision);
       call.reply(encodeAuthenticateResponse({ header, token }));
@@ -211,13 +211,18 @@ interface Login {
  * Checks the password, and issues a token. The check takes a while, and the password may change meanwhile. So if the auth
  * revision, which counts the changes of users and roles, has moved on, the login starts over.
  */
-async function login(context: CallContext, name: string, password: string): Promise<Login> {
+async function login(
+  context: CallContext,
+  call: UnaryCall,
+  name: string,
+  password: string,
+): Promise<Login> {
   await linearize(context);
   for (let attempt = 0; attempt < AUTHENTICATE_ATTEMPTS; attempt++) {
     const { auth } = context.machine;
     if (!auth.enabled) throw toError(API_ERRORS.authNotEnabled);
     const { revision: authRevision } = auth;
-    await checkPassword(context, name, password);
+    await checkPassword(context, call, name, password);
     if (context.machine.auth.revision !== authRevision) continue;
     const granted = await grantToken(context, name, authRevision);
     if (granted !== null) return granted;
@@ -225,14 +230,19 @@ async function login(context: CallContext, name: string, password: string): Prom
   throw toError(API_ERRORS.authOldRevision);
 }
 
-async function checkPassword(context: CallContext, name: string, password: string): Promise<void> {
+async function checkPassword(
+  context: CallContext,
+  call: UnaryCall,
+  name: string,
+  password: string,
+): Promise<void> {
   const user = context.machine.auth.users.get(name);
   if (user !== null && hasNoPassword(user)) {
     context.logger.warn({ user: name }, "login failed: the user has no password");
     throw toError(API_ERRORS.noPasswordUser);
   }
   const hash = user === null ? null : Buffer.from(user.password).toString("latin1");
-  if (await context.authenticator.passwords.matches(password, hash)) return;
+  if (await context.authenticator.passwords.matches(password, hash, call)) return;
   context.logger.warn({ user: name }, "login failed: wrong password");
   throw toError(API_ERRORS.authFailed);
 }

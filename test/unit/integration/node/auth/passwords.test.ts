@@ -51,6 +51,19 @@ describe("Passwords", () => {
     assert.ok(turns >= 5, `${turns} turns`);
   });
 
+  it("drops the waiting requests of callers that have left, which makes room for others", async () => {
+    const hash = await passwords.hash("secret");
+    for (const count of [10, 1_002]) {
+      const caller = { ended: false };
+      const left = Array.from({ length: count }, () => passwords.matches("secret", hash, caller));
+      const outcomes = Promise.allSettled(left);
+      caller.ended = true;
+      assert.equal(await passwords.matches("secret", hash), true);
+      const checked = (await outcomes).filter(({ status }) => status === "fulfilled");
+      assert.equal(checked.length, 2, "only those that had a thread already");
+    }
+  });
+
   it("waiting requests fail when it is closed, and too many are rejected", async () => {
     const closing = new Passwords(10);
     const waiting = Array.from({ length: 1_100 }, () =>
