@@ -205,16 +205,31 @@ export class Store implements History {
     return this.#core.index.at(key, main, sub);
   }
 
-  /** Like `versionAt` for the keys [key, end) in order, until the visitor returns false. */
-  forEachAt(key: Key, end: Key, at: Position, visitor: (version: Version) => boolean): void {
+  /**
+   * Like `versionAt` for the keys [key, end) in order, until the visitor returns false. Each key is charged to `budget`, even a
+   * deleted one. Returns the key at which to continue if the budget has run out, and otherwise null.
+   */
+  forEachAt(
+    key: Key,
+    end: Key,
+    at: Position,
+    visitor: (version: Version) => boolean,
+    budget?: { keysLeft: number },
+  ): Key | null {
+    let next: Key | null = null;
     const visit: LeafVisitor = (leaf, from, to) => {
       for (let slot = from; slot < to; slot++) {
+        if (budget !== undefined && budget.keysLeft-- <= 0) {
+          next = leaf.keyAt(slot);
+          return false;
+        }
         const version = slotVersionAt(leaf, slot, at.main, at.sub);
         if (version !== null && !visitor(version)) return false;
       }
       return true;
     };
     this.#core.index.visit(key, end, visit);
+    return next;
   }
 
   /** At most `count` changes of `key` below the revision `before`, the newest first. See `key-history.ts`. */

@@ -3,7 +3,7 @@
  * records from the disk. A record holds the value and the lease of one version of a key.
  *
  * The entry's work is a generator with two phases. First it reads: it yields the versions whose records it needs, and continues
- * with those records. Then it makes its changes, and yields undefined to pause between them.
+ * with those records. An empty list is only a pause. Then it makes its changes, and yields undefined to pause between them.
  */
 import type { Store } from "../mvcc/store.ts";
 import type { Version } from "../mvcc/version.ts";

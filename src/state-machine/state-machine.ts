@@ -47,7 +47,7 @@ import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
 import { deleteKeysOf } from "./revoke.ts";
 import { RunningEntry } from "./running-entry.ts";
-import { Executor, keepsValueOrLease, needsRecords, putsOf, type Work } from "./txn.ts";
+import { Executor, keepsValueOrLease, mayWait, putsOf, type Work } from "./txn.ts";
 import { type Rules, Versions } from "./versions.ts";
 
 const LEASES_LOADED_PER_SLICE = 4_000;
@@ -486,14 +486,14 @@ export class StateMachine {
   }
 
   #txn(request: TxnRequest, rules: Rules): Reply | Work<Reply> {
-    if (needsRecords(request)) return this.#loadAndRunTxn(request, rules);
+    if (mayWait(request)) return this.#loadAndRunTxn(request, rules);
     const branch = this.#executor.branch(request);
     const error = this.#executor.check(branch, rules);
     if (error !== null) return this.#error(error);
     return this.#write((txn) => this.#executor.run(txn, branch, this.#wantsRows));
   }
 
-  /** Runs a transaction that needs stored values or leases, to compare them or to keep them in a put. */
+  /** Runs a transaction that compares a range, or that needs stored values or leases. */
   *#loadAndRunTxn(request: TxnRequest, rules: Rules): Work<Reply> {
     const executor = this.#executor;
     const branch = yield* executor.loadBranch(request, executor.currentPosition());

@@ -7,8 +7,8 @@
  * also calls `version`. The value and the lease are only in the version's record, which may be on the disk.
  *
  * A caller takes a transaction through these steps of an `Executor`. Only the last one changes the store:
- * 1. `branch` evaluates the compares. `loadBranch` must do so instead if `needsRecords` is true for the request, which means that
- *    it compares a value or a lease, or has a put that keeps one.
+ * 1. `branch` evaluates the compares. `loadBranch` must do so instead if `mayWait` is true for the request, which means that
+ *    it compares a range, a value, or a lease, or has a put that keeps a value or a lease.
  * 2. `check` finds the errors that the chosen operations would cause.
  * 3. `loadKeptContent` loads the records for the puts that keep a key's value or lease, if there are any.
  * 4. `run` executes the operations. A read-only transaction that bypasses the log uses `read` instead.
@@ -47,8 +47,20 @@ const DELETED_KEYS_PER_SLICE = 4_000;
 
 /** A compare of a range loads at most this many records into memory at a time. */
 const RECORDS_PER_LOAD = 32;
+/** The keys that the compares of a transaction visit before the event loop gets a turn. */
+const COMPARED_KEYS_PER_SLICE = 4_000;
+/** Reading this much of a record costs as much as visiting a key. */
+const RECORD_BYTES_PER_KEY = 256;
 
-/** Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with them. */
+/** What is left of the current slice of compares. */
+interface Slice {
+  keysLeft: number;
+}
+
+/**
+ * Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with them. It yields
+ * an empty list to give the event loop a turn.
+ */
 export type Loading<Result> = Generator<readonly Version[], Result, readonly Uint8Array[]>;
 
 /** Work that may begin like `Loading`, and then yields undefined between slices of its changes. */
@@ -86,7 +98,7 @@ export class Executor {
     this.#lessor = lessor;
   }
 
-  /** Evaluates all compares and chooses the branches. Only for requests for which `needsRecords` is false. */
+  /** Evaluates all compares and chooses the branches. Only for requests for which `mayWait` is false. */
   branch(request: TxnRequest): Branch {
     const succeeded = request.compare.every((compare) => this.#holds(compare, null));
     const ops = succeeded ? request.success : request.failure;
@@ -101,16 +113,20 @@ export class Executor {
    * Like `branch`, for any request. The compares see the store as of `at`. If entries are applied while records are loading, the
    * caller must pin `at`, which keeps a compaction from deleting those records.
    */
-  *loadBranch(request: TxnRequest, at: Position): Loading<Branch> {
+  *loadBranch(
+    request: TxnRequest,
+    at: Position,
+    slice: Slice = { keysLeft: COMPARED_KEYS_PER_SLICE },
+  ): Loading<Branch> {
     let succeeded = true;
     for (const compare of request.compare)
-      succeeded &&= comparesRecords(compare)
-        ? yield* this.#holdsForRecords(compare, at)
+      succeeded &&= needsScan(compare)
+        ? yield* this.#holdsForAll(compare, at, slice)
         : this.#holds(compare, at);
     const ops = succeeded ? request.success : request.failure;
     const nested: Branch[] = [];
     for (const { request: op } of ops) {
-      if (op?.kind === "requestTxn") nested.push(yield* this.loadBranch(op.value, at));
+      if (op?.kind === "requestTxn") nested.push(yield* this.loadBranch(op.value, at, slice));
     }
     return { succeeded, ops, nested };
   }
@@ -300,59 +316,45 @@ export class Executor {
     }
   }
 
-  /**
-   * Returns whether a compare holds for its key, or for all keys of its range. A range without keys is compared like a key that
-   * does not exist. Without `at`, the compare sees the newest state.
-   */
+  /** Returns whether a compare holds, if `needsScan` is false for it. Without `at`, the compare sees the newest state. */
   #holds(compare: Compare, at: Position | null): boolean {
     const key = toKey(compare.key);
-    const end = toRangeEnd(compare.rangeEnd);
-    if (end === null)
-      return this.#holdsFor(
-        compare,
-        at === null ? this.#store.current(key) : this.#store.versionAt(key, at),
-      );
-    let hasKeys = false;
-    let holds = true;
-    this.#store.forEachAt(key, end, at ?? this.currentPosition(), (version) => {
-      hasKeys = true;
-      holds = this.#holdsFor(compare, version);
-      return holds;
-    });
-    return hasKeys ? holds : this.#holdsFor(compare, null);
+    return this.#holdsFor(
+      compare,
+      at === null ? this.#store.current(key) : this.#store.versionAt(key, at),
+    );
   }
 
   /**
-   * Like `#holds`, for a compare of values or leases. Records in memory are compared at once. The others are loaded
-   * `RECORDS_PER_LOAD` at a time, and then compared.
+   * Returns whether a compare holds for all keys of its range. A range without keys is compared like a key that does not exist.
+   * Records in memory are compared at once. The others are loaded `RECORDS_PER_LOAD` at a time, and then compared.
    */
-  *#holdsForRecords(compare: Compare, at: Position): Loading<boolean> {
-    let from = toKey(compare.key);
+  *#holdsForAll(compare: Compare, at: Position, slice: Slice): Loading<boolean> {
+    let from: Key | null = toKey(compare.key);
     const end = toRangeEnd(compare.rangeEnd) ?? successor(from);
     let hasKeys = false;
-    for (;;) {
-      const toLoad: Version[] = [];
-      let holds = true;
-      // The scan stops when the callback returns false: if the compare fails, or if `toLoad` is full.
-      this.#store.forEachAt(from, end, at, (version) => {
-        hasKeys = true;
-        const record = this.#store.recordNow(version);
-        if (record === undefined) {
-          toLoad.push(version);
-          return toLoad.length < RECORDS_PER_LOAD;
-        }
-        holds = this.#holdsFor(compare, version, record);
-        return holds;
-      });
-      if (!hasKeys) return this.#holdsFor(compare, null);
-      const lastToLoad = toLoad.at(-1);
-      if (!holds || lastToLoad === undefined) return holds;
-      const loaded: readonly Uint8Array[] = yield toLoad;
+    let holds = true;
+    const toLoad: Version[] = [];
+    const visit = (version: Version): boolean => {
+      hasKeys = true;
+      const record = comparesRecords(compare) ? this.#store.recordNow(version) : null;
+      if (record === undefined) {
+        if (toLoad.push(version) === RECORDS_PER_LOAD) slice.keysLeft = 0;
+        return true;
+      }
+      if (record !== null) slice.keysLeft -= Math.ceil(record.length / RECORD_BYTES_PER_KEY);
+      holds = this.#holdsFor(compare, version, record);
+      return holds;
+    };
+    while (from !== null) {
+      from = this.#store.forEachAt(from, end, at, visit, slice);
+      if (!holds) return false;
+      if (from === null && toLoad.length === 0) break;
+      const loaded: readonly Uint8Array[] = yield toLoad.splice(0);
+      slice.keysLeft = COMPARED_KEYS_PER_SLICE;
       if (!loaded.every((record) => this.#holdsFor(compare, null, record))) return false;
-      const hasScannedAll = toLoad.length < RECORDS_PER_LOAD;
-      if (hasScannedAll) return true;
-      from = successor(lastToLoad.key);
     }
+    return hasKeys || this.#holdsFor(compare, null);
   }
 
   *#loadRecord(version: Version): Loading<Uint8Array> {
@@ -416,16 +418,19 @@ export class Executor {
   }
 }
 
-/** Whether a compare or a put in any branch needs more than the key index has. */
-export function needsRecords({ compare, success, failure }: TxnRequest): boolean {
-  return (
-    compare.some(comparesRecords) || success.some(opNeedsRecords) || failure.some(opNeedsRecords)
-  );
+/** Whether a compare or a put in any branch may have to wait for the disk, or for another turn. */
+export function mayWait({ compare, success, failure }: TxnRequest): boolean {
+  return compare.some(needsScan) || success.some(opMayWait) || failure.some(opMayWait);
 }
 
-function opNeedsRecords({ request }: RequestOp): boolean {
+function opMayWait({ request }: RequestOp): boolean {
   if (request?.kind === "requestPut") return keepsValueOrLease(request.value);
-  return request?.kind === "requestTxn" && needsRecords(request.value);
+  return request?.kind === "requestTxn" && mayWait(request.value);
+}
+
+/** Whether a compare needs more than one lookup in the key index. */
+function needsScan(compare: Compare): boolean {
+  return compare.rangeEnd.length > 0 || comparesRecords(compare);
 }
 
 function comparesRecords({ target }: Compare): boolean {

@@ -117,7 +117,7 @@ export class PrefixLimits {
     if (write.kind !== "txn") return true;
     const { store, lessor } = this.#context.machine;
     const executor = new Executor(store, lessor);
-    // `loadBranch` is a generator. It returns the chosen branch in its first step, unless a compare has to wait for the disk.
+    // `loadBranch` is a generator. It returns the chosen branch in its first step, unless a compare is long or needs the disk.
     const step = executor.loadBranch(write.value, executor.currentPosition()).next();
     // If the branch is not known, the verdict of `mayReject` on both branches stands.
     if (step.done !== true) return true;

@@ -5,6 +5,7 @@ import type { UnaryCall } from "../../../src/grpc/service.ts";
 import type { Pin } from "../../../src/mvcc/pins.ts";
 import { isEmptyTxn } from "../../../src/state-machine/authorize.ts";
 import { type Branch, Executor } from "../../../src/state-machine/txn.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { Timeline } from "../../stats/log-timeline.ts";
 import type { Phases } from "../../stats/request-trace.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
@@ -55,7 +56,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
   }
 
   /**
-   * Evaluates the comparisons and replies, synchronously unless the disk is needed. Entries are applied while the disk is read,
+   * Evaluates the comparisons and replies, synchronously unless they are long or need the disk. Entries are applied meanwhile,
    * so all reads use one revision. That revision is pinned, which keeps a compaction from deleting its records.
    */
   async #compareAndReply(): Promise<void> {
@@ -67,10 +68,12 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       // This generator yields the records that it needs from disk, and returns the branch that the comparisons choose.
       const comparisons = executor.loadBranch(this.request, pin);
       let step = comparisons.next();
-      // The disk is needed. Count the reply as queued already, so that backpressure limits how many such reads begin.
+      // Count the reply as queued already, so that backpressure limits how many such reads begin.
       if (step.done !== true) call.expectReply(context.diskReads.expectedBytes);
-      while (step.done !== true && !call.ended)
+      while (step.done !== true && !call.ended && context.machine === machine) {
+        if (step.value.length === 0) await systemScheduler.turn();
         step = comparisons.next(await machine.store.records(step.value));
+      }
       // `context.machine` changes if a snapshot from the leader is installed while the disk is read.
       if (step.done === true && context.machine === machine)
         return this.#reply(executor, step.value, pin);
