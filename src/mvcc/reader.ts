@@ -28,6 +28,9 @@ import { Selection } from "./sort-rows.ts";
 import type { Version } from "./version.ts";
 
 const SLAB_BYTES = 256 * 1024;
+const SORTED_LOAD_BYTES = 512 * 1024;
+/** The assumed size of a record outside the value files, which is unknown until it is loaded. */
+const SMALL_RECORD_BYTES = 1024;
 /**
  * The largest total size of the rows that `rangeAt` returns without a promise. `RowFields.take` returns one buffer, called a
  * part, at a time, and rows of this size fit well into the first one.
@@ -162,22 +165,23 @@ export class Reader {
     const collector = new RowCollector(core, query, position, rows);
     // The walk finds keys in ascending order. If the query asks for another order, the rows go into a `Selection`, which sorts
     // them. Otherwise they go straight to the collector, which gets their records.
-    const selection = needsSorting(query) ? new Selection() : null;
+    const selection = needsSorting(query) ? new Selection(query) : null;
     const walk = new RangeWalk(core, query, position, selection ?? collector, wantsCount);
     const hasWalkEnded = walk.step(STEP_SLOTS);
+    selection?.endStep();
     // To sort by value, the records must be loaded first.
     if (!hasWalkEnded || query.sortTarget === "value") {
-      return this.#finishList(query, position, walk, selection, collector);
+      return this.#finishList(rows, position, walk, selection, collector);
     }
-    if (selection !== null) for (const row of selection.sorted(query, null)) collector.add(row);
+    if (selection !== null) for (const row of selection.sorted()) collector.add(row);
     if (collector.isComplete) return walk.summary;
     // Only the loading of records is left, so there is no selection to sort.
-    return this.#finishList(query, position, walk, null, collector);
+    return this.#finishList(rows, position, walk, null, collector);
   }
 
   /** Does what `#list` could not do at once: the rest of the walk, the sorting, and the loading of records. */
   async #finishList(
-    query: RangeQuery,
+    rows: RowFields,
     position: Position,
     walk: RangeWalk,
     selection: Selection | null,
@@ -186,20 +190,46 @@ export class Reader {
     const { pins, scheduler } = this.#core;
     const pin = pins.pin(position.main, position.sub);
     try {
-      while (!walk.isDone) {
+      for (;;) {
+        if (selection !== null) {
+          await this.#loadValues(selection, rows, collector);
+          rows.setSortBytes(selection.bytes);
+        }
+        if (walk.isDone) break;
         await collector.turn();
         const until = scheduler.now() + SLICE_MS / 2;
-        while (!walk.step(STEP_SLOTS) && scheduler.now() < until);
+        while (!walk.step(STEP_SLOTS) && !selection?.unloaded.length && scheduler.now() < until)
+          selection?.endStep();
+        selection?.endStep();
       }
       if (selection !== null) {
-        const records =
-          query.sortTarget === "value" ? await this.records(selection.versions) : null;
-        await collector.addAll(selection.sorted(query, records));
+        const sorting = selection.sortInSlices();
+        let step = sorting.next();
+        for (; step.done !== true; step = sorting.next()) await collector.turn();
+        await collector.addAll(step.value);
+        rows.setSortBytes(0);
       }
       await collector.load();
       return walk.summary;
     } finally {
       pin.release();
+    }
+  }
+
+  /** Gives a sort by value the records of its new rows, about `SORTED_LOAD_BYTES` in each turn. */
+  async #loadValues(selection: Selection, rows: RowFields, collector: RowCollector): Promise<void> {
+    const { unloaded } = selection;
+    const { values } = this.#core.backend;
+    while (unloaded.length > 0) {
+      let count = 0;
+      for (let bytes = 0; count < unloaded.length && bytes < SORTED_LOAD_BYTES; count++) {
+        const { main, sub } = unloaded[count] as Version;
+        bytes += Math.max(values.sizeOf(main, sub), SMALL_RECORD_BYTES);
+      }
+      for (const record of await this.records(unloaded.splice(0, count)))
+        selection.addLoaded(record);
+      rows.setSortBytes(selection.bytes);
+      if (unloaded.length > 0) await collector.turn();
     }
   }
 

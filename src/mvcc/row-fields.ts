@@ -10,6 +10,7 @@
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
+import { QuorateError } from "../base/errors.ts";
 import { varintSize, writeVarint } from "../base/varint.ts";
 import type { FiledRows } from "./filed-rows.ts";
 
@@ -61,10 +62,13 @@ export class RowFields {
   #places: Uint32Array = NO_PLACES;
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
+  readonly #heldBytesMax: number;
+  #sortBytes = 0;
 
-  /** `onHeld` is called with the difference after each change of `heldBytes`. */
-  constructor(onHeld: (bytes: number) => void = () => {}) {
+  /** `onHeld` is called with the difference after each change of `heldBytes`. `heldBytesMax` is for `throwIfTooLarge`. */
+  constructor(onHeld: (bytes: number) => void = () => {}, heldBytesMax: number = Infinity) {
     this.#onHeld = onHeld;
+    this.#heldBytesMax = heldBytesMax;
   }
 
   /** Whether all rows have been taken. */
@@ -74,6 +78,23 @@ export class RowFields {
 
   throwIfReleased(): void {
     if (this.#isReleased) throw new RowsReleased();
+  }
+
+  /** Ends a read that needs much more memory than a plain list of its keys would. Throws "resourceExhausted". */
+  throwIfTooLarge(): void {
+    if (this.heldBytes <= this.#heldBytesMax) return;
+    throw new QuorateError(
+      "resourceExhausted",
+      `the reply needs more than ${this.#heldBytesMax} bytes of memory: read less at a time, or raise --response-budget-bytes`,
+    );
+  }
+
+  /** Counts the memory of a sort in `heldBytes`. Throws if the sort has grown too large. */
+  setSortBytes(bytes: number): void {
+    this.throwIfReleased();
+    this.#addHeldBytes(bytes - this.#sortBytes);
+    this.#sortBytes = bytes;
+    if (bytes > 0) this.throwIfTooLarge();
   }
 
   /** Adds a row without its field, and returns its number. */

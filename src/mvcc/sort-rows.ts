@@ -1,10 +1,18 @@
-/** Collects the rows of a range that asks for another order than ascending keys, and sorts them. */
+/**
+ * Collects the rows of a range that asks for another order than ascending keys, and sorts them. With a limit, it keeps only the
+ * best rows so far. Rows that are equal by the sort target stay in ascending key order.
+ */
 import { compareBytes, type Key } from "../base/bytes.ts";
-import type { RangeQuery, RowTarget } from "./range.ts";
+import { sortInSlices } from "../base/sliced-sort.ts";
+import type { RangeQuery, RowTarget, SortTarget } from "./range.ts";
 import { valueOf } from "./record.ts";
 import type { Leaf } from "./tree-node.ts";
 import type { CachedRecord } from "./value-cache.ts";
 import { Version } from "./version.ts";
+
+/** The memory that a row takes besides the bytes of its key, and what a kept record adds besides its own bytes. */
+const ROW_BYTES = 128;
+const RECORD_BYTES = 256;
 
 /** A row of the result. The fields are those of `Version`: `main` is the mod revision, and `create` the create revision. */
 export interface SelectedRow {
@@ -17,10 +25,62 @@ export interface SelectedRow {
   readonly record: Uint8Array | null;
 }
 
-/** A walk over the index calls `select` for each row of the range. The reader then calls `sorted`. */
+/** A row that is among the best so far. A better row reuses the object. */
+class Candidate implements SelectedRow {
+  key = "" as Key;
+  main = 0;
+  sub = 0;
+  create = 0;
+  version = 0;
+  /** The row's place in key order. */
+  ordinal = 0;
+  /** Has the record, and for a sort by value also the value. */
+  source: { readonly record: Uint8Array | null; readonly value?: Uint8Array } | null = null;
+  /** Where the key is until `endStep` copies it. A row that is displaced within its step never needs that copy. */
+  leaf: Leaf | null = null;
+  slot = 0;
+
+  get record(): Uint8Array | null {
+    return this.source?.record ?? null;
+  }
+}
+
+const ASCENDING: Readonly<Record<SortTarget, (a: Candidate, b: Candidate) => number>> = {
+  key: (a, b) => a.ordinal - b.ordinal,
+  version: (a, b) => a.version - b.version,
+  create: (a, b) => a.create - b.create,
+  mod: (a, b) => a.main - b.main,
+  value: (a, b) => compareBytes(a.source?.value as Uint8Array, b.source?.value as Uint8Array),
+};
+
+/** A walk over the index calls `select` for each row of the range. The reader calls `endStep` after each step, and then sorts. */
 export class Selection implements RowTarget {
-  /** In key order. */
-  readonly versions: Version[] = [];
+  /** For a sort by value, the selected rows that the reader must still remove and pass to `addLoaded`, in this order. */
+  readonly unloaded: Version[] = [];
+  readonly #isByValue: boolean;
+  readonly #limit: number;
+  readonly #compare: (a: Candidate, b: Candidate) => number;
+  /** If there is a limit, a binary heap with the worst row first. */
+  readonly #best: Candidate[] = [];
+  /** The object for the next row. */
+  #spare = new Candidate();
+  readonly #withoutKey: Candidate[] = [];
+  #offered = 0;
+  #contentBytes = 0;
+
+  constructor({ limit, sortOrder, sortTarget }: RangeQuery) {
+    this.#isByValue = sortTarget === "value";
+    this.#limit = limit > 0 ? limit : Number.POSITIVE_INFINITY;
+    const ascending = ASCENDING[sortTarget];
+    const isDescending = sortOrder === "descend";
+    this.#compare = (a, b) =>
+      (isDescending ? ascending(b, a) : ascending(a, b)) || a.ordinal - b.ordinal;
+  }
+
+  /** An estimate of the memory that the kept rows take. */
+  get bytes(): number {
+    return this.#best.length * ROW_BYTES + this.#contentBytes;
+  }
 
   select(
     leaf: Leaf,
@@ -31,42 +91,93 @@ export class Selection implements RowTarget {
     version: number,
     cached: CachedRecord | null,
   ): void {
-    this.versions.push(new Version(leaf.keyAt(slot), create, main, sub, version, cached));
-  }
-
-  /** The rows within the limit, in the query's order. To sort by value, `records` must have the record of each version. */
-  sorted(query: RangeQuery, records: readonly Uint8Array[] | null): SelectedRow[] {
-    const indexes = this.versions.map((_, at) => at);
-    const compare = this.#comparator(query, records ?? []);
-    indexes.sort(query.sortOrder === "descend" ? (a, b) => compare(b, a) : compare);
-    if (query.limit > 0 && indexes.length > query.limit) indexes.length = query.limit;
-    return indexes.map((at) => {
-      const row = this.versions[at] as Version;
-      if (records === null) return row;
-      const { key, main, sub, create, version } = row;
-      return { key, main, sub, create, version, record: records[at] ?? null };
-    });
-  }
-
-  /** Returns a function that compares two rows in ascending order. Its arguments are indexes into `versions`. */
-  #comparator(query: RangeQuery, records: readonly Uint8Array[]): (a: number, b: number) => number {
-    const by = (numberOf: (row: Version) => number): ((a: number, b: number) => number) => {
-      const column = this.versions.map(numberOf);
-      return (a, b) => (column[a] as number) - (column[b] as number);
-    };
-    switch (query.sortTarget) {
-      case "key": // `versions` is already in key order
-        return (a, b) => a - b;
-      case "version":
-        return by(({ version }) => version);
-      case "create":
-        return by(({ create }) => create);
-      case "mod":
-        return by(({ main }) => main);
-      case "value": {
-        const values = records.map((record) => valueOf(record));
-        return (a, b) => compareBytes(values[a] as Uint8Array, values[b] as Uint8Array);
-      }
+    if (this.#isByValue) {
+      this.unloaded.push(new Version(leaf.keyAt(slot), create, main, sub, version, cached));
+      return;
     }
+    const row = this.#spare;
+    row.main = main;
+    row.create = create;
+    row.version = version;
+    if (!this.#offerSpare()) return;
+    if (row.leaf === null) this.#withoutKey.push(row);
+    row.leaf = leaf;
+    row.slot = slot;
+    row.sub = sub;
+    row.source = cached;
+  }
+
+  /** Must be called before the index can change. */
+  endStep(): void {
+    for (const row of this.#withoutKey.splice(0)) {
+      const key = (row.leaf as Leaf).keyAt(row.slot);
+      this.#contentBytes += key.length - row.key.length;
+      row.key = key;
+      row.leaf = null;
+    }
+  }
+
+  /** Adds a row of a sort by value. Its record has all that the result needs. */
+  addLoaded(record: Uint8Array): void {
+    const row = this.#spare;
+    row.source = { record, value: valueOf(record) };
+    if (!this.#offerSpare()) return;
+    // The loaded record may be a small part of a large buffer.
+    const copy = Buffer.from(record);
+    row.source = { record: copy, value: valueOf(copy) };
+    const displaced = this.#spare.record;
+    this.#contentBytes += copy.length + (displaced === null ? RECORD_BYTES : -displaced.length);
+  }
+
+  /** The rows within the limit, in the query's order. Only for the rows of a single step. */
+  sorted(): readonly SelectedRow[] {
+    return this.#best.toSorted(this.#compare);
+  }
+
+  /** Like `sorted`, for any number of rows. */
+  sortInSlices(): Generator<undefined, readonly SelectedRow[]> {
+    return sortInSlices(this.#best, this.#compare);
+  }
+
+  /** Keeps the row in `#spare` and returns true if it is among the best. The row that it displaces becomes the spare. */
+  #offerSpare(): boolean {
+    const row = this.#spare;
+    row.ordinal = this.#offered++;
+    if (this.#best.length < this.#limit) {
+      this.#spare = new Candidate();
+      this.#best.push(row);
+      if (Number.isFinite(this.#limit)) this.#siftUp(row);
+      return true;
+    }
+    const worst = this.#best[0] as Candidate;
+    if (this.#compare(row, worst) > 0) return false;
+    this.#spare = worst;
+    this.#replaceWorst(row);
+    return true;
+  }
+
+  #siftUp(last: Candidate): void {
+    const heap = this.#best;
+    let at = heap.length - 1;
+    for (; at > 0; at = (at - 1) >> 1) {
+      const parent = heap[(at - 1) >> 1] as Candidate;
+      if (this.#compare(last, parent) < 0) break;
+      heap[at] = parent;
+    }
+    heap[at] = last;
+  }
+
+  #replaceWorst(row: Candidate): void {
+    const heap = this.#best;
+    let at = 0;
+    for (let child = 1; child < heap.length; child = 2 * at + 1) {
+      const hasSibling = child + 1 < heap.length;
+      if (hasSibling && this.#compare(heap[child + 1] as Candidate, heap[child] as Candidate) > 0)
+        child++;
+      if (this.#compare(heap[child] as Candidate, row) < 0) break;
+      heap[at] = heap[child] as Candidate;
+      at = child;
+    }
+    heap[at] = row;
   }
 }

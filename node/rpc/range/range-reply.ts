@@ -29,7 +29,7 @@ const COMPACTION_WAIT_MS_MAX = 60_000;
 type Part = Buffer | Promise<Buffer>;
 
 export class RangeReply implements OutgoingReply, ReplySource {
-  readonly rows: RowFields = new RowFields(() => this.#updateBudget());
+  readonly rows: RowFields;
   /** When the connection last asked for a part. The budget uses this time to find clients that have stopped reading. */
   takenAtMs = 0;
   readonly #context: KvContext;
@@ -50,6 +50,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
   constructor(context: KvContext, call: UnaryCall, expectedBytes: number) {
     this.#context = context;
     this.#call = call;
+    this.rows = new RowFields(() => this.#updateBudget(), context.responses.replyBytesMax);
     this.#expectedBytes = expectedBytes;
     this.#updateBudget();
   }

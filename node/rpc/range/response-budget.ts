@@ -9,6 +9,8 @@
 
 /** The lowest result of `messageBytes`. */
 const MESSAGE_BYTES_MIN = 16 * 1024;
+/** The lowest `replyBytesMax`, so that a small budget only makes reads wait. */
+const REPLY_LIMIT_BYTES_MIN = 32 * 1024 * 1024;
 /** The highest result of `nextAheadBytes`. */
 const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 /**
@@ -46,6 +48,11 @@ export class ResponseBudget {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The memory at which a sort, or a transaction with further reads, fails. */
+  get replyBytesMax(): number {
+    return Math.max(REPLY_LIMIT_BYTES_MIN, 2 * this.#bytesMax);
   }
 
   /**

@@ -1,0 +1,88 @@
+/** Sorted ranges over more keys than one step of a walk visits. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
+import { keyOf } from "../../../../src/mvcc/record.ts";
+import { RowFields, RowsReleased } from "../../../../src/mvcc/row-fields.ts";
+import { Leaf } from "../../../../src/mvcc/tree-node.ts";
+import { bytes, Fixture, k } from "./fixture.ts";
+
+const KEYS = 5_000;
+const REVISIONS = 7;
+/** In key order, with many ties. */
+const ROWS = Array.from({ length: KEYS }, (_, at) => ({
+  key: `k${String(at).padStart(4, "0")}`,
+  create: (at * 5) % REVISIONS,
+  value: String((at * 37) % 101).padStart(200, "0"),
+}));
+
+async function filled(): Promise<Fixture> {
+  const fixture = await Fixture.open({ cacheBytesMax: 100_000 });
+  for (let revision = 0; revision < REVISIONS; revision++)
+    fixture.write((txn) => {
+      for (const { key, create, value } of ROWS)
+        if (create === revision) txn.put(k(key), bytes(value), 0n);
+    });
+  await fixture.buffer.drain();
+  return fixture;
+}
+
+function sortedBy(more: Partial<RangeQuery>): RangeQuery {
+  return { ...plainQuery(k("k"), k("l")), sortOrder: "descend", ...more };
+}
+
+it("a sorted range equals a stable sort of all rows, although the index changes meanwhile", async () => {
+  const fixture = await filled();
+  const { revision } = fixture.store;
+  for (const sortTarget of ["key", "create", "value"] as const)
+    for (const [sortOrder, sign] of [
+      ["ascend", 1],
+      ["descend", -1],
+    ] as const) {
+      const expected = ROWS.toSorted(
+        ({ [sortTarget]: a }, { [sortTarget]: b }) => sign * (Number(a > b) - Number(a < b)),
+      ).map(({ key }) => key);
+      for (const limit of [0, 1, 10, 3_000]) {
+        const reading = fixture.store.range(
+          sortedBy({ sortTarget, sortOrder, limit, revision, keysOnly: sign < 0 }),
+        );
+        fixture.put(`k0000 ${fixture.store.revision}`);
+        const outcome = await reading;
+        assert.ok(outcome.kind === "rows");
+        assert.deepEqual(outcome.rows.map(keyOf), expected.slice(0, limit || KEYS));
+        assert.deepEqual([outcome.count, outcome.more], [KEYS, limit > 0]);
+      }
+    }
+});
+
+it("a range with a limit copies few keys, even if each row is better than the one before", async ({
+  mock,
+}) => {
+  const { store } = await filled();
+  const keyAt = mock.method(Leaf.prototype, "keyAt");
+  await store.range(sortedBy({ limit: 1 }));
+  assert.ok(keyAt.mock.callCount() < 20, `${keyAt.mock.callCount()} keys`);
+});
+
+it("a sort keeps only the rows within its limit, and fails if even those do not fit", async () => {
+  const { store } = await filled();
+  for (const sortTarget of ["create", "value"] as const) {
+    const read = async (limit: number): Promise<unknown> =>
+      await store.rangeInto(sortedBy({ sortTarget, limit }), new RowFields(undefined, 100_000));
+    await read(100);
+    await assert.rejects(read(0), {
+      code: "resourceExhausted",
+      message: /--response-budget-bytes/,
+    });
+  }
+  assert.equal(store.pinCount, 0);
+});
+
+it("a sort ends when its rows are released", async () => {
+  const { store } = await filled();
+  const rows = new RowFields();
+  const reading = store.rangeInto(sortedBy({ sortTarget: "value", limit: 1 }), rows);
+  rows.release();
+  await assert.rejects(async () => await reading, RowsReleased);
+  assert.deepEqual([store.pinCount, rows.heldBytes], [0, 0]);
+});
