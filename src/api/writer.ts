@@ -106,6 +106,11 @@ export class Writer {
     else for (let from = 0; from < length; from++) buffer[at + from] = bytes[from] as number;
   }
 
+  /** Counts bytes that the caller inserts here itself. They are part of `size` and of lengths, but `finish` leaves them out. */
+  skip(length: number): void {
+    this.#apartBytes += length;
+  }
+
   /** Writes a bytes field, or a message that is already encoded. */
   bytes(tag: number, bytes: Uint8Array): void {
     this.raw(bytes);

@@ -12,6 +12,7 @@ import type { Position } from "./pins.ts";
 import {
   isGet,
   needsSorting,
+  plainQuery,
   type RangeOutcome,
   type RangeQuery,
   type RangeRows,
@@ -36,6 +37,7 @@ const SMALL_RECORD_BYTES = 1024;
  * part, at a time, and rows of this size fit well into the first one.
  */
 const SYNCHRONOUS_BYTES_MAX = PART_BYTES / 2;
+const WHOLE_RECORDS = plainQuery("" as Key, null);
 
 export class Reader {
   readonly #core: Core;
@@ -99,6 +101,21 @@ export class Reader {
     );
   }
 
+  /** Implements `Store.listAt`. */
+  listAt(
+    query: RangeQuery,
+    position: Position,
+    rows: RowFields,
+    oldest: Position,
+  ): RangeSummary | Promise<RangeSummary> {
+    return this.#list(query, position, rows, /* wantsCount */ true, oldest);
+  }
+
+  /** Implements `Store.collectInto`. */
+  collectInto(rows: RowFields, oldest: Position): RowCollector {
+    return new RowCollector(this.#core, WHOLE_RECORDS, oldest, rows);
+  }
+
   /** Resolves with the records of `versions`, in the same order. The versions must be pinned or not compacted. */
   async records(versions: readonly Version[]): Promise<readonly Uint8Array[]> {
     const { pending, storedRecords } = this.#core;
@@ -160,9 +177,10 @@ export class Reader {
     position: Position,
     rows: RowFields,
     wantsCount: boolean,
+    oldest: Position = position,
   ): RangeSummary | Promise<RangeSummary> {
     const core = this.#core;
-    const collector = new RowCollector(core, query, position, rows);
+    const collector = new RowCollector(core, query, oldest, rows);
     // The walk finds keys in ascending order. If the query asks for another order, the rows go into a `Selection`, which sorts
     // them. Otherwise they go straight to the collector, which gets their records.
     const selection = needsSorting(query) ? new Selection(query) : null;

@@ -105,7 +105,7 @@ export class RowCollector implements RowTarget {
   async addAll(sorted: readonly SelectedRow[]): Promise<void> {
     const rows = this.#rows;
     rows.throwIfReleased();
-    let yieldAtBytes = TURN_BYTES;
+    let yieldAtBytes = rows.bytes + TURN_BYTES;
     for (const row of sorted) {
       const hasEnoughBytesForTurn = rows.bytes > yieldAtBytes;
       const hasEnoughRowsForTurn = (rows.count + 1) % STEP_SLOTS === 0;
@@ -117,10 +117,10 @@ export class RowCollector implements RowTarget {
     }
   }
 
-  /** Yields to the event loop. Rejects if the rows were released meanwhile. */
+  /** Yields to the event loop. Rejects if the rows were released meanwhile, or their caller has left. */
   readonly turn = async (): Promise<void> => {
     await this.#core.scheduler.turn();
-    this.#rows.throwIfReleased();
+    this.#rows.throwIfAbandoned();
   };
 
   /** Loads the missing records. The position must be pinned. */

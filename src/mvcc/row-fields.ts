@@ -7,6 +7,8 @@
  * 3. As the client reads, `take` copies the fields of the next rows into a buffer called a part.
  *
  * A row whose record is in a value file is called filed. It has no block, because `take` reads the record directly into the part.
+ *
+ * The response of a transaction also has raw rows, for the bytes between its keys, and rows with another tag.
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
@@ -63,10 +65,18 @@ export class RowFields {
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
   readonly #heldBytesMax: number;
+  readonly #caller: { readonly ended: boolean } | null;
   #sortBytes = 0;
+  /** The tag of each row, or 0 if it keeps its first byte. Null unless `setTag` has changed one. */
+  #tags: Uint8Array | null = null;
 
   /** `onHeld` is called with the difference after each change of `heldBytes`. `heldBytesMax` is for `throwIfTooLarge`. */
-  constructor(onHeld: (bytes: number) => void = () => {}, heldBytesMax: number = Infinity) {
+  constructor(
+    onHeld: (bytes: number) => void = () => {},
+    heldBytesMax: number = Infinity,
+    caller: { readonly ended: boolean } | null = null,
+  ) {
+    this.#caller = caller;
     this.#onHeld = onHeld;
     this.#heldBytesMax = heldBytesMax;
   }
@@ -78,6 +88,11 @@ export class RowFields {
 
   throwIfReleased(): void {
     if (this.#isReleased) throw new RowsReleased();
+  }
+
+  /** Like `throwIfReleased`, but also throws if the caller has left. Only for use while rows are added. */
+  throwIfAbandoned(): void {
+    if (this.#isReleased || this.#caller?.ended === true) throw new RowsReleased();
   }
 
   /** Ends a read that needs much more memory than a plain list of its keys would. Throws "resourceExhausted". */
@@ -111,13 +126,28 @@ export class RowFields {
 
   /** Makes the field of `row`, for a record of `size` bytes. The caller writes the record into `open`, at the returned offset. */
   place(row: number, size: number): number {
-    const fieldSize = 1 + varintSize(size) + size;
-    if (this.#openAt + fieldSize > this.open.length) this.#openNextBlock(fieldSize);
-    const at = this.#openAt;
-    this.#openAt = at + fieldSize;
-    (this.#blocks[this.#openBlock] as Block).rowsLeft++;
-    this.#setPlace(row, this.#openBlock, at, fieldSize);
+    const at = this.#reserve(row, 1 + varintSize(size) + size);
     return writeTagAndLength(this.open, at, size);
+  }
+
+  /** Fills `row` with bytes that get no tag and no length. They may be empty. */
+  copyRaw(row: number, bytes: Uint8Array): void {
+    if (this.open === NO_BYTES) this.#openNextBlock(bytes.length);
+    const at = this.#reserve(row, bytes.length);
+    this.open.set(bytes, at);
+  }
+
+  /** The size of the fields of the rows [from, end). */
+  bytesOf(from: number, end: number): number {
+    let bytes = 0;
+    for (let row = from; row < end; row++)
+      bytes += this.#places[NUMBERS_PER_ROW * row + SIZE] as number;
+    return bytes;
+  }
+
+  /** Makes `take` give the rows [from, end) this tag of one byte. All rows must have been added. */
+  setTag(from: number, end: number, tag: number): void {
+    if (tag !== TAG_KVS) (this.#tags ??= new Uint8Array(this.count)).fill(tag, from, end);
   }
 
   /** Makes the field of `row` from a copy of its record. */
@@ -163,12 +193,15 @@ export class RowFields {
     let size = places[NUMBERS_PER_ROW * this.taken + SIZE] as number;
     for (; endRow < endRowMax; endRow++) {
       const fieldSize = places[NUMBERS_PER_ROW * endRow + SIZE] as number;
-      if (size + fieldSize > PART_BYTES) break;
+      // An empty raw row never gets a part of its own.
+      if (size + fieldSize > PART_BYTES && size > 0 && fieldSize > 0) break;
       size += fieldSize;
     }
     const buffer = takeBuffer(size);
+    const firstRow = this.taken;
     let partOffset = 0;
     while (this.taken < endRow) partOffset = this.#takeInto(buffer, partOffset, endRow);
+    if (this.#tags !== null) this.#writeTags(this.#tags, buffer, firstRow);
     this.takenBytes += size;
     const loading = this.filed?.finish() ?? null;
     if (this.areAllTaken) this.release();
@@ -227,6 +260,24 @@ export class RowFields {
       giveBuffer(block.bytes);
     }
     return partOffset + size;
+  }
+
+  /** Writes the tags of the rows that were just taken into `part`, from `firstRow` on. */
+  #writeTags(tags: Uint8Array, part: Buffer, firstRow: number): void {
+    for (let row = firstRow, at = 0; row < this.taken; row++) {
+      if (tags[row] !== 0) part[at] = tags[row] as number;
+      at += this.#places[NUMBERS_PER_ROW * row + SIZE] as number;
+    }
+  }
+
+  /** Reserves the bytes of `row` in `open`, and returns their offset. */
+  #reserve(row: number, size: number): number {
+    if (this.#openAt + size > this.open.length) this.#openNextBlock(size);
+    const at = this.#openAt;
+    this.#openAt = at + size;
+    (this.#blocks[this.#openBlock] as Block).rowsLeft++;
+    this.#setPlace(row, this.#openBlock, at, size);
+    return at;
   }
 
   #setPlace(row: number, block: number, offset: number, size: number): void {

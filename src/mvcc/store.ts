@@ -40,6 +40,7 @@ import type { Pin, Position } from "./pins.ts";
 import { PrefixSize } from "./prefix-size.ts";
 import type { RangeOutcome, RangeQuery, RevisionError, RangeRows, RangeSummary } from "./range.ts";
 import { Reader } from "./reader.ts";
+import type { RowCollector } from "./row-collector.ts";
 import type { RowFields } from "./row-fields.ts";
 import { type Rebuilt, rebuildIndex } from "./rebuild.ts";
 import { type CheckpointSource, loadCheckpoint } from "./load-checkpoint.ts";
@@ -310,6 +311,21 @@ export class Store implements History {
     wantsCount: boolean = true,
   ): RangeSummary | RevisionError | Promise<RangeSummary> {
     return this.#reader.rangeInto(query, rows, wantsCount);
+  }
+
+  /** Like `rangeInto`, for one of several reads that share `rows`. `oldest` pins the oldest position of them all. */
+  listAt(
+    query: RangeQuery,
+    position: Position,
+    rows: RowFields,
+    oldest: Pin,
+  ): RangeSummary | Promise<RangeSummary> {
+    return this.#reader.listAt(query, position, rows, oldest);
+  }
+
+  /** Returns a collector that adds the records of known versions to `rows`. `oldest` is as for `listAt`. */
+  collectInto(rows: RowFields, oldest: Pin): RowCollector {
+    return this.#reader.collectInto(rows, oldest);
   }
 
   /** Reports the sizes of keys and their histories. See `measureKeys`. */

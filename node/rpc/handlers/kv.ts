@@ -191,7 +191,7 @@ function answerPut(context: KvContext, call: UnaryCall, reply: Reply): void {
 function answerOp(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "op") return;
   countWrites(context, call, reply.op);
-  replyOp(context, call, reply.op, reply.revision, () => reply.pin?.release());
+  replyOp(context, call, reply);
 }
 
 function countWrites({ writers }: KvContext, call: UnaryCall, op: OpReply): void {

@@ -50,7 +50,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
   constructor(context: KvContext, call: UnaryCall, expectedBytes: number) {
     this.#context = context;
     this.#call = call;
-    this.rows = new RowFields(() => this.#updateBudget(), context.responses.replyBytesMax);
+    this.rows = new RowFields(() => this.#updateBudget(), context.responses.replyBytesMax, call);
     this.#expectedBytes = expectedBytes;
     this.#updateBudget();
   }

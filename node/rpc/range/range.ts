@@ -9,7 +9,7 @@
  * | is short, and needs the disk | after one read | the same, and `DiskReads` |
  * | is large | in parts of one message (range-reply.ts) | backpressure and `ResponseBudget` |
  * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
- * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | backpressure, if it only reads |
+ * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | `ResponseBudget`, if it is large |
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { SortOrder, SortTarget } from "../../../src/api/gen/kv.ts";
@@ -337,7 +337,7 @@ export function failRevision(call: ServerCall, { kind }: RevisionError): void {
 }
 
 /** The probable size of a range's rows, if its values are as large as the others in the store. */
-function expectedBytesOf({ machine: { store } }: KvContext, query: RangeQuery): number {
+export function expectedBytesOf({ machine: { store } }: KvContext, query: RangeQuery): number {
   const rowBytes = query.keysOnly ? KEY_ROW_BYTES : Math.ceil(store.averageRecordBytes);
   const limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
   if (limit * rowBytes <= PART_BYTES) return limit * rowBytes;

@@ -1,9 +1,10 @@
 /** Serves the Txn requests that only read. They need no log entry, and no read index either if every range is serializable. */
 import type { ApiError } from "../../../src/api/api-errors.ts";
 import type { TxnRequest } from "../../../src/api/gen/kv.ts";
-import type { UnaryCall } from "../../../src/grpc/service.ts";
+import { Status, type UnaryCall } from "../../../src/grpc/service.ts";
 import type { Pin } from "../../../src/mvcc/pins.ts";
 import { isEmptyTxn } from "../../../src/state-machine/authorize.ts";
+import { oldestRevision } from "../../../src/state-machine/reply.ts";
 import { type Branch, Executor } from "../../../src/state-machine/txn.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { Timeline } from "../../stats/log-timeline.ts";
@@ -84,6 +85,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
     pin.release();
     // If a snapshot has replaced the state machine meanwhile, the transaction starts over on the new one.
     if (context.machine !== machine && !call.ended) await this.#compareAndReply();
+    else call.end(Status.cancelled, ""); // Its connection counts an abandoned call until it is answered.
   }
 
   /**
@@ -105,14 +107,12 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       checkAuthUnchanged() ??
       executor.check(branch, context.machine.versions, revision);
     if (error === null) {
-      replyOp(
-        context,
-        call,
-        executor.read(branch, pin),
-        revision,
-        () => pin.release(),
-        checkAuthUnchanged,
-      );
+      const op = executor.read(branch, pin);
+      // A range that asks for an earlier revision needs an earlier pin.
+      const main = oldestRevision(op, revision);
+      const oldest = main < revision ? context.machine.store.pin({ main, sub: pin.sub }) : pin;
+      if (oldest !== pin) pin.release();
+      replyOp(context, call, { op, revision: op.revision, pin: oldest, check: checkAuthUnchanged });
       return;
     }
     fail(call, error);
