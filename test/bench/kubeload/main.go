@@ -49,6 +49,10 @@ var (
 
 func main() {
 	flag.Parse()
+	if *tenant != "" {
+		runTenant()
+		return
+	}
 	if *sick {
 		runSickTrial()
 		return

@@ -1,0 +1,57 @@
+/** The rows of `npm run bench -- heavy`, and their floors. */
+import type { Outcome } from "./heavy-trial.ts";
+
+/** What the heavy tenant does, by the name of its load in `kubeload/heavy.go`. */
+export const LOADS: Readonly<Record<string, string>> = {
+  list: "32 callers list 40 MB",
+  "txn-list": "32 callers list 40 MB in a transaction with a put",
+  oldest: "100 callers ask for the oldest of 100,000 keys",
+  compare: "32 callers put if none of 100,000 keys has changed",
+  import: "256 callers import values of 500 KB",
+  puts: "5,000 callers put 100 bytes",
+  watchers: "10,000 watchers follow a key of 1 KB that changes 100 times a second",
+  resume: "2,000 watchers resume from up to 20,000 changes back",
+  "one-lease": "64 callers rewrite the 10,000 keys of one lease",
+  connections: "200 callers make a new connection for each get",
+  logins: "100 callers log in, with a deadline of 2 s",
+  expiry: "20,000 leases expire at once",
+  delete: "one delete of 500,000 keys",
+  "watched-delete": "one delete of 150,000 keys that are watched with `prev_kv`",
+};
+
+/** All later writes wait for these single entries, so they have floors of their own. */
+const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]);
+
+/** `a` is judged, beside etcd as `b`, and beside a release. A side is absent if it was not measured. */
+export type Outcomes = Partial<Record<"a" | "b" | "release", Outcome>>;
+
+export function missedFloors(load: string, { a, b, release }: Outcomes): string[] {
+  if (a === undefined) return [];
+  const ratio = (figure: keyof Outcome, other: Outcome | undefined): number =>
+    a[figure] / (other?.[figure] ?? Number.NaN);
+  const always = [
+    atMost("leases lost", a.leasesLost, 0),
+    atMost("elections", a.elections, 0),
+    atMost("members that ended", a.membersEnded, 0),
+    atLeast("rate as a ratio to the release", ratio("perSecond", release), 0.7),
+  ];
+  const own = DELETES.has(load)
+    ? [
+        atMost("time as a ratio to etcd", ratio("seconds", b), 0.8),
+        atMost("extra memory as a ratio to etcd", ratio("extraMiB", b), 0.8),
+      ]
+    : [
+        atMost("bad requests, %", a.badPercent, 5),
+        atMost("new instance, s", a.newcomerSeconds, 2),
+        atLeast("rate as a ratio to etcd", ratio("perSecond", b), 0.8),
+      ];
+  return [...always, ...own, a.perSecond > 0 ? [] : ["the heavy tenant completed nothing"]].flat();
+}
+
+function atMost(what: string, figure: number, max: number): string[] {
+  return figure > max ? [`${what}: ${+figure.toFixed(2)}, at most ${max}`] : [];
+}
+
+function atLeast(what: string, figure: number, min: number): string[] {
+  return figure < min ? [`${what}: ${+figure.toFixed(2)}, at least ${min}`] : [];
+}

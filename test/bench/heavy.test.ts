@@ -1,0 +1,47 @@
+// @needs etcd, kubeload
+// @quiet
+/** `npm run bench -- heavy` measures and judges. */
+import assert from "node:assert/strict";
+import { mkdtempDisposableSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { it } from "node:test";
+import { run } from "../support/tools.ts";
+import { missedFloors, type Outcomes } from "./heavy-rows.ts";
+
+it("a trial counts the heavy tenant's work, and each floor can be missed", async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "heavy-test-"));
+  const json = join(folder.path, "figures.json");
+  const bench = [process.execPath, join(import.meta.dirname, "run.ts"), "heavy", "watched-delete"];
+  const flags = ["--a=etcd", "--b=none", "--release=none", "--scale=0.01", `--json=${json}`];
+  const { stderr } = await run([...bench, ...flags], { timeoutMs: 300_000 });
+  const seen = (JSON.parse(readFileSync(json, "utf8")) as Record<string, Outcomes>)[
+    "watched-delete"
+  ]?.a;
+  assert.ok(seen, stderr);
+  assert.equal(Math.round(seen.perSecond * seen.seconds), 1_500);
+
+  const good = {
+    ...seen,
+    badPercent: 5,
+    newcomerSeconds: 2,
+    leasesLost: 0,
+    elections: 0,
+    extraMiB: 1,
+  };
+  assert.deepEqual(missedFloors("puts", { a: good, b: good, release: good }), []);
+  for (const name of [
+    "badPercent",
+    "newcomerSeconds",
+    "leasesLost",
+    "elections",
+    "membersEnded",
+  ] as const)
+    assert.equal(missedFloors("puts", { a: { ...good, [name]: good[name] + 1 } }).length, 1, name);
+  const slow = { ...good, perSecond: good.perSecond / 2 };
+  assert.equal(missedFloors("puts", { a: slow, b: good, release: good }).length, 2);
+  assert.match(
+    missedFloors("delete", { a: { ...good, badPercent: 100 }, b: good }).join("\n"),
+    /^time .*\nextra memory .*$/,
+  );
+});

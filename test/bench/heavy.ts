@@ -1,0 +1,98 @@
+/**
+ * Measures what one tenant of a cluster notices of another, heavy one. The exit code is 1 if `--a` misses a floor of heavy-rows.ts,
+ * or if a trial fails.
+ *
+ *   npm run bench -- heavy [LOAD…] [--list] [--seconds 12] [--scale 1] [--json FILE] [--a quorate] [--b etcd] [--release 0.3.0]
+ *
+ * A server is `quorate`, `etcd`, `0.3.0`, the folder of a checkout, or `none`. `--scale` multiplies the keys, callers, and watchers.
+ */
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { Pki } from "../support/tls.ts";
+import { builtRelease } from "./built-release.ts";
+import { toHead, toLine } from "./figures.ts";
+import { LOADS, missedFloors, type Outcomes } from "./heavy-rows.ts";
+import { type Outcome, runTrial } from "./heavy-trial.ts";
+
+const COLUMNS: readonly (readonly [string, keyof Outcome])[] = [
+  ["bad, %", "badPercent"],
+  ["p99, ms", "p99Ms"],
+  ["watch p99, ms", "watchP99Ms"],
+  ["new instance, s", "newcomerSeconds"],
+  ["leases lost", "leasesLost"],
+  ["elections", "elections"],
+  ["members ended", "membersEnded"],
+  ["heavy: per s", "perSecond"],
+  ["failed", "failed"],
+  ["time, s", "seconds"],
+  ["extra MiB", "extraMiB"],
+];
+
+const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    a: { type: "string", default: "quorate" },
+    b: { type: "string", default: "etcd" },
+    release: { type: "string", default: "0.3.0" },
+    seconds: { type: "string", default: "12" },
+    scale: { type: "string", default: "1" },
+    json: { type: "string" },
+    list: { type: "boolean", default: false },
+  },
+});
+const sides = (["a", "b", "release"] as const).filter((side) => options[side] !== "none");
+
+function lineOf(title: string, outcomes: Outcomes): string {
+  const show = (figure: number | undefined): string | number =>
+    figure === undefined ? "-" : +figure.toFixed(figure < 10 ? 2 : 0);
+  return toLine([
+    title,
+    ...COLUMNS.map(([, name]) => sides.map((side) => show(outcomes[side]?.[name])).join(" / ")),
+  ]);
+}
+
+/** Prints each row when it is measured. Returns the complaints. */
+async function measure(loads: readonly string[]): Promise<string[]> {
+  const [seconds, scale] = [Number(options.seconds), Number(options.scale)];
+  const unknown = loads.find((load) => !Object.hasOwn(LOADS, load));
+  if (unknown !== undefined) return [`there is no load ${unknown}: \`heavy --list\` prints all`];
+  if (!(seconds > 0 && scale > 0)) return ["--seconds and --scale must be positive numbers"];
+  const interruption = new AbortController();
+  process.on("SIGINT", () => interruption.abort());
+  using folder = mkdtempDisposableSync(join(tmpdir(), "heavy-"));
+  const tls = new Pki(folder.path);
+  console.log(
+    toHead([sides.map((side) => options[side]).join(" / "), ...COLUMNS.map(([title]) => title)]),
+  );
+  const complaints: string[] = [];
+  const all: Record<string, Outcomes> = {};
+  for (const load of loads) {
+    const outcomes: Outcomes = (all[load] = {});
+    for (const name of sides) {
+      const side = options[name] === "0.3.0" ? await builtRelease("f4ed1419") : options[name];
+      try {
+        outcomes[name] = await runTrial({ load, side, seconds, scale, tls });
+      } catch (error) {
+        complaints.push(`trial failed in ${load}, with ${options[name]}: ${String(error)}`);
+      }
+      if (interruption.signal.aborted) return [...complaints, "interrupted"];
+    }
+    const missed = missedFloors(load, outcomes);
+    complaints.push(...missed.map((what) => `floor missed in ${load}: ${what}`));
+    console.log(lineOf(`${LOADS[load]}${missed.length > 0 ? " **MISSED**" : ""}`, outcomes));
+    if (options.json !== undefined) writeFileSync(options.json, JSON.stringify(all, null, 1));
+  }
+  return complaints;
+}
+
+if (options.list)
+  for (const [load, title] of Object.entries(LOADS)) console.log(`${load}: ${title}`);
+else
+  for (const complaint of await measure(
+    positionals.length > 0 ? positionals : Object.keys(LOADS),
+  )) {
+    console.error(complaint);
+    process.exitCode = 1;
+  }

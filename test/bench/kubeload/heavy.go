@@ -1,0 +1,274 @@
+package main
+
+// The loads of the heavy tenant. ../heavy-rows.ts describes them. Its certificate names its user.
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	heavyPrefix          = "/heavy/keys/"
+	heavyOtherKey        = "/heavy/other"
+	connectionsPerMember = 2
+)
+
+var (
+	scale = flag.Float64("scale", 1, "with -tenant: multiplies the numbers of keys, callers, and watchers")
+
+	heavyClients           []*clientv3.Client
+	heavyDone, heavyFailed atomic.Int64
+	underPrefix            = clientv3.WithPrefix()
+)
+
+type heavyOutcome struct {
+	// Requests, events, deleted keys, or expired leases.
+	PerSecond float64 `json:"perSecond"`
+	Seconds   float64 `json:"seconds"`
+	Failed    int64   `json:"failed"`
+}
+
+// A heavyLoad counts its work in heavyDone. It runs until `during` ends, unless it is a single operation.
+type heavyLoad func(during context.Context)
+
+// Each of these writes the data that its load needs.
+var heavyLoads = map[string]func() heavyLoad{
+	"list": func() heavyLoad {
+		fillHeavy(10_000, 4_000)
+		return repeatOp(32, clientv3.OpGet(heavyPrefix, underPrefix))
+	},
+	"txn-list": func() heavyLoad {
+		fillHeavy(10_000, 4_000)
+		ops := []clientv3.Op{clientv3.OpPut(heavyOtherKey, ""), clientv3.OpGet(heavyPrefix, underPrefix)}
+		return repeatOp(32, clientv3.OpTxn(nil, ops, nil))
+	},
+	"oldest": func() heavyLoad {
+		fillHeavy(100_000, 20)
+		return repeatOp(100, clientv3.OpGet(heavyPrefix, clientv3.WithFirstCreate()...))
+	},
+	"compare": func() heavyLoad {
+		fillHeavy(100_000, 20)
+		unchanged := clientv3.Compare(clientv3.Version(heavyPrefix), "=", 1).WithPrefix()
+		return repeatOp(32, clientv3.OpTxn([]clientv3.Cmp{unchanged}, []clientv3.Op{clientv3.OpPut(heavyOtherKey, "")}, nil))
+	},
+	"import": func() heavyLoad { return repeatPuts(256, 1_000_000, 500_000) },
+	"puts":   func() heavyLoad { return repeatPuts(5_000, 100_000, 100) },
+	"one-lease": func() heavyLoad {
+		leased := clientv3.WithLease(must(heavyClient(0).Grant(background, 3_600)).ID)
+		fillHeavy(10_000, 100, leased)
+		return repeatPuts(64, 10_000, 100, leased)
+	},
+	"watchers":       followOneKey,
+	"resume":         resumeWatchers,
+	"connections":    func() heavyLoad { return repeatCalls(200, getOnNewConnection) },
+	"logins":         func() heavyLoad { return repeatCalls(100, logInImpatiently) },
+	"expiry":         expireAtOnce,
+	"delete":         func() heavyLoad { return deleteHeavy(fillHeavy(500_000, 20)) },
+	"watched-delete": deleteWatched,
+}
+
+func runHeavyTenant() heavyOutcome {
+	prepare := heavyLoads[*tenant]
+	if prepare == nil {
+		fail("there is no tenant %s", *tenant)
+	}
+	for i := range connectionsPerMember * len(split(*endpoints)) {
+		heavyClients = append(heavyClients, must(connectHeavy(i)))
+	}
+	run := prepare()
+	awaitStart()
+	began := time.Now()
+	// A timeout would give all requests the same deadline.
+	during, stop := context.WithCancel(background)
+	time.AfterFunc(*interval, stop)
+	run(during)
+	seconds := time.Since(began).Seconds()
+	return heavyOutcome{float64(heavyDone.Load()) / seconds, seconds, heavyFailed.Load()}
+}
+
+func connectHeavy(i int) (*clientv3.Client, error) {
+	config, members := tenantConfig(), split(*endpoints)
+	config.Endpoints = []string{members[i%len(members)]}
+	return clientv3.New(config)
+}
+
+func heavyClient(i int) *clientv3.Client { return heavyClients[i%len(heavyClients)] }
+func heavyKey(i int) string              { return fmt.Sprintf("%s%07d", heavyPrefix, i) }
+func heavyValue(i, size int) string {
+	return string(text[mix(uint64(i))%uint64(len(text)-size):][:size])
+}
+func scaled(count int) int { return max(1, int(float64(count)**scale)) }
+
+// fillHeavy returns the number of keys that it has written.
+func fillHeavy(unscaled, valueBytes int, options ...clientv3.OpOption) int {
+	const batch = 100
+	count := scaled(unscaled)
+	inParallel(3, (count+batch-1)/batch, func(number int) {
+		var puts []clientv3.Op
+		for i := number * batch; i < min(count, (number+1)*batch); i++ {
+			puts = append(puts, clientv3.OpPut(heavyKey(i), heavyValue(i, valueBytes), options...))
+		}
+		must(heavyClient(number).Txn(background).Then(puts...).Commit())
+	})
+	return count
+}
+
+func repeatCalls(callers int, call func(ctx context.Context, i int) error) heavyLoad {
+	return func(during context.Context) {
+		for caller := range scaled(callers) {
+			go func() {
+				for i := caller; during.Err() == nil; i += scaled(callers) {
+					if call(during, i) == nil {
+						heavyDone.Add(1)
+					} else if during.Err() == nil {
+						heavyFailed.Add(1)
+						time.Sleep(100 * time.Millisecond)
+					}
+				}
+			}()
+		}
+		<-during.Done()
+	}
+}
+
+func repeatOp(callers int, op clientv3.Op) heavyLoad {
+	return repeatCalls(callers, func(ctx context.Context, i int) error {
+		_, err := heavyClient(i).Do(ctx, op)
+		return err
+	})
+}
+
+func repeatPuts(callers, keys, valueBytes int, options ...clientv3.OpOption) heavyLoad {
+	return repeatCalls(callers, func(ctx context.Context, i int) error {
+		_, err := heavyClient(i).Put(ctx, heavyKey(i%scaled(keys)), heavyValue(i, valueBytes), options...)
+		return err
+	})
+}
+
+func getOnNewConnection(ctx context.Context, i int) error {
+	c, err := connectHeavy(i)
+	if err == nil {
+		defer c.Close()
+		_, err = c.Get(ctx, heavyOtherKey)
+	}
+	return err
+}
+
+func logInImpatiently(during context.Context, i int) error {
+	ctx, cancel := context.WithTimeout(during, 2*time.Second)
+	defer cancel()
+	_, err := heavyClient(i).Authenticate(ctx, "heavy", tenantPassword)
+	return err
+}
+
+func followOneKey() heavyLoad {
+	inParallel(len(heavyClients), scaled(10_000), func(i int) {
+		responses := heavyClient(i).Watch(background, heavyOtherKey)
+		go func() {
+			for response := range responses {
+				heavyDone.Add(int64(len(response.Events)))
+			}
+			heavyFailed.Add(1)
+		}()
+	})
+	writer := must(connectHeavy(0))
+	return func(during context.Context) {
+		arrive(during, 100, 2, func(i int) {
+			if _, err := writer.Put(during, heavyOtherKey, heavyValue(i, 1_000)); err != nil && during.Err() == nil {
+				heavyFailed.Add(1)
+			}
+		})
+	}
+}
+
+// resumeWatchers starts each watcher again when it has caught up.
+func resumeWatchers() heavyLoad {
+	revisions := make([]int64, scaled(20_000))
+	inParallel(100, len(revisions), func(i int) {
+		revisions[i] = must(heavyClient(i).Put(background, heavyKey(i%1_000), heavyValue(i, 100))).Header.Revision
+	})
+	last := must(heavyClient(0).Put(background, heavyKey(0), "")).Header.Revision
+	return repeatCalls(2_000, func(during context.Context, i int) error {
+		ctx, cancel := context.WithCancel(during)
+		defer cancel()
+		from := clientv3.WithRev(revisions[mix(uint64(i))%uint64(len(revisions))])
+		for response := range heavyClient(i).Watch(ctx, heavyPrefix, underPrefix, from) {
+			for _, event := range response.Events {
+				if event.Kv.ModRevision == last {
+					return nil
+				}
+				heavyDone.Add(1)
+			}
+		}
+		return errors.New("the watch has ended")
+	})
+}
+
+// expireAtOnce grants leases with one key each, which all expire in the first second of the load.
+func expireAtOnce() heavyLoad {
+	count := scaled(20_000)
+	grant := func(count int, key func(int) string, end time.Time) {
+		inParallel(200, count, func(i int) {
+			lease := must(heavyClient(i).Grant(background, int64(math.Ceil(time.Until(end).Seconds())))).ID
+			must(heavyClient(i).Put(background, key(i), "", clientv3.WithLease(lease)))
+		})
+	}
+	// A tenth as many show how long the grants take.
+	began := time.Now()
+	grant(count/10, func(int) string { return heavyOtherKey }, began.Add(time.Hour))
+	end := time.Now().Add(12*time.Since(began) + 4*time.Second)
+	grant(count, heavyKey, end)
+	if time.Now().After(end) {
+		fail("the first leases expired before the last were granted")
+	}
+	time.Sleep(time.Until(end))
+	return func(context.Context) { awaitNoKeys(count) }
+}
+
+func deleteHeavy(count int) heavyLoad {
+	return func(context.Context) {
+		// A member may time out while it applies the delete.
+		if _, err := heavyClient(0).Delete(background, heavyPrefix, underPrefix); err != nil {
+			heavyFailed.Add(1)
+		}
+		awaitNoKeys(count)
+	}
+}
+
+// deleteWatched has a watcher at each member, as kube-apiservers would.
+func deleteWatched() heavyLoad {
+	count := fillHeavy(150_000, 500)
+	var watching sync.WaitGroup
+	for i := range split(*endpoints) {
+		responses := heavyClient(i).Watch(background, heavyPrefix, underPrefix, clientv3.WithPrevKV(), clientv3.WithFilterPut())
+		watching.Go(func() {
+			response := <-responses
+			check(response.Err())
+			expectKeys("events of the delete", len(response.Events), count)
+		})
+	}
+	return func(during context.Context) {
+		deleteHeavy(count)(during)
+		watching.Wait()
+	}
+}
+
+// awaitNoKeys returns when no member has any of the `count` keys.
+func awaitNoKeys(count int) {
+	for i := range split(*endpoints) {
+		for ; ; time.Sleep(100 * time.Millisecond) {
+			if left, err := heavyClient(i).Get(background, heavyPrefix, underPrefix, clientv3.WithCountOnly()); err == nil && left.Count == 0 {
+				break
+			}
+		}
+	}
+	heavyDone.Add(int64(count))
+}
