@@ -75,8 +75,8 @@ export function* applyRevision(
     // Without an end, `deleteRange` deletes only `key`.
     if (type === EventType.delete) txn.deleteRange(key, null, 1);
     else txn.put(key, kv.value, kv.lease);
-    lessor.detach(key);
     if (type !== EventType.delete && kv.lease !== NO_LEASE) lessor.attach(kv.lease, key);
+    else lessor.detach(key);
     if ((at + 1) % EVENTS_PER_SLICE === 0) yield undefined;
   }
 }
