@@ -206,7 +206,7 @@ export class LeaseManager {
   }
 
   /**
-   * Resolves with true once a quorum has confirmed the leader, and no entry blocks the lease's renewal. It waits at most until the
+   * Resolves with true once a quorum has confirmed the leader, and no entry blocks the renewal. It waits at most until the
    * read index is applied, because all later entries were committed after the renewal arrived. False means no confirmation.
    */
   #confirmFor(id: bigint): Promise<boolean> {

@@ -4,6 +4,7 @@ import type { AlarmMember } from "../api/gen/maintenance.ts";
 import type { RangeRequest } from "../api/gen/kv.ts";
 import { unreachable } from "../base/assert.ts";
 import type { Pin, Position } from "../mvcc/pins.ts";
+import type { RangeQuery } from "../mvcc/range.ts";
 import type { Revision } from "../mvcc/revision.ts";
 import type { Version } from "../mvcc/version.ts";
 
@@ -19,8 +20,10 @@ export interface DeleteRangeReply {
   readonly kind: "deleteRange";
   readonly revision: Revision;
   readonly deleted: number;
-  /** The deleted versions in key order; empty if the request does not want them. */
+  /** The deleted versions in key order; empty if the request does not want them, or if `previousRange` stands for them. */
   readonly previous: readonly Version[];
+  /** For many keys, the range that has the deleted versions. An object for each could fill the heap. */
+  readonly previousRange?: { readonly query: RangeQuery; readonly position: Position };
 }
 
 /** A range inside a transaction. Its rows are read later. */

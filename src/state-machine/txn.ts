@@ -34,6 +34,7 @@ import { NO_LEASE, type Lessor } from "../lease/lessor.ts";
 import { SUB_MAX } from "../mvcc/key-index.ts";
 import { leaseOf, valueOf } from "../mvcc/record.ts";
 import type { Position } from "../mvcc/pins.ts";
+import { plainQuery } from "../mvcc/range.ts";
 import type { Revision } from "../mvcc/revision.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { Version } from "../mvcc/version.ts";
@@ -44,6 +45,9 @@ import type { DeleteRangeReply, OpReply, PutReply, TxnReply } from "./reply.ts";
 
 /** Keys to delete before the event loop gets a turn. `WriteTxn.deleteRange` itself stops after fewer. */
 const DELETED_KEYS_PER_SLICE = 4_000;
+
+/** A delete of more keys returns their previous values as a range. */
+const PREVIOUS_VERSIONS_MAX = 100;
 
 /** A compare of a range loads at most this many records into memory at a time. */
 const RECORDS_PER_LOAD = 32;
@@ -215,6 +219,14 @@ export class Executor {
     isClientWaiting: boolean,
   ): Generator<undefined, DeleteRangeReply> {
     const end = toRangeEnd(request.rangeEnd);
+    if (isClientWaiting && request.prevKv && end !== null) {
+      const query = plainQuery(toKey(request.key), end);
+      if (this.#store.count(query.key, end) > PREVIOUS_VERSIONS_MAX) {
+        const previousRange = { query, position: txn.position };
+        const reply = yield* this.deleteRange(txn, { ...request, prevKv: false }, isClientWaiting);
+        return { ...reply, previousRange };
+      }
+    }
     this.#store.counts.deletes++;
     const previous: Version[] = [];
     let deleted = 0;

@@ -1,10 +1,10 @@
 /**
- * Measures what one tenant of a cluster notices of another, heavy one. The exit code is 1 if `--a` misses a floor of heavy-rows.ts,
+ * Measures what one tenant notices of another, heavy one. The exit code is 1 if `--a` misses a floor of heavy-rows.ts,
  * or if a trial fails.
  *
  *   npm run bench -- heavy [LOAD…] [--list] [--seconds 12] [--scale 1] [--json FILE] [--a quorate] [--b etcd] [--release 0.3.0]
  *
- * A server is `quorate`, `etcd`, `0.3.0`, the folder of a checkout, or `none`. `--scale` multiplies the keys, callers, and watchers.
+ * A server is `quorate`, `etcd`, `0.3.0`, the folder of a checkout, or `none`. `--scale` multiplies keys, callers, and watchers.
  */
 import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

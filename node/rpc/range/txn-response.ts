@@ -1,5 +1,5 @@
 /**
- * Answers puts, deletions, and transactions. A response with a few rows that are in memory is sent at once. Any other is sent like
+ * Answers puts, deletions, and transactions. A response with a few rows in memory is sent at once. Any other is sent like
  * a list (range-reply.ts): a large one waits for the `ResponseBudget`, is read in slices, and is dropped if its caller leaves.
  */
 import { API_ERRORS, type ApiError, toError } from "../../../src/api/api-errors.ts";
@@ -54,6 +54,7 @@ function expectedBytesOfAll(context: KvContext, reads: readonly OpRead[]): numbe
   let bytes = 0;
   for (const read of reads) {
     if (read.kind === "versions") bytes += read.versions.length * recordBytes;
+    else if (read.op.kind === "deleteRange") bytes += read.op.deleted * recordBytes;
     else if (!read.query.countOnly) bytes += expectedBytesOf(context, read.query);
   }
   return bytes;

@@ -40,7 +40,8 @@ export function readsOf(store: Store, op: OpReply, reads: OpRead[] = []): readon
       if (op.previous !== null) reads.push({ kind: "versions", op, versions: [op.previous] });
       break;
     case "deleteRange":
-      if (op.previous.length > 0) reads.push({ kind: "versions", op, versions: op.previous });
+      if (op.previousRange !== undefined) reads.push({ kind: "list", op, ...op.previousRange });
+      else if (op.previous.length > 0) reads.push({ kind: "versions", op, versions: op.previous });
       break;
     case "range": {
       const query = toQuery(op.request);

@@ -121,11 +121,14 @@ describe("a large transaction", () => {
   });
 
   it("is like a lone delete, which returns previous values even if the first and the last each fill a part", async () => {
-    await fill("e", 200);
-    await txn({ requestPut: { key: Buffer.from("ez"), value: Buffer.alloc(200_000) } });
-    const { kvs } = await range(under("e"));
-    const reply = await client.call("KV/DeleteRange", { ...under("e"), prevKv: true }, 120_000);
-    assert.deepEqual((reply as { prevKvs: unknown }).prevKvs, kvs);
+    for (const count of [0, 200]) {
+      await fill("e", count);
+      for (const key of ["e", "ez"])
+        await txn({ requestPut: { key: Buffer.from(key), value: Buffer.alloc(200_000) } });
+      const { kvs } = await range(under("e"));
+      const reply = await client.call("KV/DeleteRange", { ...under("e"), prevKv: true }, 120_000);
+      assert.deepEqual((reply as { prevKvs: unknown }).prevKvs, kvs);
+    }
     await allIsFreed();
   });
 

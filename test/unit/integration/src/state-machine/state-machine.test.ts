@@ -282,7 +282,9 @@ describe("StateMachine: a long entry", () => {
     const reply = fixture.replies.get(machine.appliedIndex);
     assert.ok(reply?.kind === "op" && reply.op.kind === "deleteRange");
     assert.equal(reply.op.deleted, KEYS);
-    assert.equal(reply.op.previous.length, KEYS);
+    assert.ok(reply.op.previousRange);
+    const { query, position } = reply.op.previousRange;
+    assert.equal((await machine.store.rangeAt(query, position)).rows.length, KEYS);
     assert.equal((await keysChangedAt(fixture, before + 1)).length, KEYS);
     assert.deepEqual(machine.lessor.keysOf(1n), []);
     assert.equal((await fixture.liveAt(before)).length, KEYS);
