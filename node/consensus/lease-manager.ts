@@ -214,6 +214,8 @@ export class LeaseManager {
     return new Promise((resolve) => {
       const renewal = { id, onUnblocked: () => resolve(true) };
       loop.linearize({
+        // Only the leader can renew, and the lease is safe only while its renewal waits.
+        outlastsStall: true,
         onConfirmed: () => loop.renewalBlockers.wait(renewal),
         onReadable: () => {
           loop.renewalBlockers.cancel(renewal);

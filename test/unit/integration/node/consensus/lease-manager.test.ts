@@ -239,6 +239,8 @@ describe("the lease manager", () => {
       member.propose(ADD_ROLE); // The followers commit it, and the leader cannot apply it.
       await leader.tick(1);
       renewed = watched(manager.renew(7n));
+      await leader.tick(1);
+      member.loop.reads.failStalled(cluster.nowMs);
       await leader.tick(3 * TTL_S * 10);
       assert.deepEqual(renewed, []);
       const { lessor } = cluster.member(1).machine;
