@@ -19,6 +19,7 @@ const REPLY_BYTES_MAX = 512 * 1024 * 1024;
 const TOO_LARGE = `the reply of the transaction is larger than ${REPLY_BYTES_MAX} bytes: read less at a time`;
 /** Operations whose records are loaded together. More could fill the memory before the reply is known to be too large. */
 const OPS_PER_LOAD = 8;
+const NO_ROWS: RowsByOp = new Map();
 
 /** What one operation reads: versions that are already known, or a range that must be walked. */
 export type OpRead =
@@ -69,6 +70,7 @@ class Records implements OpRows {
 
 /** Returns the rows if they need neither a walk nor the disk, and all but the last fit into one part. Otherwise returns null. */
 export function rowsAtHand(store: Store, reads: readonly OpRead[]): RowsByOp | null {
+  if (reads.length === 0) return NO_ROWS;
   const byOp = new Map<OpReply, OpRows>();
   let bytes = 0;
   for (const read of reads) {
