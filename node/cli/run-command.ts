@@ -1,4 +1,5 @@
 /** Runs a command, such as `quorate ctl get`, in a process that is not a member. Handles signals, output, and the exit code. */
+import { isSea } from "node:sea";
 import type { Writable } from "node:stream";
 import { QuorateError } from "../../src/base/errors.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
@@ -43,6 +44,7 @@ export async function main(args: readonly string[]): Promise<void> {
     isTerminal: process.stderr.isTTY,
     environment: process.env,
     signal: abort.signal,
+    ownCommand: isSea() ? [process.execPath] : process.argv.slice(0, 2),
   };
   const run = await PROGRAMS[programOf()]();
   const code = await run(args, io);

@@ -277,8 +277,11 @@ function entriesOfDocument(source: Source, text: string, scope: Scope): Entry[] 
   const [error] = document.errors;
   if (error !== undefined) {
     const [line = ""] = error.message.split("\n");
-    const reason = line.replace(/:$/, "") + describeForeignSpace(text);
-    throw new QuorateError("configuration", `${file} is not YAML: ${reason}`, error);
+    // After a colon, the parser quotes the file, which may have a password.
+    const reason =
+      line.replace(/:$/, "").replace(/(?<=\w): .*?(?= at line \d+, column \d+$|$)/, "") +
+      describeForeignSpace(text);
+    throw new QuorateError("configuration", `${file} is not YAML: ${reason}`);
   }
   const { contents } = document;
   if (yaml().isMap(contents)) return [...flatten(source, contents, scope)];

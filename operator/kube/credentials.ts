@@ -56,7 +56,9 @@ class RecordingConfig extends KubeConfig {
       this.loadFromString(text);
     } catch (thrown) {
       // Only the first line of the parser's message is kept. The rest quotes the file, which has keys and tokens.
-      const [reason] = QuorateError.from(thrown).message.split("\n");
+      const [line = ""] = QuorateError.from(thrown).message.split("\n");
+      // That line quotes a value too, if the value begins like an alias or a tag.
+      const reason = line.replace(/(?: ["!]|: ).*?(?= \(\d+:\d+\)$|$)/, "");
       throw new QuorateError("configuration", `${file}: ${reason}`);
     }
     this.makePathsAbsolute(dirname(file));
@@ -135,7 +137,14 @@ export class Credentials {
     const context = new RequestContext(server, HttpMethod.GET);
     // The library treats `context` as a request: it sets the headers on it, and passes the TLS options to
     // `createDispatcherOptions`, which records them.
-    await config.applySecurityAuthentication(context);
+    await config.applySecurityAuthentication(context).catch((thrown: unknown) => {
+      // The parser's message quotes the output, which may be a bare token.
+      if (!(thrown instanceof SyntaxError)) throw thrown;
+      throw new QuorateError(
+        "configuration",
+        "the output of the kubeconfig's credential plugin is not JSON",
+      );
+    });
     const options = config.recorded ?? { type: "none" };
     const dispatcher = this.#dispatcherFor(options);
     const access = { server, headers: context.getHeaders(), dispatcher };

@@ -227,9 +227,10 @@ function parseBody({ headers, statusCode }: Dispatcher.ResponseData, text: strin
   if (!type.startsWith("application/json")) return text;
   try {
     return JSON.parse(text);
-  } catch (thrown) {
+  } catch {
+    // The parser's error is left out, because it quotes the response, which may be a Secret.
     const message = `the API server's response (status ${statusCode}) is not valid JSON`;
-    throw new KubeError("internal", message, { status: statusCode, cause: thrown });
+    throw new KubeError("internal", message, { status: statusCode });
   }
 }
 

@@ -2,6 +2,7 @@
  * The flags of `quorate archive` and `quorate-operator transfer`, in the groups in which commands take them. Here, the store is
  * the bucket or directory that holds backups and archives.
  */
+import { existsSync } from "node:fs";
 import { BUMP_REVISION } from "../api/bump-revision.ts";
 import * as flag from "../process/flag.ts";
 
@@ -130,7 +131,7 @@ export const SOURCE = {
   ...CONNECTION,
   "root-passwords": flag.text(
     null,
-    'file with a JSON list of passwords to try for the user root, such as ["secret"]',
+    'file with the password of the user root, or with a JSON list of passwords to try, such as ["new", "old"]',
     FILE,
   ),
   source: flag.choice(
@@ -168,6 +169,11 @@ export const TARGET = {
   "to-revision": flag.integer(null, "use the data as of this revision", { min: 0, ...ON_USE }),
 };
 
+/** Splits a command at its spaces, unless all of it is the path of a file. */
+function commandWords(text: string): string[] {
+  return existsSync(text) ? [text] : text.split(" ");
+}
+
 export const QUORATE = {
   quorate: flag.map(
     flag.text(
@@ -175,7 +181,7 @@ export const QUORATE = {
       "command that starts quorate, which should be the same program that the members run",
       { placeholder: "COMMAND" },
     ),
-    (text) => text.split(" "),
+    commandWords,
   ),
 };
 
@@ -200,7 +206,17 @@ export const ARCHIVER = {
 };
 
 /** For `archive extract` and `archive prove`, which restore the archive to a temporary folder. */
-export const WORK = { ...QUORATE, dir: flag.text(null, "folder for temporary files", DIR) };
+export const WORK = {
+  quorate: flag.map(
+    flag.text(
+      null,
+      "command that starts quorate (default: this program, or for quorate-operator, the quorate on the PATH)",
+      { placeholder: "COMMAND" },
+    ),
+    commandWords,
+  ),
+  dir: flag.text(null, "folder for temporary files", DIR),
+};
 export const EXTRACT = { prefix: flag.text(null, "print only the keys with this prefix") };
 
 /** Which backup owns the files. */

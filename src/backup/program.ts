@@ -22,10 +22,12 @@ export interface ProcessIo {
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly signal: AbortSignal;
+  /** The command that starts this program again, if it is `quorate`. */
+  readonly ownCommand?: readonly string[] | undefined;
 }
 
 /** What a command needs from its process. */
-export interface TransferIo {
+export interface TransferIo extends Pick<ProcessIo, "ownCommand"> {
   /** Prints the result. */
   readonly print: (line: string) => void;
   /** Writes a line for users. */
@@ -129,11 +131,12 @@ export function maybeHelp(
   return true;
 }
 
-export function transferIo({ stdout, stderr, signal }: ProcessIo): TransferIo {
+export function transferIo({ stdout, stderr, signal, ownCommand }: ProcessIo): TransferIo {
   return {
     print: (line) => void stdout.write(`${line}\n`),
     log: (line) => void stderr.write(`${line}\n`),
     signal,
+    ownCommand,
     now: () => Date.now(),
   };
 }

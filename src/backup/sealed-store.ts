@@ -24,6 +24,7 @@ const FLAG = "--encryption-key-file";
 export class SealedStore implements ObjectStore {
   readonly #store: ObjectStore;
   readonly #keyFile: string | null;
+  #unencrypted: Set<string> | null = null;
 
   /**
    * `keyFile` has the format of `parseSealingKeys`, and its first key encrypts. If it is null, nothing is encrypted, and
@@ -35,6 +36,11 @@ export class SealedStore implements ObjectStore {
     this.#readSealingKeys(); // reports a wrong file at once
   }
 
+  /** Returns a set that collects the objects which are read from now on, and which hold data without encryption. */
+  trackUnencrypted(): ReadonlySet<string> {
+    return (this.#unencrypted ??= new Set());
+  }
+
   uri(key: string): string {
     return this.#store.uri(key);
   }
@@ -44,8 +50,7 @@ export class SealedStore implements ObjectStore {
   }
 
   async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
-    const isExempt = key.endsWith(".json");
-    const sealingKey = isExempt ? undefined : this.#readSealingKeys()[0];
+    const sealingKey = isExempt(key) ? undefined : this.#readSealingKeys()[0];
     const stored = sealingKey === undefined ? body : seal(body, sealingKey);
     return await this.#store.put(key, stored, options);
   }
@@ -73,6 +78,7 @@ export class SealedStore implements ObjectStore {
       }
       // The object was shorter than a header. If it begins like an encrypted one, it is truncated, and `Opener` reports that.
       if (head !== null && isSealed(head)) opener = new Opener(head, this.#readSealingKeys());
+      if (opener === null && !isExempt(key)) this.#unencrypted?.add(key);
       // What remains is the end of the decrypted data, or all of a short object without encryption.
       const last = opener === null ? head : opener.end();
       if (last !== null && last.length > 0) yield last;
@@ -113,6 +119,10 @@ export class SealedStore implements ObjectStore {
       throw new TransferError("Misconfigured", `${FLAG}=${this.#keyFile}: ${reason}`, thrown);
     }
   }
+}
+
+function isExempt(key: string): boolean {
+  return key.endsWith(".json");
 }
 
 function isSealed(head: Buffer): boolean {

@@ -192,8 +192,13 @@ function encodingOf([first, second]: Uint8Array): Encoding {
   return "utf-8";
 }
 
-/** Returns the strings of a JSON array of passwords, or none for other JSON. Throws a SyntaxError if the text is not JSON. */
+/** Returns the strings of a JSON array of passwords, or none if the text is anything else. */
 export function parsePasswords(text: string): readonly string[] {
-  const parsed: unknown = JSON.parse(text);
-  return Array.isArray(parsed) ? parsed.filter((each) => typeof each === "string") : [];
+  try {
+    const parsed: unknown = JSON.parse(text);
+    return Array.isArray(parsed) ? parsed.filter((each) => typeof each === "string") : [];
+  } catch {
+    // The parser's message quotes the text.
+    return [];
+  }
 }

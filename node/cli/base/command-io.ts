@@ -13,6 +13,8 @@ export interface CommandIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Aborted by SIGINT, SIGTERM and SIGHUP. The command then stops and removes incomplete files. */
   readonly signal: AbortSignal;
+  /** The command that starts this program again. Absent if the commands run inside another program. */
+  readonly ownCommand?: readonly string[];
 }
 
 /** Erases the progress line of a terminal. */

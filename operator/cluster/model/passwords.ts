@@ -85,9 +85,5 @@ export function savedPasswords(
   cluster: string,
 ): readonly string[] {
   const text = textOf(secrets.get(clusterNames(cluster).operatorAuth), PASSWORDS_KEY);
-  try {
-    return parsePasswords(text ?? "[]");
-  } catch {
-    return [];
-  }
+  return parsePasswords(text ?? "[]");
 }

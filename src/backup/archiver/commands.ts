@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { columnsOf } from "../../base/terminal-text.ts";
+import type { FlagValues } from "../../process/flag.ts";
 import { openLog } from "../../process/logger.ts";
 import { systemTime } from "../../process/time.ts";
 import { CLUSTER_ID, EXTRACT, ONE_TIME, PLACE, SOURCE, STORE, TARGET, WORK } from "../flags.ts";
@@ -30,6 +31,7 @@ import {
   targetFlags,
   fetchOptionsOf,
 } from "../transfer/options.ts";
+import { cannotRun } from "../transfer/quorate.ts";
 import {
   EXIT_PERMANENT,
   TransferError,
@@ -104,7 +106,14 @@ const verify = command(
   async (options, io) => {
     using store = await openStore(options);
     const archive = archiveIn(store, options);
-    return await timed(io, () => verifyArchive(archive, io.signal, io.log));
+    const unencrypted = store.trackUnencrypted();
+    const result = await timed(io, () => verifyArchive(archive, io.signal, io.log));
+    if (options["encryption-key-file"] === null) return result;
+    if (unencrypted.size > 0)
+      io.log(
+        `warning: files that are not encrypted: ${unencrypted.size}. Only 'archive run --encryption-key-file' encrypts, and earlier files stay readable until they are deleted`,
+      );
+    return { ...result, unencrypted: unencrypted.size };
   },
 );
 
@@ -158,7 +167,7 @@ const extract = command(
         ...prefix,
         ...targetFlags(options),
       ];
-      await printKeys(options.quorate, args, folder, io.signal);
+      await printKeys(quorateOf(options, io), args, folder, io.signal);
       return null;
     } finally {
       await rm(folder, { recursive: true, force: true });
@@ -176,7 +185,7 @@ const prove = command(
     using store = await openStore(options);
     const archive = archiveIn(store, options);
     const source = { ...sourceOf(options), signal: io.signal };
-    const [quorate, folder] = [options.quorate, options.dir ?? tmpdir()];
+    const [quorate, folder] = [quorateOf(options, io), options.dir ?? tmpdir()];
     return await timed(io, () =>
       proveArchive({ archive, source, quorate, folder, time: systemTime, log: io.log }),
     );
@@ -254,6 +263,10 @@ function checkedResultFile(given: Given): string | null {
   }
 }
 
+function quorateOf({ quorate }: FlagValues<typeof WORK>, io: TransferIo): readonly string[] {
+  return quorate ?? io.ownCommand ?? ["quorate"];
+}
+
 /**
  * Runs `quorate` with `args`, and passes its output on. The first parameter has the words of --quorate, the command that starts
  * `quorate`. `folder` is for its temporary files.
@@ -271,9 +284,7 @@ async function printKeys(
   });
   const code = await new Promise<number | null>((resolve, reject) => {
     child.on("close", resolve);
-    child.on("error", (error) =>
-      reject(new TransferError("Misconfigured", `cannot run ${program}: ${error.message}`)),
-    );
+    child.on("error", (error) => reject(cannotRun(program, error)));
   });
   if (code !== 0) throw new TransferError("Failed", "quorate snapshot extract has failed");
 }

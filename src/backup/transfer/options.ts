@@ -20,6 +20,7 @@ import { type S3Settings, openS3 } from "../s3.ts";
 import { SealedStore } from "../sealed-store.ts";
 import type { ObjectStore } from "../store.ts";
 import { misconfigured, toFailure } from "./result.ts";
+import { readRootPasswords } from "./root-passwords.ts";
 import type { SourceOptions } from "./source.ts";
 
 type StoreOptions = FlagValues<typeof STORE>;
@@ -52,6 +53,8 @@ function readFileOfFlag(options: StoreOptions, name: "gcs-key-file" | "s3-ca-fil
 
 /** Returns how to connect to the cluster that is backed up or archived. */
 export function sourceOf(options: FlagValues<typeof SOURCE>): Omit<SourceOptions, "signal"> {
+  // Each login reads the file again. Reading it now reports a wrong file at the start.
+  readRootPasswords(options["root-passwords"]);
   return {
     endpoints: required(options, "endpoints").split(","),
     tlsDir: options["tls-dir"],

@@ -123,15 +123,20 @@ async function run(
   try {
     const code = await new Promise<number | null>((resolve, reject) => {
       child.on("close", resolve);
-      child.on("error", (error) =>
-        reject(new TransferError("Misconfigured", `cannot run ${program}: ${error.message}`)),
-      );
+      child.on("error", (error) => reject(cannotRun(program, error)));
     });
     signal.throwIfAborted();
     return { code, endedBy: child.signalCode, stdout, stderr };
   } finally {
     signal.removeEventListener("abort", stop);
   }
+}
+
+export function cannotRun(program: string, { message }: Error): TransferError {
+  return new TransferError(
+    "Misconfigured",
+    `cannot run ${program}: ${message}. Set --quorate to the command that starts quorate`,
+  );
 }
 
 /** Rejects if this `quorate` program cannot restore archives, as in the first release. */

@@ -84,6 +84,8 @@ export interface ArchiveVerifyResult {
   readonly bases: number;
   /** Size of the archived log. */
   readonly bytes: number;
+  /** How many of the files that were read are not encrypted. Present only if a key was given. */
+  readonly unencrypted?: number;
   readonly gaps: readonly { readonly from: string; readonly to: string }[];
   readonly seconds: number;
 }

@@ -1,9 +1,6 @@
 /** Chooses the member that a backup or an archive reads from, which is called the source, and reads its snapshot. */
-import { existsSync } from "node:fs";
-import { parsePasswords } from "../../base/text.ts";
 import { openAsRoot } from "../../client/passwords.ts";
 import { reportsFreeze } from "../../api/freeze-alarm.ts";
-import { readUserText } from "../../base/user-file.ts";
 import { QuorateError } from "../../base/errors.ts";
 import {
   Client,
@@ -14,6 +11,7 @@ import {
 } from "../../client/client.ts";
 import { systemTime } from "../../process/time.ts";
 import { TransferError } from "./result.ts";
+import { readRootPasswords } from "./root-passwords.ts";
 
 export type SourcePolicy = "PreferFollower" | "Leader" | "Any";
 
@@ -23,7 +21,7 @@ export interface SourceOptions {
   readonly tlsDir: string | null;
   /** Each member's certificate must have one of these names. If empty, it must name the host of the member's endpoint. */
   readonly serverNames: readonly string[];
-  /** JSON file with candidates for root's password. If null, or if the file is missing, no password is needed. */
+  /** The file with candidates for root's password. If null, or if the file is missing, no password is needed. */
   readonly passwordsFile: string | null;
   readonly policy: SourcePolicy;
   readonly signal: AbortSignal;
@@ -145,15 +143,10 @@ export async function openClient({
       ...(password === null ? {} : { user: { name: "root", password } }),
     });
   try {
-    return await openAsRoot(readPasswords(passwordsFile), build);
+    return await openAsRoot(readRootPasswords(passwordsFile), build);
   } catch (thrown) {
     throw toTransferError(thrown);
   }
-}
-
-function readPasswords(path: string | null): readonly string[] {
-  if (path === null || !existsSync(path)) return [];
-  return parsePasswords(readUserText(path));
 }
 
 /**
