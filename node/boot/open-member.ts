@@ -334,19 +334,23 @@ function beginRunAndReadRecollection(
 }
 
 /**
- * Creates a member from the store in `dataDir`, which has no identity yet: checks that the store opens, creates a log
- * that starts after it, and writes the identity last. Closes everything. Resolves with the store's revision.
+ * Creates a member from the store in `dataDir`, which has no identity yet: opens the store, lets `prepare` change it, creates a
+ * log that starts after it, and writes the identity last. Closes everything. Resolves with the store's revision.
  */
 export async function createMember(
   options: OpenOptions,
   dataDir: DataDir,
   identity: Identity,
+  prepare?: (machine: StateMachine) => void,
 ): Promise<number> {
   await using undo = new AsyncDisposableStack();
   const requestIds = new RequestIds(identity.memberId, Date.now());
   const openMachine = machineOpener(options, requestIds);
   const machine = await openMachine(await openOwnStore(options, dataDir.storePath()));
   undo.defer(ignoreErrors(() => machine.close()));
+  prepare?.(machine);
+  await machine.buffer.drain();
+  await machine.buffer.flush();
   const { wal, recovery } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
   await alignLogWithStore(wal, recovery.hardState, machine);

@@ -159,6 +159,13 @@ export class Following {
     return this.isActive ? this.#end(NO_FREEZE, point, localAlarms) : FOLLOW_ERRORS.notFollowing;
   }
 
+  /** Makes this a cluster that has never followed another. Only a restore does this, and no log entry. */
+  forget(): void {
+    this.#record = storedFollow();
+    this.#promotionIndex = 0;
+    for (const key of [FOLLOW_KEY, PROMOTION_KEY]) this.#buffer.delete(Bucket.meta, key);
+  }
+
   /** Marks the data as diverged, so that nothing of the source is applied any more. */
   diverge(reason: string): void {
     if (this.#record.state === FollowState.following)

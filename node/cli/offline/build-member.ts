@@ -3,7 +3,6 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
-import type { Member } from "../../../src/state-machine/members.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
 import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
@@ -14,6 +13,7 @@ import {
 } from "../../storage/unfinished-restore.ts";
 import { createMember, takeLock } from "../../boot/open-member.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
+import { beginNewCluster, type OldCluster } from "./new-cluster.ts";
 
 /** The data of a new member. */
 export interface MemberSource {
@@ -24,11 +24,8 @@ export interface MemberSource {
    * value files. Without this field, the store gets format 1, which older releases can open too.
    */
   readonly storeFormat?: StoreFormat;
-  /**
-   * Fills the empty store in `path`, and makes `members` the only members. `bump` is added to the last revision; if it is not 0,
-   * all older revisions are compacted. The store is durable when this resolves.
-   */
-  fill(path: string, members: readonly Member[], bump: number): Promise<void>;
+  /** Fills the empty store in `path` with the old cluster's data. */
+  fill(path: string): Promise<OldCluster>;
   close(): Promise<void>;
 }
 
@@ -62,11 +59,14 @@ export async function buildMember(options: BuildOptions): Promise<number> {
       if (interruptedWalDir !== null) dataDir.dropUnfinished();
       beginRestore(dataDir);
       dataDir.writeStoreFormat(source.storeFormat ?? 1);
-      await source.fill(dataDir.storePath(), bootstrap.members ?? [], bump);
+      const old = await source.fill(dataDir.storePath());
+      const cluster = { members: bootstrap.members ?? [], bump };
       // `failed` rejects if the disk fails in the background.
       const { options: openOptions, failed } = quietOptions(config);
       const revision = await Promise.race([
-        createMember(openOptions, dataDir, bootstrap.identity),
+        createMember(openOptions, dataDir, bootstrap.identity, (machine) =>
+          beginNewCluster(machine, old, cluster),
+        ),
         failed,
       ]);
       endRestore(dataDir);

@@ -8,18 +8,16 @@
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import { QuorateError } from "../../../src/base/errors.ts";
-import type { Term } from "../../../src/raft/types.ts";
-import type { Member } from "../../../src/state-machine/members.ts";
 import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
-import { bump as bumpRevision } from "../../etcd-database/bump.ts";
 import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../storage/unfinished-restore.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
+import type { OldCluster } from "./new-cluster.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 
 export class DirectorySource implements MemberSource {
@@ -42,6 +40,12 @@ export class DirectorySource implements MemberSource {
     refuseUnfinishedRestore(dataDir);
     dataDir.checkFormat();
     throwIfIncomplete(dataDir);
+    if (config.initialCluster.size > 1) {
+      throw new QuorateError(
+        "configuration",
+        "a data directory can only be restored as a single-member cluster: list only that member in --initial-cluster, and add the others once it is running",
+      );
+    }
     const lock = await takeLock(dataDir);
     try {
       return new DirectorySource(dataDir, io, config, () => lock.close());
@@ -71,33 +75,22 @@ export class DirectorySource implements MemberSource {
       .digest();
   }
 
-  /** Creates the new store in `path`. `bump` is added to its last revision. */
-  async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
-    const [member, another] = members;
-    if (member === undefined || another !== undefined) {
-      throw new QuorateError(
-        "configuration",
-        "a data directory can only be restored as a single-member cluster: list only that member in --initial-cluster, and add the others once it is running",
-      );
-    }
+  async fill(path: string): Promise<OldCluster> {
     await mkdir(path, { mode: 0o700 });
     await copyStore(this.#dataDir.storePath(), path);
     const { options, failed } = quietOptions(this.#config);
     // `failed` rejects if the store fails to read or write in the background.
-    await Promise.race([this.#convertCopy(options, path, member, bump), failed]);
+    return await Promise.race([this.#applyLog(options, path), failed]);
   }
 
   async close(): Promise<void> {
     await this.#unlock();
   }
 
-  /** Applies the log to the copied store, and makes `member` its only member. */
-  async #convertCopy(
+  async #applyLog(
     options: Parameters<typeof openStateMachine>[0],
     path: string,
-    member: Member,
-    bump: number,
-  ): Promise<void> {
+  ): Promise<OldCluster> {
     const machine = await openStateMachine(options, path, this.#identity);
     try {
       if (machine.members.list().length === 0) {
@@ -107,12 +100,8 @@ export class DirectorySource implements MemberSource {
         );
       }
       await replayWholeLog(machine, this.#log, this.#io.signal);
-      if (bump > 0) bumpRevision(machine.buffer, machine.store.revision, bump);
-      // The new cluster starts after the last index and term of the old one. `thaw` clears the alarm that keeps a frozen cluster
-      // from accepting writes, because that alarm does not apply to a new cluster.
-      const term = Math.max(this.#log.highestTerm, machine.appliedTerm) + 1;
-      machine.alarms.thaw();
-      machine.keepOnly([member], machine.appliedIndex + 1, term as Term);
+      const term = Math.max(this.#log.highestTerm, machine.appliedTerm);
+      return { revision: machine.store.revision, term, keeps: "nothing" };
     } finally {
       await machine.close();
     }

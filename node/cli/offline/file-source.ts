@@ -1,16 +1,11 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
-import { encodeStoredMember } from "../../../src/api/gen/command.ts";
-import { Bucket } from "../../../src/backend/buckets.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
-import { toRecordKey } from "../../../src/backend/record.ts";
-import type { Member } from "../../../src/state-machine/members.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
-import { withBumpedRevision } from "../../etcd-database/bump.ts";
 import { recordsForFollowing } from "../../etcd-database/following.ts";
 import type { EtcdFacts, EtcdReading, ImportedRecord } from "../../etcd-database/import.ts";
-import { thawed } from "../../etcd-database/thaw.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
+import type { OldCluster } from "./new-cluster.ts";
 import { Progress } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
 import { StoreWriter } from "../../storage/store-writer.ts";
@@ -42,6 +37,7 @@ export async function openChecked(
 export class FileSource implements MemberSource {
   readonly digest: Buffer;
   readonly #file: SnapshotFile;
+  readonly #revision: number;
   readonly #io: CommandIo;
   readonly #followSource: number | null;
 
@@ -55,43 +51,36 @@ export class FileSource implements MemberSource {
     skipHashCheck: boolean,
     follow: number | null = null,
   ): Promise<FileSource> {
-    const { file, digest } = await openChecked(path, io, skipHashCheck);
-    return new FileSource(file, io, digest, follow);
+    return new FileSource(await openChecked(path, io, skipHashCheck), io, follow);
   }
 
-  private constructor(file: SnapshotFile, io: CommandIo, digest: Buffer, follow: number | null) {
+  private constructor({ file, digest, facts }: CheckedFile, io: CommandIo, follow: number | null) {
     this.#file = file;
+    this.#revision = facts.revision;
     this.#followSource = follow;
     this.#io = io;
     this.digest = digest;
   }
 
-  /** Fills the empty store in `path`. `members` replace the snapshot's members, and `bump` is added to its revision. */
-  async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
+  async fill(path: string): Promise<OldCluster> {
+    const follow = this.#followSource;
+    // The store ends just before a new cluster's first entry, so that the log begins as it does without a restore.
+    const [index, term] = [BOOTSTRAP_INDEX - 1, BOOTSTRAP_TERM - 1];
     const backend = await openStore(path);
     try {
       const store = new StoreWriter(backend);
-      await copyRecords(this.#file, store, this.#io, (reading) => this.#prepare(reading, bump));
-      for (const member of members) {
-        const key = Buffer.alloc(8);
-        key.writeBigUInt64BE(member.id);
-        store.add(toRecordKey(Bucket.members, key), encodeStoredMember(member));
-      }
-      await store.finish(BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
+      await copyRecords(this.#file, store, this.#io, (reading) =>
+        follow === null ? reading.records() : recordsForFollowing(reading, follow),
+      );
+      await store.finish(index, term);
     } finally {
       await backend.close();
     }
-  }
-
-  /**
-   * Adapts the snapshot's records to the new cluster:
-   * - For a cluster that is to follow the one that the snapshot comes from, `recordsForFollowing` sets that up.
-   * - For any other, `withBumpedRevision` raises the revision, and `thawed` removes the alarm with which a frozen cluster rejects
-   *   writes.
-   */
-  #prepare(reading: EtcdReading, bump: number): AsyncIterable<readonly ImportedRecord[]> {
-    if (this.#followSource !== null) return recordsForFollowing(reading, this.#followSource);
-    return thawed(bump === 0 ? reading.records() : withBumpedRevision(reading, bump));
+    return {
+      revision: this.#revision,
+      term,
+      keeps: follow === null ? "memberAlarms" : "following",
+    };
   }
 
   async close(): Promise<void> {

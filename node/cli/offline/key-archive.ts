@@ -11,7 +11,6 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { storedMember } from "../../../src/api/gen/command.ts";
 import { type ArchiveStore, nullIfDamaged } from "../../../src/backup/archiver/archive-store.ts";
 import { fetchFound, type FetchOptions } from "../../../src/backup/archiver/fetch.ts";
 import { findRestore, type Found } from "../../../src/backup/archiver/find-restore.ts";
@@ -149,11 +148,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
         io: this.#io,
         observer,
       });
-      // A store needs a member, so the temporary store gets a placeholder with the ID 1.
-      const bumpRevision = 0;
-      await source
-        .fill(join(folder, "store"), [storedMember({ id: 1n })], bumpRevision)
-        .finally(() => source.close());
+      await source.fill(join(folder, "store")).finally(() => source.close());
       return observer.result;
     } finally {
       await rm(folder, { recursive: true, force: true });

@@ -13,22 +13,20 @@ import type { Mark } from "../../../src/archive/segment.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
-import { assertDefined } from "../../../src/base/assert.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
-import type { MemberId } from "../../../src/raft/types.ts";
-import type { Member } from "../../../src/state-machine/members.ts";
+import { NO_MEMBER } from "../../../src/raft/types.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import { openStateMachine } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
-import { bump as bumpRevision } from "../../etcd-database/bump.ts";
 import { ClusterKey } from "../../etcd-database/layout.ts";
 import { applyEntry } from "../../storage/replay-log.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
+import type { OldCluster } from "./new-cluster.ts";
 import { type CheckedFile, copyRecords, openChecked } from "./file-source.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 import { StoreWriter } from "../../storage/store-writer.ts";
@@ -88,23 +86,14 @@ export class LogSource implements MemberSource {
     this.digest = createHash("sha256").update(base.digest).update(log.digest).digest();
   }
 
-  /**
-   * Writes the snapshot to the empty store in `path`, applies the log, and makes `members` the only members. `bump` is added to
-   * the last revision.
-   */
-  async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
+  /** Writes the snapshot to the empty store in `path`, and applies the log. */
+  async fill(path: string): Promise<OldCluster> {
     await this.#writeBase(path);
     const { options, failed: backgroundFailure } = quietOptions(this.#options.config);
-    const { id } = assertDefined(members[0], "a new cluster has members");
-    const machine = await openStateMachine(options, path, { memberId: id as MemberId });
+    const machine = await openStateMachine(options, path, { memberId: NO_MEMBER });
     try {
       await Promise.race([this.#replay(machine), backgroundFailure]);
-      if (bump > 0) bumpRevision(machine.buffer, machine.store.revision, bump);
-      // The new cluster inherits neither a downgrade that the old cluster had begun, nor its frozen state, nor its members.
-      machine.versions.setDowngrade({ enabled: false, targetVersion: "" });
-      machine.alarms.thaw();
-      // The members change as if by one more log entry, in a new term.
-      machine.keepOnly(members, machine.appliedIndex + 1, machine.appliedTerm + 1);
+      return { revision: machine.store.revision, term: machine.appliedTerm, keeps: "nothing" };
     } finally {
       await machine.close();
     }

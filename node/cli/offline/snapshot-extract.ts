@@ -5,14 +5,13 @@ import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { storedMember } from "../../../src/api/gen/command.ts";
 import { type Key, prefixEnd, toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { plainQuery } from "../../../src/mvcc/range.ts";
 import { keyOf, valueOf } from "../../../src/mvcc/record.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
-import type { MemberId } from "../../../src/raft/types.ts";
+import { NO_MEMBER } from "../../../src/raft/types.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { openStateMachine } from "../../boot/open-member.ts";
 import { loadConfig } from "../../config/config.ts";
@@ -43,14 +42,9 @@ export const COMMAND = command({
     const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
     try {
       const storePath = join(folder, "store");
-      // Restore into a temporary store. A store needs a member, so it gets a placeholder.
-      const member = storedMember({ id: 1n });
-      const revisionBump = 0;
-      await source.fill(storePath, [member], revisionBump);
+      await source.fill(storePath);
       const { options, failed } = quietOptions(config);
-      const machine = await openStateMachine(options, storePath, {
-        memberId: member.id as MemberId,
-      });
+      const machine = await openStateMachine(options, storePath, { memberId: NO_MEMBER });
       try {
         // `failed` rejects if the store fails in the background.
         await Promise.race([print(machine.store, prefix, io), failed]);
