@@ -337,7 +337,9 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
     for (const written of nodesOrAliases) {
       const node = yaml().isAlias(written) ? written.resolve(source.document) : written;
       if (node === undefined) {
-        const reason = `${name} has no such anchor: ${String(written)}`;
+        const reason = /password/i.test(name)
+          ? `${name} begins with *: put it in quotes`
+          : `${name} has no such anchor: ${String(written)}`;
         throw new QuorateError("configuration", `${place}: ${reason}`);
       }
       if (!yaml().isMap(node)) {
