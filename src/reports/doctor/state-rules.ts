@@ -47,6 +47,10 @@ const LEADER_CHANGES_PER_DAY = 4;
 const TWO_CLUSTERS_EFFECT =
   "Clients read and write different data, depending on the address that they use.";
 
+/** For members that reject each other while there is no leader. Any of their directories may have the only copy of the data. */
+const FORM_ONE_CLUSTER =
+  "Keep the data directories. New members need the same --initial-cluster and --initial-cluster-token, and restored ones also the same snapshot file, --min-revision, and --bump-revision: create them again that way, in new directories. If this member was added with `member add`, start it in a new directory with --initial-cluster-state=existing.";
+
 type MemberRule = (member: MemberEvidence, evidence: Evidence) => Fault[];
 
 export function stateFaults(evidence: Evidence): Fault[] {
@@ -120,8 +124,9 @@ function downMemberFaults(
     : ({ severity: "problem" } as const);
   if (silence === NEVER_STARTED && peerEvent?.cause === "rejecting") {
     const cause = `${name} runs, but has not joined: it rejects ${peerEvent.member}${peerEvent.reason && ` (${peerEvent.reason})`}.`;
-    const remedy =
-      "Stop it, and delete its data directory. Then start it with the settings that `member add` printed, including --initial-cluster-state=existing.";
+    const remedy = evidence.members.some(({ status }) => status?.hasLeader)
+      ? "Stop it, and delete its data directory. Then start it with the settings that `member add` printed, including --initial-cluster-state=existing."
+      : FORM_ONE_CLUSTER;
     return [{ ...fault, ...impact, cause, remedy }];
   }
   if (silence === NEVER_STARTED) {

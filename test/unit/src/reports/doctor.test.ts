@@ -224,6 +224,14 @@ it("an added member that rejects its peers runs, although it has published no UR
     evidence([seen], { members: [healthy("a"), healthy("b"), added] }),
   ).findings;
   assert.equal(first?.cause, "c runs, but has not joined: it rejects a (the cluster IDs differ).");
+  assert.match(JSON.stringify(first), /delete its data directory/);
+
+  // Members that were restored from different snapshots have no quorum to join.
+  const leaderless = { ...healthy("a"), status: { ...healthy("b").status, hasLeader: false } };
+  const members = [leaderless, { ...added, name: "b" }, added];
+  const advice = JSON.stringify(judge(evidence([seen, { ...seen, peer: "b" }], { members })));
+  assert.doesNotMatch(advice, /delete its data directory/);
+  assert.match(advice, /same snapshot file/);
 });
 
 describe("slow calls without a fault", () => {
