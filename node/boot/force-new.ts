@@ -22,7 +22,7 @@ import { AssertionError } from "../../src/base/assert.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { CANNOT_FORCE } from "../../src/api/boot.ts";
-import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
+import { bumpAt } from "../../src/api/bump-revision.ts";
 import { type StoredMember, storedMember } from "../../src/api/gen/command.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { type HardState, type Index, NO_MEMBER, type Term } from "../../src/raft/types.ts";
@@ -199,7 +199,8 @@ async function fillNewStore(
       // Only other voters can have used revisions that this member does not have, whether they voted before the replay or after.
       const mayLackRevisions = hadOtherVoters || hasOtherVoters();
       // A standby keeps its revision. It uses the revisions of the cluster that it follows, and fetches missing ones again.
-      if (mayLackRevisions && !machine.following.isActive) machine.store.raise(BUMP_REVISION);
+      if (mayLackRevisions && !machine.following.isActive)
+        machine.store.raise(bumpAt(machine.store.revision, Date.now()));
 
       // The entry that is in no log. It follows the last one, in a new term.
       const index = (machine.appliedIndex + 1) as Index;

@@ -6,7 +6,7 @@
  * continues at a much higher revision, and compacts everything before it.
  */
 import { toError } from "../../src/api/api-errors.ts";
-import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
+import { bumpAt } from "../../src/api/bump-revision.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
 import { encodePromotion, FollowAction } from "../../src/api/gen/command.ts";
 import type { FollowPromoteResponse } from "../../src/api/gen/follow.ts";
@@ -63,10 +63,12 @@ export async function promote(
       warnings,
     };
   }
-  const body = Buffer.from(encodePromotion({ bumpRevision: BUMP_REVISION }));
+  // The entry carries the number, so that no member reads its own clock.
+  const bumpRevision = bumpAt(context.machine.store.revision, Date.now());
+  const body = Buffer.from(encodePromotion({ bumpRevision }));
   const reply = await proposeInternal(context, CommandField.promotion, body);
   if (reply.kind === "error") throw toError(reply.error);
-  return { revision: reply.revision - BUMP_REVISION, raisedRevision: reply.revision, warnings };
+  return { revision: reply.revision - bumpRevision, raisedRevision: reply.revision, warnings };
 }
 
 /** Rejects if the followed cluster still answers, and reports that another standby has frozen it in order to take over. */

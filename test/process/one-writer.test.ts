@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { minRevisionAt } from "../../src/api/bump-revision.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { FollowState } from "../../src/api/gen/command.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
@@ -245,10 +246,12 @@ describe("a promotion", { timeout: 300_000 }, () => {
 
     const resumed = await watchKey(to, { fromRevision: lost + 1 });
     const ctl = ["ctl", `--endpoints=${west.endpoints}`, "--user=root:secret", "follow"];
+    const lowest = minRevisionAt(Date.now());
     const promoted = await command([...ctl, "promote", "--acknowledge-data-loss"]);
-    assert.match(promoted.stdout, /from revision 1000000003 on/);
+    const first = Number(/from revision (\d+) on/.exec(promoted.stdout)?.[1]);
+    assert.ok(first > lowest && first <= minRevisionAt(Date.now()) + 1, promoted.stdout);
     assert.match(promoted.stderr, /was not frozen, so it takes writes/);
-    assert.equal((await to.kv.put("k", "new")).revision, 1_000_000_003);
+    assert.equal((await to.kv.put("k", "new")).revision, first);
     assert.ok((await resumed.ended) instanceof CompactedError);
     const doubts = (evidence) =>
       until(`the metric says '${evidence}'`, WAIT_MS, async () => {

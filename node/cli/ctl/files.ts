@@ -43,8 +43,8 @@ export const SNAPSHOT_FILE_COMMANDS = [
     misuse: "snapshot restore requires exactly one argument",
     async run({ flags, io }, [path]) {
       const bumpsRevision = (flags["bump-revision"] ?? 0) > 0;
-      // The two flags must be given together, or not at all.
-      if (bumpsRevision !== flags["mark-compacted"])
+      // The two flags must be given together, or not at all, unless --min-revision implies them.
+      if (flags["min-revision"] === null && bumpsRevision !== flags["mark-compacted"])
         throw badArgs("--mark-compacted required if --bump-revision > 0, and only then");
       const { restore } = await import("../offline/snapshot-restore.ts");
       io.stderr.write((await restore(path, flags, io)).report);

@@ -14,6 +14,7 @@ import {
 import { createMember, takeLock } from "../../boot/open-member.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 import { beginNewCluster, type OldCluster } from "./new-cluster.ts";
+import type { Raise } from "./restore-revision.ts";
 
 /** The data of a new member. */
 export interface MemberSource {
@@ -33,15 +34,14 @@ export interface BuildOptions {
   readonly source: MemberSource;
   readonly config: Config;
   readonly bootstrap: Bootstrap;
-  /** The number to add to the last revision. */
-  readonly bump: number;
+  readonly raise: Raise | null;
 }
 
 /**
  * Creates the data directory, and resolves with the member's revision. After an error, deletes everything that it has created.
  */
 export async function buildMember(options: BuildOptions): Promise<number> {
-  const { source, config, bootstrap, bump } = options;
+  const { source, config, bootstrap, raise } = options;
   const dataDir = new DataDir(config.dataDir, config.walDir);
   // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below.
   // `interruptedWalDir` is null if no restore was interrupted.
@@ -60,7 +60,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
       beginRestore(dataDir);
       dataDir.writeStoreFormat(source.storeFormat ?? 1);
       const old = await source.fill(dataDir.storePath());
-      const cluster = { members: bootstrap.members ?? [], bump };
+      const cluster = { members: bootstrap.members ?? [], raise };
       // `failed` rejects if the disk fails in the background.
       const { options: openOptions, failed } = quietOptions(config);
       const revision = await Promise.race([

@@ -1,6 +1,7 @@
 /** The last step of every restore, which decides what the new cluster forgets of the old one. Sources only supply the data. */
 import type { Member } from "../../../src/state-machine/members.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
+import type { Raise } from "./restore-revision.ts";
 
 /** What a source knows about its data beyond what the store says. */
 export interface OldCluster {
@@ -17,18 +18,24 @@ export interface OldCluster {
 
 export interface NewCluster {
   readonly members: readonly Member[];
-  /** Added to the revision. Unless it is 0, all older revisions are compacted. */
-  readonly bump: number;
+  readonly raise: Raise | null;
 }
 
 /** Makes the data that of a new cluster, as if by one more log entry. */
 export function beginNewCluster(
   machine: StateMachine,
   old: OldCluster,
-  { members, bump }: NewCluster,
+  { members, raise }: NewCluster,
 ): void {
   const { store, alarms, versions } = machine;
-  if (bump > 0) store.raise(Math.max(1, old.revision + bump - store.revision));
+  if (raise !== null) {
+    const revision = Math.max(
+      old.revision + raise.bump,
+      raise.minRevision ?? 0,
+      store.revision + 1,
+    );
+    store.raise(revision - store.revision);
+  }
   if (versions.downgrade.enabled) versions.setDowngrade({ enabled: false, targetVersion: "" });
   if (old.keeps !== "following") machine.following.forget();
   if (old.keeps !== "memberAlarms") alarms.keepOnly(new Set());

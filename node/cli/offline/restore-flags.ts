@@ -46,8 +46,13 @@ export const RESTORE_FLAGS = {
   ...SOURCE_FLAGS,
   "bump-revision": flag.integer(
     null,
-    "add N to the revision, so that clients never see the revision decrease",
+    "add N to the snapshot's revision; --min-revision also covers earlier restores",
     { min: 0 },
+  ),
+  "min-revision": flag.text(
+    null,
+    "raise the revision above that of earlier restores: 'now', the current time, or a revision; must be the same for all members; implies --mark-compacted, and by default --bump-revision=1000000000",
+    { placeholder: "WHEN" },
   ),
   incarnation: flag.integer(
     1,
@@ -56,7 +61,7 @@ export const RESTORE_FLAGS = {
   ),
   "mark-compacted": flag.boolean(
     false,
-    "mark older revisions as compacted, so that clients restart their watches; must be used together with --bump-revision",
+    "mark older revisions as compacted, so that clients restart their watches; must be used together with --bump-revision or --min-revision",
   ),
   follow: flag.text(
     null,

@@ -9,6 +9,7 @@ import { commandLine } from "../base/greeting.ts";
 export interface Restored {
   readonly config: Config;
   readonly revision: number;
+  readonly warning: string | null;
   /** Ids are hexadecimal. */
   readonly clusterId: string;
   readonly memberId: string;
@@ -21,6 +22,7 @@ type ReportedFlag =
   | "initial-advertise-peer-urls"
   | "initial-cluster"
   | "initial-cluster-token"
+  | "min-revision"
   | "follow";
 
 const LABEL_COLUMNS = 17;
@@ -37,7 +39,7 @@ export function restoreReport(
   restored: Restored,
   flags: Readonly<Record<ReportedFlag, string | null>>,
 ): string {
-  const { config, revision, clusterId, memberId } = restored;
+  const { config, revision, warning, clusterId, memberId } = restored;
   const isFollowing = flags.follow !== null;
   const members = [...config.initialCluster].flatMap(([name, urls]) =>
     urls.map((url) => `${name}=${url}`),
@@ -52,7 +54,8 @@ export function restoreReport(
     line("peer URLs", config.advertisePeerUrls.join(","), "initial-advertise-peer-urls"),
     line("cluster", members.join(","), "initial-cluster"),
     line("cluster's token", config.initialClusterToken, "initial-cluster-token"),
-    otherMembersReminder(config),
+    warning === null ? "" : `\n${warning}\n`,
+    otherMembersReminder(config, flags["min-revision"]),
     `Start this member:\n\n  ${startCommand(config, isFollowing)}\n`,
     hasTls(config)
       ? "\nReplace CERT, KEY, and CA with the files of the member's certificate, its key, and your CA.\n"
@@ -61,10 +64,14 @@ export function restoreReport(
   ].join("");
 }
 
-function otherMembersReminder({ name, initialCluster }: Config): string {
+function otherMembersReminder(
+  { name, initialCluster }: Config,
+  minRevision: string | null,
+): string {
   const others = [...initialCluster.keys()].filter((each) => each !== name);
   if (others.length === 0) return "\n";
-  return `\nRestore the same file for ${others.join(" and ")}, with the same --initial-cluster, if you have not already.\n`;
+  const minimum = minRevision === null ? "" : ` and --min-revision=${minRevision}`;
+  return `\nRestore the same file for ${others.join(" and ")}, with the same --initial-cluster${minimum}, if you have not already.\n`;
 }
 
 function hasTls({ advertisePeerUrls }: Config): boolean {

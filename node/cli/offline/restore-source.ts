@@ -19,10 +19,11 @@ import { FileSource } from "./file-source.ts";
 import { LogSource } from "./log-source.ts";
 import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
-/** The flags that select the source. Only `snapshot restore` has `follow` and `bump-revision`. */
+/** The flags that select the source. Only `snapshot restore` has the optional ones. */
 type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {
   readonly follow?: string | null;
   readonly "bump-revision"?: number | null;
+  readonly "min-revision"?: string | null;
 };
 
 /**
@@ -45,7 +46,7 @@ export async function openRestoreSource(
   const follow = parseFollowSource(flags);
   if (follow !== null) {
     if (isDirectory) throw usageError(`--follow needs a snapshot file, but ${path} is a directory`);
-    const conflictingFlag = (["log", "bump-revision"] as const).find(
+    const conflictingFlag = (["log", "bump-revision", "min-revision"] as const).find(
       (name) => (flags[name] ?? null) !== null,
     );
     if (conflictingFlag !== undefined)

@@ -5,11 +5,12 @@ import type { FlagValues } from "../../../src/process/flag.ts";
 import { loadConfig } from "../../config/config.ts";
 import { type Bootstrap, bootstrapNew, checkAdvertised } from "../../boot/bootstrap.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { command, usageError } from "./command.ts";
+import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";
 import { restoreReport } from "./restore-report.ts";
 import { buildMember } from "./build-member.ts";
 import { MEMBER_FLAGS, RESTORE_FLAGS } from "./restore-flags.ts";
+import { type Raise, raiseOf, raiseWarning } from "./restore-revision.ts";
 import { openRestoreSource } from "./restore-source.ts";
 
 export const COMMAND = command({
@@ -32,7 +33,6 @@ export async function restore(
   flags: FlagValues<typeof RESTORE_FLAGS>,
   io: CommandIo,
 ): Promise<{ readonly report: string; readonly result: Result }> {
-  const bump = checkedBump(flags["bump-revision"] ?? 0, flags["mark-compacted"]);
   const incarnation = Math.max(1, flags.incarnation);
   // Flags such as --name and --initial-cluster mean the same as for a member, so the member's own parser reads them.
   const memberFlags = Object.entries(flags).filter(
@@ -42,15 +42,17 @@ export async function restore(
     memberFlags.map(([name, value]) => `--${name}=${value}`),
     {},
   );
+  const raise = raiseOf(flags, config.initialCluster.size, Date.now());
   await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
-    const idSeed = idSeedOf(source.digest, bump, incarnation);
+    const idSeed = idSeedOf(source.digest, raise, incarnation);
     const bootstrap = withIncarnation(bootstrapNew(config, idSeed), incarnation);
-    const revision = await buildMember({ source, config, bootstrap, bump });
+    const revision = await buildMember({ source, config, bootstrap, raise });
     const { clusterId, memberId } = bootstrap.identity;
     const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
-    const restored = { config, revision, clusterId: cluster, memberId: member };
+    const warning = raiseWarning(raise, revision, Date.now());
+    const restored = { config, revision, warning, clusterId: cluster, memberId: member };
     const result = {
       header: ["data directory", "cluster", "member", "revision"],
       rows: [[config.dataDir, cluster, member, `${revision}`]],
@@ -60,16 +62,6 @@ export async function restore(
   } finally {
     await source.close();
   }
-}
-
-/** Returns the value of --bump-revision. Throws unless it and --mark-compacted are both set, or both unset. */
-function checkedBump(revisions: number, marksCompacted: boolean): number {
-  if (revisions > 0 && !marksCompacted)
-    throw usageError("--bump-revision needs --mark-compacted: add it");
-  if (revisions === 0 && marksCompacted) {
-    throw usageError("--mark-compacted needs --bump-revision above 0: add it");
-  }
-  return revisions;
 }
 
 /**
@@ -82,11 +74,13 @@ function withIncarnation(bootstrap: Bootstrap, fenceIncarnation: number): Bootst
 
 /**
  * Returns the seed from which the IDs of the cluster and its members are derived. All members that are restored from one file,
- * with the same bump and incarnation, get the same seed. Other restores and the original cluster have other seeds, so their
+ * with the same raise and incarnation, get the same seed. Other restores and the original cluster have other seeds, so their
  * members never connect to each other. `bootstrapNew` calls the seed `incarnation`, but it is not the value of --incarnation.
  */
-function idSeedOf(digest: Buffer, bump: number, incarnation: number): bigint {
+function idSeedOf(digest: Buffer, raise: Raise | null, incarnation: number): bigint {
+  const { bump = 0, minRevision = null } = raise ?? {};
   const hash = createHash("sha256").update(digest).update(String(bump));
+  if (minRevision !== null) hash.update(`>${minRevision}`);
   if (incarnation > 1) hash.update(`#${incarnation}`); // differs from an earlier restore of the same file
   // Setting this bit rules out 1, the seed of a cluster that was not restored.
   return hash.digest().readBigUInt64BE() | 2n;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { after as afterAll, before as beforeAll, describe, it, mock } from "node:test";
 
 import { replayLog } from "../../../../../node/storage/replay-log.ts";
 import { ForceNewError, type ForceOptions } from "../../../../../node/boot/force-new.ts";
@@ -216,6 +216,21 @@ const STAGES = [
 const WRITTEN = STAGES.indexOf("switching to the new store");
 
 describe("forcing a new cluster", () => {
+  // With a clock that is far behind, every attempt adds the same billion to the revision.
+  beforeAll(() => mock.timers.enable({ apis: ["Date"], now: Date.UTC(2020, 0) }));
+  afterAll(() => mock.timers.reset());
+
+  it("raises the revision above that of an earlier recovery from the same data", async (context) => {
+    context.after(() => mock.timers.setTime(Date.UTC(2020, 0)));
+    using files = new MemberFiles();
+    await makeMember(files);
+    using copy = files.copy();
+    mock.timers.setTime(Date.UTC(2027, 0, 1, 12, 0));
+    const { revision } = await look(files, TICKET);
+    mock.timers.setTime(Date.UTC(2027, 0, 1, 12, 1));
+    assert.equal((await look(copy, TICKET)).revision, revision + 6_000_000);
+  });
+
   it("keeps the whole log, makes this member the only voter, and changes the cluster id", async () => {
     using files = new MemberFiles();
     const { own, others } = await makeMember(files);
