@@ -6,6 +6,7 @@
  * - Files in a QuorateBackupStore or a claim are looked up by a Job. One reconcile creates the Job, and a later one records its
  *   result and deletes it. A file is identified by its key, which is its path in the store or claim.
  */
+import { COLD_ADVICE } from "../../src/backup/store.ts";
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupSchedule, QuorateCluster } from "../api/gen/types.ts";
@@ -36,7 +37,7 @@ const PERIOD_MS = 6 * 3_600_000;
 /** The most backups in one check. Their keys must fit into one command-line argument, which Linux limits to 128 KiB. */
 const BATCH_MAX = 100;
 
-/** The result of a check. An error says nothing about the snapshot, so the earlier value of `missing` is kept. */
+/** The result of a check. If it has only an error, the earlier value of `missing` is kept. */
 type Finding = { readonly missing: boolean } | { readonly error: string };
 
 interface Check extends BackupContext {
@@ -166,9 +167,11 @@ async function collectJobResult(
 
 /** Returns the finding for one file. The Job reports a missing file by its position in the Job's list of keys. */
 function findingIn(result: TransferResult, position: number): Finding {
-  return result.kind === "exists"
-    ? { missing: result.missing.includes(position) }
-    : { error: `unexpected result of the Job: ${JSON.stringify(result)}` };
+  if (result.kind !== "exists")
+    return { error: `unexpected result of the Job: ${JSON.stringify(result)}` };
+  // A cold file is not reported as missing, because the advice for those is to delete their backups.
+  if (result.cold?.includes(position) === true) return { missing: false, error: COLD_ADVICE };
+  return { missing: result.missing.includes(position) };
 }
 
 /** Writes the finding to `status.lastCheck` of each backup. Emits an event for a newly missing snapshot, and for an error. */

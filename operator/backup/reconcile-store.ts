@@ -180,6 +180,7 @@ const REASON_BY_ERROR: Readonly<Record<StoreErrorKind, StoreReason>> = {
   credentials: "CredentialsRefused",
   denied: "AccessDenied",
   immutable: "AccessDenied",
+  cold: "AccessDenied",
   notFound: "BucketNotFound",
   conflict: "Failed",
   invalid: "Misconfigured",

@@ -1,7 +1,10 @@
 /** Stores backups in a container of Azure Blob Storage. Microsoft's libraries are loaded when the first container is opened. */
 import type { NetworkRequestOptions, NetworkResponse } from "@azure/msal-node";
 import type * as Azure from "@azure/storage-blob";
+import type { IncomingMessage } from "node:http";
+import { Agent, request } from "node:https";
 import { Readable } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { decodePassword } from "../base/text.ts";
 import { rereadUserBytes } from "../base/user-file.ts";
 import { BucketStore, STORE_LIMITS, type StoreLimits } from "./bucket-store.ts";
@@ -51,6 +54,8 @@ const ROLE_ADVICE = "the identity needs the role Storage Blob Data Contributor f
 
 const ERROR_KINDS_BY_CODE: ErrorKinds = {
   AuthenticationFailed: "credentials",
+  BlobArchived: "cold",
+  BlobBeingRehydrated: "cold",
   BlobImmutableDueToLegalHold: "immutable",
   BlobImmutableDueToPolicy: "immutable",
   InvalidAuthenticationInfo: "credentials",
@@ -109,7 +114,7 @@ async function workloadIdentity(
   const send =
     (method: string) =>
     async <T>(url: string, options?: NetworkRequestOptions): Promise<NetworkResponse<T>> =>
-      await fetchJson<T>(url, { ...options, method }, timeoutMs).catch((thrown: unknown) => {
+      await requestJson<T>(url, { ...options, method }, timeoutMs).catch((thrown: unknown) => {
         requestError = thrown;
         throw thrown;
       });
@@ -122,8 +127,7 @@ async function workloadIdentity(
       // Read each time, because the kubelet replaces the token.
       clientAssertion: async () => decodePassword(tokenFile, await rereadUserBytes(tokenFile)),
     },
-    // The library logs in with `fetch` and without a timeout, and the deadlines of `BucketStore` cover only `node:http`. So the
-    // library gets a client that has a timeout.
+    // The library's own client uses `fetch`, which ignores HTTPS_PROXY, and has no timeout.
     system: {
       networkClient: { sendGetRequestAsync: send("GET"), sendPostRequestAsync: send("POST") },
     },
@@ -142,18 +146,32 @@ async function workloadIdentity(
   };
 }
 
-async function fetchJson<T>(
+async function requestJson<T>(
   url: string,
-  request: RequestInit,
+  { method, headers = {}, body }: NetworkRequestOptions & { readonly method: string },
   timeoutMs: number,
 ): Promise<NetworkResponse<T>> {
-  const response = await fetch(url, { ...request, signal: AbortSignal.timeout(timeoutMs) });
-  const { status, headers } = response;
-  const text = await response.text();
+  // `proxyEnv` makes the agent honor HTTPS_PROXY and NO_PROXY. Its timeout covers the wait for the proxy.
+  const agent = new Agent({ proxyEnv: process.env, timeout: timeoutMs });
+  const signal = AbortSignal.timeout(timeoutMs);
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request(url, { method, headers, agent, signal }, resolve).on("error", reject).end(body);
+  });
+  const status = response.statusCode ?? 0;
+  const text = await readText(response);
   // `toLoginError` reads the `status` of the error, to tell a failure of the server from wrong credentials.
-  if (status >= 500)
-    throw Object.assign(new Error(`the response has status ${status}`), { status });
-  return { status, headers: Object.fromEntries(headers), body: JSON.parse(text) as T };
+  const failure = (message: string): Error => Object.assign(new Error(message), { status });
+  if (status >= 500) throw failure(`the response has status ${status}`);
+  try {
+    return {
+      status,
+      headers: response.headers as Record<string, string>,
+      body: JSON.parse(text) as T,
+    };
+  } catch {
+    // The parser's message quotes the response, which may have a token.
+    throw failure(`the response has status ${status}, and is not JSON`);
+  }
 }
 
 interface TokenCredential {

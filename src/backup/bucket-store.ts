@@ -164,6 +164,14 @@ export class BucketStore implements ObjectStore {
     return await this.#requestWithRetries(key, signal, head).catch(nullIfNotFound);
   }
 
+  /** Asks only for the last byte, because some tiers charge for each byte that is read. */
+  async checkReadable({ key, bytes }: ObjectInfo, signal: AbortSignal): Promise<void> {
+    const { body } = await this.#requestWithRetries(key, signal, (attemptSignal) =>
+      this.#driver.read(key, Math.max(0, bytes - 1), attemptSignal),
+    );
+    body.on("error", () => {}).destroy();
+  }
+
   async *list(prefix: string, signal: AbortSignal): AsyncGenerator<ObjectInfo, void, undefined> {
     // These guard against a store that repeats objects, or whose pages go in a circle.
     const seenKeys = new Set<string>();

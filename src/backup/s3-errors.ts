@@ -12,6 +12,7 @@ const KINDS: ErrorKinds = {
   ExpiredToken: "credentials",
   IllegalLocationConstraintException: "invalid",
   InvalidAccessKeyId: "credentials",
+  InvalidObjectState: "cold",
   InvalidRequest: "invalid",
   InvalidStorageClass: "invalid",
   InvalidToken: "credentials",

@@ -163,7 +163,11 @@ class S3Driver implements StoreDriver {
 
   async head(key: string, abortSignal: AbortSignal): Promise<StoredObject> {
     const command = new this.#sdk.HeadObjectCommand({ Bucket: this.#settings.bucket, Key: key });
-    const found = await this.#client.send(command, { abortSignal });
+    const found = await this.#client
+      .send(command, { abortSignal })
+      .catch(async (thrown: unknown) => {
+        throw await this.#withReason(thrown, key, abortSignal);
+      });
     return {
       key,
       bytes: found.ContentLength ?? 0,
@@ -171,6 +175,23 @@ class S3Driver implements StoreDriver {
       writeId: found.Metadata?.[WRITE_ID_METADATA] ?? null,
       modifiedMs: found.LastModified?.getTime() ?? null,
     };
+  }
+
+  /**
+   * Returns the error to report for a failed HEAD request. Its response has no body, so a revoked key looks like a missing
+   * permission. A GET request that is rejected in the same way has the reason.
+   */
+  async #withReason(headError: unknown, key: string, signal: AbortSignal): Promise<unknown> {
+    const statusOf = (error: unknown): number | undefined =>
+      error instanceof this.#sdk.S3ServiceException ? error.$metadata.httpStatusCode : undefined;
+    const status = statusOf(headError);
+    if (status !== 400 && status !== 403) return headError;
+    try {
+      (await this.read(key, 0, signal)).body.on("error", () => {}).destroy();
+    } catch (getError) {
+      if (statusOf(getError) === status) return getError;
+    }
+    return headError;
   }
 
   /**

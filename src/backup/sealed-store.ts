@@ -91,6 +91,10 @@ export class SealedStore implements ObjectStore {
     return await this.#store.head(key, signal);
   }
 
+  async checkReadable(object: ObjectInfo, signal: AbortSignal): Promise<void> {
+    await this.#store.checkReadable?.(object, signal);
+  }
+
   list(prefix: string, signal: AbortSignal): AsyncIterable<ObjectInfo> {
     return this.#store.list(prefix, signal);
   }

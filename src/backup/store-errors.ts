@@ -3,7 +3,7 @@
  * statuses, and causes.
  */
 import { inspect } from "node:util";
-import { StoreError, type StoreErrorKind } from "./store.ts";
+import { COLD_ADVICE, StoreError, type StoreErrorKind } from "./store.ts";
 
 export type ErrorKinds = Readonly<Record<string, StoreErrorKind>>;
 
@@ -17,6 +17,7 @@ const NETWORK: ErrorKinds = {
   ENETUNREACH: "unreachable",
   ENOTFOUND: "unreachable",
   EPIPE: "unreachable",
+  ERR_PROXY_TUNNEL: "unreachable",
   ERR_TLS_CERT_ALTNAME_INVALID: "unreachable",
   ETIMEDOUT: "unreachable",
   SELF_SIGNED_CERT_IN_CHAIN: "unreachable",
@@ -39,8 +40,12 @@ const CAUSE_DEPTH_MAX = 4;
  * that of a missing permission or an invalid request.
  */
 const IMMUTABLE = /protected by object lock|WORM protected|is under active \S+ hold/i;
-const IMMUTABLE_ADVICE =
-  "the bucket does not allow replacing or deleting the object until its retention or hold ends";
+/** The advice that is the same for all providers. */
+const ADVICE: Partial<Record<StoreErrorKind, string>> = {
+  immutable:
+    "the bucket does not allow replacing or deleting the object until its retention or hold ends",
+  cold: COLD_ADVICE,
+};
 
 /** An Error, or the `error` object of a response, which Google's library throws as it is. */
 interface ErrorLike {
@@ -73,7 +78,7 @@ export function toStoreError(
   if (signal?.aborted === true) return new StoreError("aborted", `${where}: aborted`, thrown);
   const text = describeError(thrown);
   const kind = IMMUTABLE.test(text) ? "immutable" : kindOf(thrown, kinds);
-  const advice = kind === "immutable" ? IMMUTABLE_ADVICE : advise(kind);
+  const advice = ADVICE[kind] ?? advise(kind);
   return new StoreError(kind, `${where}: ${text}${advice === null ? "" : `; ${advice}`}`, thrown);
 }
 

@@ -19,12 +19,17 @@ export type StoreErrorKind =
   | "immutable"
   /** The store rejects a setting, such as its region. A retry cannot help. */
   | "invalid"
+  /** The object is in a storage tier from which it must be brought back before it can be read. */
+  | "cold"
   /** No space left. */
   | "full"
   /** The call's signal was aborted. */
   | "aborted"
   /** Anything else. A retry may help. */
   | "failed";
+
+export const COLD_ADVICE =
+  "the file is in a cold storage tier: bring it back before a restore, and check the bucket's lifecycle rules";
 
 /** The only error that a store throws. Its message names the object or endpoint, never a secret. */
 export class StoreError extends Error {
@@ -65,11 +70,41 @@ export interface ObjectStore {
   put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number>;
   get(key: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   head(key: string, signal: AbortSignal): Promise<ObjectInfo | null>;
+  /** Rejects if an existing object cannot be read now, for example with "cold". Absent in a store without tiers. */
+  checkReadable?(object: ObjectInfo, signal: AbortSignal): Promise<void>;
   /** All objects whose key begins with `prefix`, in any order. Rejects if the store does not list them all. */
   list(prefix: string, signal: AbortSignal): AsyncIterable<ObjectInfo>;
   /** Resolves also if there is no such object. */
   delete(key: string, signal: AbortSignal): Promise<void>;
   close(): void;
+}
+
+/** How Amazon, Azure, and Google say that a whole bucket is gone. */
+const NO_BUCKET = /NoSuchBucket|ContainerNotFound|bucket does not exist/;
+
+/**
+ * Like `head`, but resolves with null only if a listing confirms that the object is gone. A gateway in front of a store that is
+ * down may answer every request with 404, and the response to HEAD has no body that would show it.
+ */
+export async function lookUp(
+  store: ObjectStore,
+  key: string,
+  signal: AbortSignal,
+): Promise<ObjectInfo | null> {
+  const found = await store.head(key, signal);
+  if (found !== null) return found;
+  try {
+    for await (const object of store.list(key, signal)) if (object.key === key) return object;
+  } catch (thrown) {
+    if (!(thrown instanceof StoreError) || thrown.kind !== "notFound") throw thrown;
+    if (!NO_BUCKET.test(thrown.message))
+      throw new StoreError(
+        "unreachable",
+        `cannot tell whether ${store.uri(key)} exists, because the store itself was not found: check that it is available at its address`,
+        thrown,
+      );
+  }
+  return null;
 }
 
 /** Reads a whole object. Rejects with "failed" if it is longer than `bytesMax`. */

@@ -74,6 +74,8 @@ export interface ExistsResult {
   readonly kind: "exists";
   /** Positions in `--keys`, from 0. The keys themselves would not fit into a termination message. */
   readonly missing: readonly number[];
+  /** Positions of the files that exist, but in a tier that a restore cannot read. Absent if there are none. */
+  readonly cold?: readonly number[];
 }
 
 /** What `archive verify` has read. All of it was intact, or the result would be a failure. */
@@ -181,6 +183,7 @@ const REASON_BY_STORE_ERROR: Readonly<Record<StoreErrorKind, FailureReason>> = {
   notFound: "NotFound",
   conflict: "StoreConflict",
   invalid: "Misconfigured",
+  cold: "Misconfigured",
   full: "StoreFull",
   aborted: "Interrupted",
   failed: "StoreFailed",

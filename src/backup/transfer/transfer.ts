@@ -42,6 +42,7 @@ import { untilAborted } from "../store-attempt.ts";
 import type { ObjectStore } from "../store.ts";
 import { readManifest, runBackup } from "./backup.ts";
 import { runDelete } from "./delete.ts";
+import { runExists } from "./exists.ts";
 import {
   archiveIn,
   openRestoreStore,
@@ -158,18 +159,12 @@ const remove = command(
 const exists = command(
   {
     words: "exists",
-    help: "reports which files are missing from a store",
+    help: "reports which files are missing from a store, or are in a cold tier",
     flags: { ...KEYS, ...ONE_TIME, ...STORE },
   },
-  async (options, { signal, log }): Promise<TransferResult> => {
+  async (options, io) => {
     using store = await openStore(options);
-    const missing: number[] = [];
-    for (const [position, key] of options.keys.entries()) {
-      if ((await store.head(key, signal)) !== null) continue;
-      log(`${store.uri(key)} does not exist`);
-      missing.push(position);
-    }
-    return { kind: "exists", missing };
+    return await runExists(store, options.keys, io);
   },
 );
 

@@ -1,0 +1,30 @@
+/** Implements `transfer exists`, which finds the files that a restore could not read. */
+import { lookUp, type ObjectStore, StoreError } from "../store.ts";
+import type { TransferIo } from "../program.ts";
+import type { ExistsResult } from "./result.ts";
+
+/** Rejects if the store fails, because that says nothing about its files. */
+export async function runExists(
+  store: ObjectStore,
+  keys: readonly string[],
+  { signal, log }: TransferIo,
+): Promise<ExistsResult> {
+  const missing: number[] = [];
+  const cold: number[] = [];
+  for (const [position, key] of keys.entries()) {
+    const found = await lookUp(store, key, signal);
+    if (found === null) {
+      log(`${store.uri(key)} does not exist`);
+      missing.push(position);
+      continue;
+    }
+    try {
+      await store.checkReadable?.(found, signal);
+    } catch (thrown) {
+      if (!(thrown instanceof StoreError) || thrown.kind !== "cold") throw thrown;
+      log(thrown.message);
+      cold.push(position);
+    }
+  }
+  return { kind: "exists", missing, ...(cold.length === 0 ? {} : { cold }) };
+}
