@@ -61,6 +61,27 @@ describe("an archiver", { concurrency: 2 }, () => {
     });
   });
 
+  for (const [lost, pattern] of [
+    ["its snapshot", /^snapshot/],
+    ["every file", /./],
+  ] as const)
+    it(`makes an idle cluster restorable again after the store has lost ${lost}`, async () => {
+      await withArchiver([], async (archiver, client) => {
+        const last = await putMany(client, "a", 10);
+        const { status } = await archiver.open();
+        await until(
+          "everything is archived",
+          30_000,
+          () => status().restorableFrom !== null && status().revision === last,
+        );
+        for (const file of readdirSync(archiver.root, { recursive: true, withFileTypes: true }))
+          if (file.isFile() && pattern.test(file.name))
+            rmSync(join(file.parentPath, file.name), { force: true });
+        await archiver.untilRestorable();
+        assert.equal((await archiver.extract()).trim().split("\n").length, 10);
+      });
+    });
+
   it("waits while its store is away, and says so", async () => {
     await withArchiver([], async (archiver, client) => {
       const { status } = await archiver.open();

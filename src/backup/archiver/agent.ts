@@ -246,6 +246,13 @@ export class ArchiveAgent {
       state.progress.onTurn();
       if (next === null) {
         if (watch.silentMs > PING_MS_MAX) throw noContactError(reader.endpoint);
+        if (upkeep.hasLostLogOf(writer)) {
+          // Without a writer, the next session begins the history again.
+          await writer.flush();
+          this.#writer = null;
+          state.onLogStart(0);
+          return "ended";
+        }
         const hasBadTimes = watch.silentMs > PING_MS_SLOW || watch.hasWrongClock;
         if (hasBadTimes && this.#tryToLeave()) return "left";
         this.#onTick(watch, writer);

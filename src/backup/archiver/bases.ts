@@ -7,7 +7,8 @@
  * monotonic clock.
  */
 import { randomBytes } from "node:crypto";
-import { encodeManifest, manifestKey } from "../layout.ts";
+import { encodeManifest, type Manifest, manifestKey } from "../layout.ts";
+import { lookUp } from "../store.ts";
 import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type SourceOptions, openSource } from "../transfer/source.ts";
@@ -39,6 +40,8 @@ export interface BasesOptions {
 }
 
 interface LastSnapshot {
+  /** The keys of its manifest and its data. */
+  readonly keys: readonly string[];
   /** The index of the last log entry that the snapshot contains. */
   readonly index: number;
   /** When the snapshot was created, in milliseconds since 1970. */
@@ -68,12 +71,26 @@ export class Bases {
     const base = history?.bases.findLast((each) => each.isComplete && each.index >= firstIndex - 1);
     if (base === undefined) return;
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
-    const createdUnixMs = Date.parse(manifest?.created ?? "");
+    if (manifest === null) return;
+    const createdUnixMs = Date.parse(manifest.created);
     const ageMs = now() - createdUnixMs;
-    // A snapshot that is dated in the future is ignored, because its age is unknown. So is one without a readable manifest, whose
-    // age is NaN.
+    const keys = keysOf(base.folder, manifest);
+    // A snapshot that is dated in the future is ignored, because its age is unknown.
     if (ageMs >= -SKEW_MS_MAX)
-      this.#last = { index: base.index, createdUnixMs, createdMonotonicMs: monotonicMs - ageMs };
+      this.#last = {
+        keys,
+        index: base.index,
+        createdUnixMs,
+        createdMonotonicMs: monotonicMs - ageMs,
+      };
+  }
+
+  /** Returns the key of a file of the newest snapshot that is no longer in the store, or null. */
+  async findLostFile(): Promise<string | null> {
+    const { archive, signal } = this.#options;
+    for (const key of this.#last?.keys ?? [])
+      if ((await lookUp(archive.objects, key, signal)) === null) return key;
+    return null;
   }
 
   /** Whether a new snapshot is due, after the log was stored up to `index`. */
@@ -130,7 +147,9 @@ export class Bases {
       await verifyUpload(store, `${folder}/${manifest.file}`, expected, signal, log);
       await archive.create(manifestKey(folder), encodeManifest(manifest), signal);
       const isAnotherDue = this.#snapshotRequests !== requestsAtStart;
-      if (!isAnotherDue) this.#last = { index, createdUnixMs, createdMonotonicMs: monotonicMs };
+      const keys = keysOf(folder, manifest);
+      if (!isAnotherDue)
+        this.#last = { keys, index, createdUnixMs, createdMonotonicMs: monotonicMs };
       return index;
     } finally {
       source.close();
@@ -195,4 +214,8 @@ export class Bases {
     }
     return keys.length;
   }
+}
+
+function keysOf(folder: string, { file }: Manifest): readonly string[] {
+  return [manifestKey(folder), `${folder}/${file}`];
 }

@@ -166,8 +166,10 @@ export function runsOf({ segments, bases }: History): readonly GaplessRun[] {
       first: start,
       last: end,
       segments: segments.filter((segment) => segment.first >= start && segment.last <= end),
+      // A manifest that is the only file has lost its snapshot.
       bases: bases.filter(
-        ({ index, isComplete }) => isComplete && index >= start - 1 && index <= end,
+        ({ index, isComplete, keys }) =>
+          isComplete && keys.length > 1 && index >= start - 1 && index <= end,
       ),
     };
   });

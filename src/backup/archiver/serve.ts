@@ -62,8 +62,8 @@ export async function openAgent(
     now: () => time.wall(),
     log: (line) => logger.info({}, line),
   });
-  const upkeep = new Upkeep({ archive, bases, state, ...context });
   const intervalMs = options.interval;
+  const upkeep = new Upkeep({ archive, bases, state, intervalMs, ...context });
   const agent = new ArchiveAgent({
     archive,
     cluster,

@@ -36,7 +36,16 @@ export interface ArchiveStatus {
 }
 
 /** The parts of the archiver's work, each of which fails and recovers on its own. */
-export type Work = "log" | "store" | "time" | "snapshot" | "review" | "deletion" | "tail" | "proof";
+export type Work =
+  | "log"
+  | "store"
+  | "time"
+  | "snapshot"
+  | "review"
+  | "deletion"
+  | "tail"
+  | "proof"
+  | "presence";
 
 export const PROBLEMS: Readonly<Record<Work, string>> = {
   log: "cannot read the log of the cluster",
@@ -47,6 +56,7 @@ export const PROBLEMS: Readonly<Record<Work, string>> = {
   deletion: "cannot delete what is older than the window",
   tail: "cannot record that nothing was written recently",
   proof: "cannot read the result of the last test restore",
+  presence: "cannot check that the newest snapshot still exists",
 };
 
 /** The answer to a ping: at the time of the ping, the cluster had no entry after `index`. */

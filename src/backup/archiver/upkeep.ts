@@ -7,6 +7,7 @@
  * - "deletion" removes the files that have become too old. It is due after a review that finds the newest entry restorable.
  * - "tail" records how long the cluster has been idle.
  * - "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
+ * - "presence" checks that the newest snapshot still exists, and requests a new one if it does not.
  *
  * Of the log writer's two indexes, `storedIndex` is the last entry in the archive, and `markedIndex` is the last one whose time
  * (its mark) is there too.
@@ -19,6 +20,7 @@ import type { Bases } from "./bases.ts";
 import type { History } from "./inventory.ts";
 import { lineageOf } from "./lineage.ts";
 import type { LogWriter } from "./log-writer.ts";
+import { findPlace } from "./place.ts";
 import { type ArchiveState, PROBLEMS, type Work } from "./state.ts";
 
 /** For everything that the archiver retries. */
@@ -27,6 +29,8 @@ export interface UpkeepOptions {
   readonly archive: ArchiveStore;
   readonly bases: Bases;
   readonly state: ArchiveState;
+  /** The time between two uploads of the log. */
+  readonly intervalMs: number;
   readonly time: Time;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -39,6 +43,8 @@ export interface UpkeepOptions {
 const TAIL_MS = 20_000;
 /** How often the archiver looks for the result of a proof. */
 const PROOF_MS = 60_000;
+/** The newest snapshot is looked up once in this many upload intervals, which is every minute by default. */
+const INTERVALS_PER_LOOKUP = 12;
 /**
  * A failed deletion waits this many times as long as other chores before a retry, because it begins by reading a whole snapshot.
  */
@@ -70,6 +76,7 @@ export class Upkeep {
   #hasDeletedSinceSnapshot = false;
   /** When a test restore last differed from the cluster; empty if none has. It keeps a difference from being handled twice. */
   #lastDifferedAt = "";
+  #writerOfLostLog: LogWriter | null = null;
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
@@ -97,7 +104,7 @@ export class Upkeep {
    * that no member can provide a snapshot.
    */
   onTick(writer: LogWriter, isFrozen: boolean): void {
-    const { time, bases } = this.#options;
+    const { time, bases, intervalMs } = this.#options;
     if (!isFrozen && bases.isDue(writer.storedIndex, time.now()))
       this.#maybeRun("snapshot", NO_PAUSE_MS, () => this.#storeSnapshot(writer));
     if ([...this.#reviewAtIndexes].some((index) => index <= writer.markedIndex))
@@ -108,6 +115,17 @@ export class Upkeep {
     if (writer.hasLateMark && !this.#failuresInARow.has("tail")) this.#notBeforeMs.delete("tail");
     this.#maybeRun("tail", TAIL_MS, () => this.#storeTail(writer));
     this.#maybeRun("proof", PROOF_MS, () => this.#readProof(writer.folder));
+    this.#maybeRun("presence", INTERVALS_PER_LOOKUP * intervalMs, () =>
+      this.#checkPresence(writer),
+    );
+  }
+
+  /**
+   * Whether the store has lost all of the writer's log. A snapshot cannot be restored without any log, and an idle cluster adds
+   * none, so the history must begin again.
+   */
+  hasLostLogOf(writer: LogWriter): boolean {
+    return writer === this.#writerOfLostLog;
   }
 
   /** Resolves when the chores that are running have ended. */
@@ -189,6 +207,16 @@ export class Upkeep {
     state.onStored(mark.index, mark);
     // Review again, because this tail may have the first timestamp after a snapshot, which makes the snapshot restorable.
     if (!state.isRestorable) this.#reviewAtIndexes.add(AT_ONCE);
+  }
+
+  async #checkPresence(writer: LogWriter): Promise<void> {
+    const { archive, bases, signal } = this.#options;
+    const lostKey = await bases.findLostFile();
+    if (lostKey === null) return;
+    const { history } = await findPlace(archive, writer.clusterId, signal);
+    if (history === null || history.segments.length === 0) this.#writerOfLostLog = writer;
+    this.#reviewAtIndexes.add(AT_ONCE);
+    this.onBreak(`${archive.objects.uri(lostKey)} no longer exists`);
   }
 
   /** Reads the result of the last test restore. If it differed from the cluster, requests a snapshot, unless one is newer. */
