@@ -9,7 +9,7 @@ const ROWS_START = 8;
 const GROWN_ROWS_MIN = 1_024;
 /** Rows visited in one turn of the event loop: about a millisecond of work. */
 const SLICE_ROWS = 32_768;
-/** Number of groups into which `byRevision` divides the revisions. */
+/** Number of groups into which `byRevision` divides the revisions; a power of two. */
 const GROUPS = 4_096;
 
 export class MissingRows {
@@ -37,22 +37,19 @@ export class MissingRows {
   async byRevision(turn: () => Promise<void>): Promise<MissingRows> {
     if (this.#isAscending) return this;
     const { mains, count } = this;
-    let [lowestMain, highestMain] = [Number.POSITIVE_INFINITY, 0];
-    await this.#eachSlice(turn, (from, end) => {
-      for (let at = from; at < end; at++) {
-        const main = mains[at] as number;
-        if (main < lowestMain) lowestMain = main;
-        if (main > highestMain) highestMain = main;
-      }
-    });
+    // The groups begin at a sample of the revisions. Equal widths would put most rows into one group after a restore, which
+    // skips billions of revisions.
+    const starts = new Float64Array(Math.min(GROUPS, count));
+    for (let at = 0; at < starts.length; at++)
+      starts[at] = mains[Math.floor((at * count) / starts.length)] as number;
+    starts.sort();
     // A counting sort. It counts the rows of each group, and sums up the counts to get the offset at which each group begins.
     // Then it copies each row to its group's offset, and advances that offset.
-    const revisionsPerGroup = (highestMain - lowestMain + 1) / GROUPS;
     const offsets = new Uint32Array(GROUPS + 1);
     await this.#eachSlice(turn, (from, end) => {
       for (let at = from; at < end; at++) {
         // A row is counted in the slot of the next group, because it moves the beginning of that group.
-        const nextGroup = Math.floor(((mains[at] as number) - lowestMain) / revisionsPerGroup) + 1;
+        const nextGroup = groupOf(starts, mains[at] as number) + 1;
         offsets[nextGroup] = (offsets[nextGroup] as number) + 1;
       }
     });
@@ -65,7 +62,7 @@ export class MissingRows {
     await this.#eachSlice(turn, (from, end) => {
       for (let at = from; at < end; at++) {
         const main = mains[at] as number;
-        const group = Math.floor((main - lowestMain) / revisionsPerGroup);
+        const group = groupOf(starts, main);
         const to = offsets[group] as number;
         offsets[group] = to + 1;
         grouped.rows[to] = this.rows[at] as number;
@@ -95,4 +92,12 @@ export class MissingRows {
     this.mains.set(mains.subarray(0, length));
     this.subs.set(subs.subarray(0, length));
   }
+}
+
+/** Returns the last group that begins at or before `main`, or else the first group. */
+function groupOf(starts: Float64Array, main: number): number {
+  let group = 0;
+  for (let step = GROUPS >> 1; step > 0; step >>= 1)
+    if (group + step < starts.length && (starts[group + step] as number) <= main) group += step;
+  return group;
 }
