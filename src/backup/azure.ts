@@ -155,6 +155,8 @@ async function requestJson<T>(
   const agent = new Agent({ proxyEnv: process.env, timeout: timeoutMs });
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    // The request's own error would not say that it has timed out.
+    signal.addEventListener("abort", () => reject(signal.reason as Error));
     request(url, { method, headers, agent, signal }, resolve).on("error", reject).end(body);
   });
   const status = response.statusCode ?? 0;
