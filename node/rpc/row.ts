@@ -100,6 +100,8 @@ export interface Admission<Request> {
    * serializable ones must not be older than the member's read floor (`read-floor.ts`).
    */
   readonly reads?: (request: Request) => readonly RangeRequest[] | null;
+  /** Returns the ranges whose rows the reply to a write may have. A write with a large reply is routed like a large read. */
+  readonly returns?: (request: Request) => readonly RangeRequest[];
   /** The request has a password in plain text. */
   readonly hasPassword?: true;
   /**

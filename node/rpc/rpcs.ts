@@ -39,7 +39,7 @@ import { openObserve } from "./handlers/locks/observe.ts";
 import { cancelRange } from "./range/range.ts";
 import { RangeStream } from "./range/range-stream.ts";
 import { isSerializable } from "./range/read-txn.ts";
-import { rangesOfTxn } from "./range/read-size.ts";
+import { previousOf, rangesOfTxn, returnedByTxn } from "./range/read-size.ts";
 import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
 import { hash } from "./handlers/snapshot.ts";
 import * as usage from "./handlers/reports/usage.ts";
@@ -211,10 +211,11 @@ const RPCS: {
       handle: kv.range,
       onCancel: cancelRange,
     },
-    put: { proposes: "put", validate: checkPut, handle: kv.put },
+    put: { proposes: "put", validate: checkPut, returns: previousOf, handle: kv.put },
     deleteRange: {
       proposes: "deleteRange",
       validate: checkDeleteRange,
+      returns: previousOf,
       handle: kv.deleteRange,
     },
     txn: {
@@ -222,6 +223,7 @@ const RPCS: {
       validate: (request, { config }) => checkTxn(request, config.maxTxnOps),
       needsNoUser: isEmptyTxn,
       reads: rangesOfTxn,
+      returns: returnedByTxn,
       withoutQuorum: isSerializable,
       handle: kv.txn,
     },

@@ -34,6 +34,8 @@ it("a stalled member gives no snapshot without the writes that it has acknowledg
       90_000,
       async () => (await read().catch(() => null))?.count === "0",
     );
+    const { created } = await withClient(sick, (client) => watchAt(client, { key: KEY }));
+    assert.equal(created.header.revision, "1", "a watch gets the changes that the read has lacked");
     const save = [
       "snapshot",
       "save",

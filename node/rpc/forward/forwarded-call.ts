@@ -13,6 +13,7 @@ import {
   type StreamPosition,
   streamPosition,
 } from "../../../src/api/gen/peer.ts";
+import { KV } from "../../../src/api/gen/methods.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
 import {
   type ReplySource,
@@ -80,8 +81,14 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return this.#carrier.connectionQueuedBytes;
   }
 
+  /**
+   * A peer of 0.3.0 sends all calls over one connection. A client that does not read its watches can keep that connection full,
+   * and the reads of other clients must not wait for it.
+   */
   get hasBackpressure(): boolean {
-    return this.#carrier.hasBackpressure;
+    const isExempt =
+      !this.head.hasLanes && (this.path === KV.range.path || this.path === KV.txn.path);
+    return !isExempt && this.#carrier.hasBackpressure;
   }
 
   header(name: string): string | undefined {
@@ -108,7 +115,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     this.#carrier.expectReply(bytes);
   }
 
-  /** Tells the peer as of which entry, and for which user, the stream's watchers are permitted. */
+  /** Tells the peer as of which entry, and for which user, the stream is permitted. */
   onAuthorized(position: Pick<StreamPosition, "appliedIndex" | "login">): void {
     this.#respond({ authorized: streamPosition(position) });
   }

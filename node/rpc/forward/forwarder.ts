@@ -43,13 +43,16 @@ export class Forwarder {
     );
   }
 
-  /** Forwards a unary call. A read that has had to wait, or that the stand-in has declined or lost, goes back to `dispatch`. */
+  /**
+   * Forwards a unary call. A call that has had to wait, or a read that the stand-in has declined or lost, goes back to
+   * `dispatch`.
+   */
   unary(
     facts: ArrivedCall<UnaryCall>,
     request: Uint8Array,
     dispatch: (request: Uint8Array) => void,
   ): void {
-    if (facts.replyBytes === null) return this.#send(facts, request, null);
+    if (!facts.isRead && !facts.isBulky) return this.#send(facts, request, null);
     const { call } = facts;
     const { responses } = this.#context;
     const kept = copyBytes(request);
@@ -62,7 +65,7 @@ export class Forwarder {
     };
     if (call.hasBackpressure) call.onConnectionDrained(reroute);
     else if (facts.isBulky && responses.freeBytes <= 0) responses.onRoom(reroute);
-    else this.#send(facts, kept, reroute);
+    else this.#send(facts, kept, facts.isRead ? reroute : null);
   }
 
   /** Forwards a stream. Without `move`, the stream fails if the stand-in does. */

@@ -97,6 +97,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
       certificateName: certificateName(call),
       login: loginFor(context, call),
       appliedIndex: Math.max(machine.appliedIndex, floor.inForce(floor.highest).index),
+      hasLanes: true,
       ...more,
     };
   }

@@ -74,7 +74,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
     const { call } = this.facts;
     const trail = this.#move?.trail;
-    if (authorized !== null) trail?.onAuthorized?.(authorized);
+    if (authorized !== null) trail?.onAuthorized(authorized);
     for (const message of messages) {
       const passed = trail === undefined ? [message] : trail.onResponse(message);
       if (passed === null) return this.#drop();

@@ -37,8 +37,8 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     reroute: (() => void) | null,
   ) {
     super(context, outbound, facts, facts.isBulky ? "large" : "short");
-    const { call, isBulky, replyBytes } = facts;
-    const reservedBytes = replyBytes === null ? 0 : Math.max(replyBytes, SHORT_REPLY_BYTES);
+    const { call, isBulky, isRead, replyBytes } = facts;
+    const reservedBytes = isRead ? Math.max(replyBytes, SHORT_REPLY_BYTES) : replyBytes;
     this.#reroute = reroute;
     this.#requestBytes = CALL_BYTES + request.length;
     // A reply with more than one value comes in parts, which do not queue in the connection.
@@ -47,7 +47,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     outbound.unansweredBytes += this.#requestBytes;
     call.expectReply(this.#connectionBytes);
     context.responses.take(this.#budgetBytes);
-    const replyBytesMax = isBulky ? 0 : reservedBytes;
+    const replyBytesMax = isRead && !isBulky ? reservedBytes : 0;
     this.relay.send({
       head: this.buildHead({ position: null, replyBytesMax }),
       messages: [request],

@@ -25,7 +25,7 @@ export interface Trail {
   /** Returns the responses to pass on now, or null if the stream must continue at this member instead. */
   onResponse(response: Uint8Array): readonly Uint8Array[] | null;
   /** See `ForwardResponse.authorized`. */
-  onAuthorized?(position: StreamPosition): void;
+  onAuthorized(position: StreamPosition): void;
   /** Returns where the stream continues. `reported` is the stand-in's own answer, if it has given one. */
   position(reported?: StreamPosition): StreamPosition;
   close?(): void;
@@ -34,7 +34,7 @@ export interface Trail {
 /** Each renewal gets one response, in order. */
 export class RenewalTrail implements Trail {
   readonly staysUntilRevision = 0;
-  readonly #start: StreamPosition;
+  #start: StreamPosition;
   readonly #unanswered: Set<Uint8Array>;
 
   constructor(start: StreamPosition) {
@@ -44,6 +44,10 @@ export class RenewalTrail implements Trail {
 
   onRequest(request: Uint8Array): void {
     this.#unanswered.add(Buffer.from(request));
+  }
+
+  onAuthorized(position: StreamPosition): void {
+    this.#start = position;
   }
 
   onResponse(response: Uint8Array): readonly Uint8Array[] {

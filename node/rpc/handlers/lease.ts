@@ -40,6 +40,7 @@ import { fail, failWith } from "../../consensus/fail.ts";
 import { type Answer, linearize, proposeCall } from "../../consensus/propose.ts";
 import type { ClientConnection } from "../../recorder/lease-holder.ts";
 import type { CallContext, LeaseContext } from "../context.ts";
+import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { MovableStream } from "../forward/movable.ts";
 import { answerWithHeader, headerOf } from "../headers.ts";
 import {
@@ -244,6 +245,8 @@ class KeepAliveCall implements MovableStream, Renewer {
       const found = identify(context, this.#call);
       if (found.kind === "denied") return found.error;
       this.#principal = found.principal;
+      if (this.#call instanceof ForwardedCall)
+        this.#call.onAuthorized({ appliedIndex: 0, login: toLogin(found.principal) });
     }
     const lost = lostIdentityError(context, this.#principal);
     if (lost !== null) return lost;

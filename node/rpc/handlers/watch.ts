@@ -388,7 +388,11 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     }
     if (this.#call instanceof ForwardedCall) this.#call.onAuthorized(this.#authorization());
     const { floor, watch } = this.#context;
-    const outcome = watch.create(this.#stream, toWatchRequest(request), floor.highest.revision);
+    const outcome = watch.create(
+      this.#stream,
+      toWatchRequest(request),
+      floor.inForce(floor.highest).revision,
+    );
     if (outcome.kind === "created") return;
     this.#context.recorder.onStreamRequestFailed(this.#call, WATCH_REASONS[outcome.kind]);
     this.#rejectCreate(WATCH_REASONS[outcome.kind]);

@@ -1,5 +1,11 @@
 /** Estimates the reply to a read from the key index, without the disk. A member in trouble routes the read by that size. */
-import type { RangeRequest, TxnRequest } from "../../../src/api/gen/kv.ts";
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  rangeRequest,
+  type TxnRequest,
+} from "../../../src/api/gen/kv.ts";
 import type { Key } from "../../../src/base/bytes.ts";
 import { PART_BYTES } from "../../../src/mvcc/row-fields.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
@@ -16,6 +22,23 @@ export function rangesOfTxn({ success, failure }: TxnRequest): RangeRequest[] | 
     request?.kind === "requestRange" ? request.value : null,
   );
   return ranges.every((range) => range !== null) ? ranges : null;
+}
+
+/** Returns the range of the previous values that the request asks for, if any. */
+export function previousOf(request: PutRequest | DeleteRangeRequest): RangeRequest[] {
+  const { key, prevKv } = request;
+  return prevKv
+    ? [rangeRequest("rangeEnd" in request ? { key, rangeEnd: request.rangeEnd } : { key })]
+    : [];
+}
+
+/** Returns the ranges and the previous values of both branches. */
+export function returnedByTxn({ success, failure }: TxnRequest): RangeRequest[] {
+  return [...success, ...failure].flatMap(({ request: op }) => {
+    if (op === null) return [];
+    if (op.kind === "requestTxn") return returnedByTxn(op.value);
+    return op.kind === "requestRange" ? [op.value] : previousOf(op.value);
+  });
 }
 
 export function replyBytesOf(store: Store, ranges: readonly RangeRequest[]): number {

@@ -85,8 +85,10 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   readonly isServedByLearner: boolean;
   /** What the data must include if the call gets it without a quorum. Other calls have `NO_FLOOR`. */
   readonly floor: Floor;
-  /** The expected size of the reply to a read that may be forwarded. Null for other calls, which are never sent twice. */
-  replyBytes: number | null;
+  /** Whether the call only reads keys. Any other call is never sent twice. */
+  readonly isRead: boolean;
+  /** The expected size of the rows in the reply. */
+  replyBytes: number;
   /** Whether a stand-in has lost this read once. */
   wasLost = false;
   readonly #context: RpcContext;
@@ -102,7 +104,8 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
     this.form = spec.kind === "unary" ? "unary" : streamForm;
     this.client = clientOf(call);
     this.isRange = spec.path === KV.range.path;
-    const isRoutedByRequest = request !== null && row.reads !== undefined && head === null;
+    const isRoutedByRequest =
+      request !== null && (row.reads ?? row.returns) !== undefined && head === null;
     const decoded = isRoutedByRequest ? decodeOrNull(rpc, request) : null;
     const ranges = decoded === null ? null : (row.reads?.(decoded) ?? null);
     const isHealthCheck = this.isRange && ranges?.some(isHealthKey) === true;
@@ -116,8 +119,11 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
     const hasFloor = isSerializable || spec.path === Maintenance.snapshot.path;
     this.floor = hasFloor ? context.floor.highest : NO_FLOOR;
     // The estimate takes time. If the member begins to forward while the call is held, the stand-in finds the size instead.
-    const isEstimated = context.states.calls === "forward";
-    this.replyBytes = ranges && (isEstimated ? replyBytesOf(context.machine.store, ranges) : 0);
+    const isEstimated = decoded !== null && context.states.calls === "forward";
+    this.isRead = ranges !== null;
+    this.replyBytes = isEstimated
+      ? replyBytesOf(context.machine.store, ranges ?? row.returns?.(decoded) ?? [])
+      : 0;
     // A stream that has moved here is accepted without a leader, because an impaired leader moves its streams while its successor
     // is being elected.
     this.requiresLeader = requiresLeader(call) && head?.position == null;
@@ -127,7 +133,7 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   }
 
   get isBulky(): boolean {
-    return this.rpc.spec.path === Watch.watch.path || (this.replyBytes ?? 0) > SHORT_REPLY_BYTES;
+    return this.rpc.spec.path === Watch.watch.path || this.replyBytes > SHORT_REPLY_BYTES;
   }
 
   get isImplemented(): boolean {

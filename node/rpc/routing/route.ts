@@ -42,7 +42,7 @@ export interface CallFacts {
   /** Whether the member may answer from its own state. A write is instead checked and answered when its entry is applied. */
   readonly readsState: boolean;
   readonly isRange: boolean;
-  /** Whether the call is a watch or a large read, whose responses would load the stand-in and the link to it. */
+  /** Whether the call is a watch or has a large reply, and so would load the stand-in and the link to it. */
   readonly isBulky: boolean;
   readonly isDiagnostic: boolean;
   readonly isServedByLearner: boolean;

@@ -2706,14 +2706,19 @@ export interface ForwardHead {
   tokenFacts: TokenFacts | null;
   /** Unless this is 0, the receiver declines to send a larger reply. Only for reads. 0.3.0 ignores it. */
   replyBytesMax: number;
+  /** Since 0.4.0: the sender does not use the same connection for unary calls and for watches. */
+  hasLanes: boolean;
 }
 
 export function forwardHead(init: Partial<ForwardHead> | null = null): ForwardHead {
-  const m: ForwardHead = { handshake: null, path: "", address: "", token: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0 };
+  const m: ForwardHead = { handshake: null, path: "", address: "", token: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0, hasLanes: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendForwardHead(w: Writer, m: ForwardHead): void {
+  if (m.hasLanes) {
+    w.bool(104, m.hasLanes);
+  }
   if (m.replyBytesMax !== 0) {
     w.int(96, m.replyBytesMax);
   }
@@ -2766,7 +2771,7 @@ export function encodeForwardHead(m: ForwardHead): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
 
 export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
   while (r.at < r.end) {
@@ -2826,6 +2831,10 @@ export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
       }
       case 96: {
         m.replyBytesMax = r.uint64();
+        break;
+      }
+      case 104: {
+        m.hasLanes = r.bool();
         break;
       }
       default:
@@ -3165,7 +3174,7 @@ export interface ForwardResponse {
   position: StreamPosition | null;
   /** The following fields exist since 0.4.0. This is the last entry that the sender has applied. */
   appliedIndex: number;
-  /** Comes before a new watcher, with the `applied_index` and the `login` that the stream's position has from then on. */
+  /** Precedes a new watcher or the first renewal, with the `applied_index` and the `login` of the position from then on. */
   authorized: StreamPosition | null;
   /** Replaces a reply that exceeds `reply_bytes_max`, and tells its size. */
   declinedBytes: number;

@@ -1226,6 +1226,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"applied_index","property":"appliedIndex","number":10,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"token_facts","property":"tokenFacts","number":11,"type":"message","typeName":"TokenFacts","repeated":false,"id":false,"oneof":null},
     {"name":"reply_bytes_max","property":"replyBytesMax","number":12,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"has_lanes","property":"hasLanes","number":13,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   TokenFacts: defineMessage("quorate.TokenFacts", tokenFacts, encodeTokenFacts, decodeTokenFacts, [
     {"name":"simple","property":"simple","number":1,"type":"message","typeName":"SimpleTokenFacts","repeated":false,"id":false,"oneof":"kind"},

@@ -1,6 +1,7 @@
 /**
  * What clients have received through one process of a member, from its own data or from a stand-in. No call that begins later
- * may reflect a lower revision. Only a serializable read or a snapshot may, if the member knew no leader during that very call.
+ * may reflect a lower revision. Only a serializable read, a new watch, or a snapshot may, if the member knew no leader during
+ * that very call.
  */
 import type { ResponseHeader } from "../../../../src/api/gen/header.ts";
 import type { RangeRequest, RangeStreamResponse } from "../../../../src/api/gen/kv.ts";
@@ -63,7 +64,9 @@ export class EndpointPast {
       if (revision > this.#newest.revision) this.#newest = { revision, path };
       if (revision >= said.revision || !showsPresent(path, request, response)) return;
       this.sampleLeader();
-      const isExcused = READS.has(path) && this.#leaderlessMoments > momentsBefore;
+      // A new watch must start where such a read is, or its client would miss the changes in between.
+      const isExcused =
+        (READS.has(path) || path === Watch.watch.path) && this.#leaderlessMoments > momentsBefore;
       check(isExcused, "an endpoint never takes back what it has said", () => {
         return `${path} at ${this.#name} has revision ${revision}, after ${said.revision} from ${said.path}`;
       });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { makeHandshake } from "../../../../../node/peer/handshake.ts";
+import { ForwardedCall } from "../../../../../node/rpc/forward/forwarded-call.ts";
 import { HostedCall } from "../../../../../node/rpc/forward/host.ts";
 import { KV, Maintenance } from "../../../../../src/api/gen/methods.ts";
 import {
@@ -55,3 +56,10 @@ for (const [what, head, reason] of [
     assert.match(outcome, reason);
     assert.deepEqual(more, []);
   });
+
+it("a read waits for a full connection, unless a peer of 0.3.0 shares that connection with watches", () => {
+  const waits = (hasLanes) =>
+    new ForwardedCall({ hasBackpressure: true }, headWith({ path: KV.range.path, hasLanes }))
+      .hasBackpressure;
+  assert.deepEqual([waits(true), waits(false)], [true, false]);
+});

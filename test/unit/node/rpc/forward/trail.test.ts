@@ -94,3 +94,9 @@ it("the renewals without a response are repeated", () => {
   trail.onResponse(Buffer.alloc(0));
   assert.deepEqual(requestsOf(trail), [second, second]);
 });
+
+it("renewals continue as the user whom the stand-in has identified, because the token may have expired", () => {
+  const trail = new RenewalTrail(streamPosition());
+  trail.onAuthorized(streamPosition({ login: { user: "app", credential: Buffer.alloc(0) } }));
+  assert.equal(trail.position().login?.user, "app");
+});

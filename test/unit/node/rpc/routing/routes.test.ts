@@ -11,7 +11,12 @@ import { RestartGate } from "../../../../../node/rpc/routing/restart-gate.ts";
 import { buildRouter } from "../../../../../node/rpc/router.ts";
 import { StreamWatchdog } from "../../../../../node/rpc/routing/stream-watchdog.ts";
 import { API_ERRORS } from "../../../../../src/api/api-errors.ts";
-import { encodeRangeRequest, rangeRequest } from "../../../../../src/api/gen/kv.ts";
+import {
+  encodePutRequest,
+  encodeRangeRequest,
+  putRequest,
+  rangeRequest,
+} from "../../../../../src/api/gen/kv.ts";
 import { Auth, KV, Lease, Lock, Maintenance, Watch } from "../../../../../src/api/gen/methods.ts";
 import { forwardHead } from "../../../../../src/api/gen/peer.ts";
 import { REDIRECT_HEADER, REDIRECTED } from "../../../../../src/api/impairments.ts";
@@ -28,6 +33,10 @@ const CALLS = {
   get: [KV.range, get("small")],
   serializable: [KV.range, get("small", { serializable: true })],
   "large get": [KV.range, get("large")],
+  "large prev": [
+    KV.put,
+    Buffer.from(encodePutRequest(putRequest({ key: Buffer.from("large"), prevKv: true }))),
+  ],
   "health get": [KV.range, get("health")],
   login: [Auth.authenticate, NOTHING],
   watch: [Watch.watch],
