@@ -258,15 +258,16 @@ export class Raft {
    * Returns the entries after `after` that are committed but not applied. Null unless this member leads and has applied the first
    * entry of its term. From then on, it is the first to learn of each commit, so no member has applied more than these entries.
    * This does not confirm the leadership: another member may lead by now without this one knowing.
+   *
+   * Also null if some of the entries have left the cache.
    */
   leaderBacklog(after: Index): readonly Entry[] | null {
     const { role, log } = this.#core;
     if (role.kind !== "leader" || log.applied < role.termStart) return null;
     const from = (Math.max(after, log.applied) + 1) as Index;
     if (from > log.committed) return [];
-    const entries = log.entries(from, (log.committed + 1) as Index, Number.POSITIVE_INFINITY);
-    assert(entries?.at(-1)?.index === log.committed, "a leader's unapplied entries are in memory");
-    return entries;
+    if (from < log.firstCached) return null;
+    return log.entries(from, (log.committed + 1) as Index, Number.POSITIVE_INFINITY);
   }
 
   /** The term of the entry at `index`; null if the log does not have the entry, or no longer has it. */

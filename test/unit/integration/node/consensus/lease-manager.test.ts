@@ -7,7 +7,7 @@ import { MemberStats } from "../../../../../node/stats/stats.ts";
 import { RequestIds } from "../../../../../node/consensus/request-ids.ts";
 import { proposeInternal } from "../../../../../node/consensus/propose.ts";
 import { type CommandKind, followChange } from "../../../../../src/api/gen/command.ts";
-import { putRequest, txnRequest } from "../../../../../src/api/gen/kv.ts";
+import { encodePutRequest, putRequest, txnRequest } from "../../../../../src/api/gen/kv.ts";
 import { AlarmAction, alarmRequest, AlarmType } from "../../../../../src/api/gen/maintenance.ts";
 import { encodeLeaseGrantRequest } from "../../../../../src/api/gen/lease.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";
@@ -113,6 +113,25 @@ function watched(renewal: Renewal | Promise<Renewal>): Renewal[] {
 }
 
 describe("the lease manager", () => {
+  it("renews a lease while the unapplied entries exceed the log's cache", async () => {
+    const leader = await LeaseLeader.of(1);
+    const { cluster, manager, member } = leader;
+    const value = Buffer.alloc(400_000);
+    const body = Buffer.from(encodePutRequest(putRequest({ key: text("k"), value })));
+    const ids = new RequestIds(BigInt(PREFIX) as MemberId, 2_000_000);
+    const proposer = { loop: member.loop, requestIds: ids, stats: new MemberStats() };
+    const puts = Array.from({ length: 8 }, () => proposeInternal(proposer, CommandField.put, body));
+    const apply = member.machine.apply.bind(member.machine);
+    let renewal;
+    member.machine.apply = (entry) => {
+      renewal ??= manager.renew(7n);
+      return apply(entry);
+    };
+    await cluster.settle();
+    await Promise.all(puts);
+    assert.deepEqual(await renewal, RENEWED);
+  });
+
   it("revokes a lease soon after it expires, never before, and later after each renewal", async () => {
     const leader = await LeaseLeader.of(1);
     await leader.tick(90);
