@@ -251,15 +251,22 @@ export class Lessor {
   revoke(id: bigint): RevokeOutcome {
     const lease = this.#leases.get(id);
     if (lease === undefined) return { kind: "notFound" };
-    this.revokedCount++;
     const keys = sorted(lease.keys());
     for (const key of keys) this.#leaseOfKey.delete(key);
+    this.remove(id);
+    return { kind: "revoked", keys };
+  }
+
+  /** Like `revoke`, but leaves it to the caller to detach the lease's keys, which may take several turns. */
+  remove(id: bigint): void {
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return;
+    this.revokedCount++;
     this.#leases.delete(id);
     this.#revoking.delete(id);
     this.#expiries.remove(lease.expiry);
     if (lease.nextCheckpoint !== null) this.#checkpoints.remove(lease.nextCheckpoint);
     this.#writer.delete(Bucket.lease, toLeaseKey(id));
-    return { kind: "revoked", keys };
   }
 
   /** Applies a checkpoint. An unknown lease is ignored: it was revoked after the checkpoint was proposed. */

@@ -563,8 +563,8 @@ export class StateMachine {
     if (lease === undefined) return this.#error(API_ERRORS.leaseNotFound);
     const txn = this.store.beginWrite();
     this.store.counts.deletes += lease.keyCount;
+    this.lessor.remove(id);
     yield* deleteKeysOf(lease, txn, this.lessor);
-    this.lessor.revoke(id);
     this.#endWrite(txn);
     return this.#done();
   }

@@ -320,6 +320,7 @@ describe("StateMachine: a long entry", () => {
     const check = async (): Promise<void> => {
       const left = keys.filter((key) => lessor.leaseOf(key) === 1n).length;
       assert.ok(attached - left <= 2_000, `${attached - left} keys in one slice`);
+      assert.equal(lessor.keysOf(1n), undefined, "no client sees a part of the lease");
       attached = left;
       await fixture.turns(1);
     };
