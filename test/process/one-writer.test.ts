@@ -175,7 +175,7 @@ describe("a standby", { timeout: 300_000 }, () => {
       // The write comes between the switch's first comparison and its freeze.
       await slowDown(west, 300, from, to);
       const refused = assert.rejects(switchTo(to, /behind/), /revision 1 here, and to 2 there/);
-      await until("the switch has compared", WAIT_MS, () => comparisons() > 1);
+      await until("the switch has compared", WAIT_MS, () => comparisons() > 1, 2);
       await from.kv.put("k", "acknowledged");
       await refused;
       await from.kv.put("k", "goes on");
