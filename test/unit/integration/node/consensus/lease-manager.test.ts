@@ -124,12 +124,12 @@ describe("the lease manager", () => {
     const apply = member.machine.apply.bind(member.machine);
     let renewal;
     member.machine.apply = (entry) => {
-      renewal ??= manager.renew(7n);
+      renewal ??= watched(manager.renew(7n));
       return apply(entry);
     };
     await cluster.settle();
     await Promise.all(puts);
-    assert.deepEqual(await renewal, RENEWED);
+    assert.deepEqual(renewal, [RENEWED]);
   });
 
   it("revokes a lease soon after it expires, never before, and later after each renewal", async () => {
