@@ -17,7 +17,7 @@ import { UnhealthyTimes } from "./model/unhealthy-times.ts";
 import { alarmLookout } from "./observe/alarm-lookout.ts";
 import type { ObservedState } from "./model/observed-state.ts";
 import { type Observation, type Observer, observe } from "./observe/observe.ts";
-import { frozenWait } from "./plan/frozen.ts";
+import { frozenWait } from "./plan/lifecycle/frozen.ts";
 import { planWithinBudget } from "./plan/evictions.ts";
 import { eventsOf } from "./status/events.ts";
 import { operationEvents } from "./status/operation-events.ts";

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { QuorateCluster } from "../api/gen/types.ts";
-import { majorMinorOf, skipsMinor } from "../cluster/plan/version-skew.ts";
+import { majorMinorOf, skipsMinor } from "../cluster/plan/rollout/version-skew.ts";
 import { repositoryOf } from "../runtime/config.ts";
 import type { Image } from "./image.ts";
 import { CHART_PATH, DEFAULT_IMAGE, INSTALL_PATH, NAMESPACE } from "./install-manifest.ts";

@@ -6,7 +6,11 @@
 import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberStatus, QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../../src/process/time.ts";
-import { FENCE_ANNOTATION, cannotFence, fencedMembers } from "../cluster/plan/fencing.ts";
+import {
+  FENCE_ANNOTATION,
+  cannotFence,
+  fencedMembers,
+} from "../cluster/plan/membership/fencing.ts";
 import { KubeError } from "../kube/api.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { command, type Globals } from "./command.ts";

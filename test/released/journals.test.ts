@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { revised } from "../../operator/cluster/model/journal.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
-import { unusedRevisionOf } from "../../operator/cluster/plan/reached-revision.ts";
+import { unusedRevisionOf } from "../../operator/cluster/plan/restore/reached-revision.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
 import { jsonOf, RELEASES } from "./releases.ts";
 

@@ -26,7 +26,7 @@ import { type KubeApi, KubeError, type KubeObject } from "../../kube/api.ts";
 import { setFinalizer } from "../../kube/finalizer.ts";
 import type { Actions } from "../model/action.ts";
 import { metadataOf } from "../objects/owned.ts";
-import { FINALIZER } from "../plan/deletion.ts";
+import { FINALIZER } from "../plan/lifecycle/deletion.ts";
 import { belongsTo } from "../model/drift.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal } from "../model/journal.ts";

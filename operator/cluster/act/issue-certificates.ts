@@ -21,7 +21,7 @@ import {
 import { owned } from "../objects/owned.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { clusterNames } from "../model/names.ts";
-import { keptMetadata } from "../plan/kept-secrets.ts";
+import { keptMetadata } from "../plan/security/kept-secrets.ts";
 import { PASSWORDS_KEY } from "../model/passwords.ts";
 
 const DAY_MS = 86_400_000;

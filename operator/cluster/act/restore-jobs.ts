@@ -46,8 +46,8 @@ import type {
 } from "../model/backup-port.ts";
 import { peerUrlOf } from "../model/cluster-view.ts";
 import { readVolumeNodeTerms } from "../observe/volumes.ts";
-import { unusedRevisionOf } from "../plan/reached-revision.ts";
-import { incarnationOf } from "../plan/restore-job.ts";
+import { unusedRevisionOf } from "../plan/restore/reached-revision.ts";
+import { incarnationOf } from "../plan/restore/restore-job.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 export const RESTORE_HANDLERS = {

@@ -380,7 +380,7 @@ export interface Journal {
   readonly versionsLeft?: Readonly<Record<string, readonly string[]>>;
   /** The last handled value of the annotation `quorate.io/rotate-authority`; null if there was none. */
   readonly rotated: string | null;
-  /** Roughly the highest revision that a member's store has had. Absent while it is low (`plan/reached-revision.ts`). */
+  /** Roughly the highest revision that a member's store has had. Absent while it is low (`plan/restore/reached-revision.ts`). */
   readonly reachedRevision?: number;
   /** The last compaction for the alarm NOSPACE. Absent if there was none. */
   readonly compacted?: { readonly revision: number; readonly at: string };

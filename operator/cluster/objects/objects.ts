@@ -1,5 +1,5 @@
 /**
- * Builds the Kubernetes objects of a QuorateCluster as they should be now. `plan/owned-objects.ts` compares them with the live
+ * Builds the Kubernetes objects of a QuorateCluster as they should be now. `plan/lifecycle/owned-objects.ts` compares them with the live
  * objects, and applies them.
  */
 import type { AppliedObject } from "../model/action.ts";

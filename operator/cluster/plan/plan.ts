@@ -18,12 +18,12 @@
  */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
-import { planAdoption, planJournalAdoption } from "./adoption.ts";
-import { planClusterCreation } from "./cluster-creation.ts";
-import { planDeletion, planFinalizer } from "./deletion.ts";
-import { planDeletedUsers } from "./deleted-users.ts";
+import { planAdoption, planJournalAdoption } from "./lifecycle/adoption.ts";
+import { planClusterCreation } from "./lifecycle/cluster-creation.ts";
+import { planDeletion, planFinalizer } from "./lifecycle/deletion.ts";
+import { planDeletedUsers } from "./restore/deleted-users.ts";
 import type { ObservedState } from "../model/observed-state.ts";
-import { planCertificates } from "./certificates.ts";
+import { planCertificates } from "./security/certificates.ts";
 import type { Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
@@ -33,47 +33,52 @@ import {
   planPasswordDuringOperation,
   planPasswordRecord,
   planRootPassword,
-} from "./root-password.ts";
-import { planForcedDeletion } from "./overdue-pods.ts";
-import { planInheritedMetadata } from "./inherited-metadata.ts";
-import { planCaRotationStart } from "./ca-rotation.ts";
-import { planCorruptionRepairStart } from "./corruption-repair.ts";
-import { planFencing, planUnfencing } from "./fencing.ts";
-import { planFollowedCluster, planSeedAgain } from "./following.ts";
+} from "./security/root-password.ts";
+import { planForcedDeletion } from "./repair/overdue-pods.ts";
+import { planInheritedMetadata } from "./lifecycle/inherited-metadata.ts";
+import { planCaRotationStart } from "./security/ca-rotation.ts";
+import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
+import { planFencing, planUnfencing } from "./membership/fencing.ts";
+import { planFollowedCluster, planSeedAgain } from "./lifecycle/following.ts";
 import { keepingCopies, planDeletedClaims } from "./keep-copies.ts";
-import { planKeptSecrets } from "./kept-secrets.ts";
-import { planFrozen } from "./frozen.ts";
-import { planHibernationStart } from "./hibernation.ts";
-import { planSpaceRepairStart } from "./space-repair.ts";
-import { planRecoveryTask, planTask, planTaskStatus, planUrgentReplacement } from "./tasks.ts";
+import { planKeptSecrets } from "./security/kept-secrets.ts";
+import { planFrozen } from "./lifecycle/frozen.ts";
+import { planHibernationStart } from "./lifecycle/hibernation.ts";
+import { planSpaceRepairStart } from "./repair/space-repair.ts";
+import {
+  planRecoveryTask,
+  planTask,
+  planTaskStatus,
+  planUrgentReplacement,
+} from "./tasks/tasks.ts";
 import {
   planClaimChange,
   planQuota,
   planVolumeGrowthStart,
   planVolumeWait,
-} from "./volume-growth.ts";
-import { planRecreateCountReset, planMemberRepair } from "./member-repair.ts";
+} from "./volumes/volume-growth.ts";
+import { planRecreateCountReset, planMemberRepair } from "./repair/member-repair.ts";
 import {
   planAbandonedReplacementCleanup,
   planUnfinishedReplacement,
-} from "./abandoned-replacement.ts";
+} from "./membership/abandoned-replacement.ts";
 import {
   planFailedPodRollback,
   planLastGoodTemplate,
   planRolloutRetry,
-} from "./rollout-rollback.ts";
-import { planRolloutStart, planEarlyRolloutFailure } from "./rollout.ts";
+} from "./rollout/rollout-rollback.ts";
+import { planRolloutStart, planEarlyRolloutFailure } from "./rollout/rollout.ts";
 import {
   planCertificateCleanup,
   planTlsMigrationStart,
   planTlsMigrationWait,
-} from "./tls-migration.ts";
+} from "./security/tls-migration.ts";
 import {
   planJoinStart,
   planOddVoterCount,
   planScaling,
   planScalingWithAbsentMembers,
-} from "./scaling.ts";
+} from "./membership/scaling.ts";
 import { planOperation } from "./operations.ts";
 import {
   planRecoveryPreemption,
@@ -81,7 +86,7 @@ import {
   planSpecPreemption,
   planTurnOfAnother,
 } from "./preemption.ts";
-import { planSurgeEnd } from "./surge-end.ts";
+import { planSurgeEnd } from "./membership/surge-end.ts";
 import { planPreconditions } from "./preconditions.ts";
 import {
   isNew,
@@ -92,16 +97,16 @@ import {
   planStatefulSet,
   planStuckPodDeletion,
   planOwnedObjects,
-} from "./owned-objects.ts";
+} from "./lifecycle/owned-objects.ts";
 import { belongsTo } from "../model/drift.ts";
-import { planUpgradedMembers } from "./version-skew.ts";
+import { planUpgradedMembers } from "./rollout/version-skew.ts";
 import { type ClusterView, buildView, mayServe, slotOf } from "../model/cluster-view.ts";
-import { planReachedRevision } from "./reached-revision.ts";
-import { planRestoreTimeout } from "./restore-cancel.ts";
-import { planStuckCheck } from "./restore-check.ts";
-import { planImageFallback } from "./restore-fallback.ts";
-import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
-import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volume-move.ts";
+import { planReachedRevision } from "./restore/reached-revision.ts";
+import { planRestoreTimeout } from "./restore/restore-cancel.ts";
+import { planStuckCheck } from "./restore/restore-check.ts";
+import { planImageFallback } from "./restore/restore-fallback.ts";
+import { planHeldJob, planLeftoverJobs } from "./restore/restore-job.ts";
+import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volumes/volume-move.ts";
 
 /** `disruptionBlocker` is null while disruptions are allowed. Otherwise it is a wait that says why they are not. */
 type Decision<Result = Action> = (

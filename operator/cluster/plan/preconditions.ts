@@ -1,6 +1,6 @@
 import { type Action, wait } from "../model/action.ts";
 import { describePod } from "./pod-diagnosis.ts";
-import { willRolloutRaiseQuota } from "./space-repair.ts";
+import { willRolloutRaiseQuota } from "./repair/space-repair.ts";
 import { type ClusterView, isFencedByUser, hasOutdatedPod } from "../model/cluster-view.ts";
 
 /** Returns a wait unless every member is healthy and no alarm is raised. The later decisions of the plan need such a cluster. */

@@ -16,13 +16,18 @@ import type { Action, Wait } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { type Operation, finished } from "../model/journal.ts";
 import { isLate, stepMs } from "../model/step.ts";
-import { planCorruptionRepairStart } from "./corruption-repair.ts";
-import { planHibernationStart } from "./hibernation.ts";
-import { planMemberRepair, planReplacementStart } from "./member-repair.ts";
+import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
+import { planHibernationStart } from "./lifecycle/hibernation.ts";
+import { planMemberRepair, planReplacementStart } from "./repair/member-repair.ts";
 import { interrupt } from "./operations.ts";
-import { planJoinStart, planScalingWithAbsentMembers } from "./scaling.ts";
-import { planSpaceRepairStart } from "./space-repair.ts";
-import { planRecoveryTask, planTask, planUrgentReplacement, recoveryTaskOf } from "./tasks.ts";
+import { planJoinStart, planScalingWithAbsentMembers } from "./membership/scaling.ts";
+import { planSpaceRepairStart } from "./repair/space-repair.ts";
+import {
+  planRecoveryTask,
+  planTask,
+  planUrgentReplacement,
+  recoveryTaskOf,
+} from "./tasks/tasks.ts";
 
 /** The reasons for a wait that a newer spec may end. */
 const SOLVABLE_BY_SPEC: ReadonlySet<WaitReason> = new Set([

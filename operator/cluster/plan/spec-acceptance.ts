@@ -13,11 +13,16 @@ import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { isTimeZone } from "../../api/time-zone.ts";
 import type { AcceptedSpec, Journal, PinnedSettings, TemplateSource } from "../model/journal.ts";
 import { LAYOUTS } from "../objects/layout.ts";
-import { buildBeforeUpgrade, isReadable, whyFlagRejected, whyUnreadable } from "./formats.ts";
-import { wantedTag } from "./image-tag.ts";
+import {
+  buildBeforeUpgrade,
+  isReadable,
+  whyFlagRejected,
+  whyUnreadable,
+} from "./rollout/formats.ts";
+import { wantedTag } from "./rollout/image-tag.ts";
 import { cannotStart } from "./pod-diagnosis.ts";
-import { withNextPullPolicy } from "./pull-policy.ts";
-import { rolloutStateFor, pinnedBeforeFailedRollout } from "./rollout-rollback.ts";
+import { withNextPullPolicy } from "./rollout/pull-policy.ts";
+import { rolloutStateFor, pinnedBeforeFailedRollout } from "./rollout/rollout-rollback.ts";
 import { write } from "../model/step.ts";
 import { hasCertificates } from "../model/transport.ts";
 import {
@@ -26,7 +31,7 @@ import {
   minorOf,
   refuseVersionSkew,
   olderVersionsOnDisk,
-} from "./version-skew.ts";
+} from "./rollout/version-skew.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
 import { isPrefixLimitTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";

@@ -8,7 +8,7 @@ import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { SPACE_LOW_SHARE, isDiskLow } from "../model/space.ts";
 import { capacityOf } from "../model/volumes.ts";
-import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/space-repair.ts";
+import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/repair/space-repair.ts";
 
 /**
  * One cause of the condition SpaceLow. The message must not contain a number that changes with writes, because each new message

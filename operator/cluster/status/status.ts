@@ -20,7 +20,7 @@ import type { Operation } from "../model/journal.ts";
 import { CLUSTER_LABEL } from "../model/names.ts";
 import { isReady, isTerminating } from "../model/kube-types.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
-import { expectsQuorum } from "../plan/quorum-recovery.ts";
+import { expectsQuorum } from "../plan/repair/quorum-recovery.ts";
 import { followingState } from "./following.ts";
 import { orphanedUsersOf } from "./orphaned-users.ts";
 import { endpointOf, memberEndpointsOf } from "./tls-condition.ts";

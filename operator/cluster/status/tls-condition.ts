@@ -9,7 +9,7 @@
  */
 import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
 import { CLIENT_PORT, clusterNames, podHost } from "../model/names.ts";
-import { transportStepOf } from "../plan/tls-migration.ts";
+import { transportStepOf } from "../plan/security/tls-migration.ts";
 import {
   type Scheme,
   type Transport,

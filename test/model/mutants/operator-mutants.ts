@@ -17,7 +17,13 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a rollout stops the next pod while another member is unhealthy",
     theme: "members",
     first: 43,
-    edits: [["operator/cluster/plan/rollout.ts", "if (isDown(next)) return null;", "return null;"]],
+    edits: [
+      [
+        "operator/cluster/plan/rollout/rollout.ts",
+        "if (isDown(next)) return null;",
+        "return null;",
+      ],
+    ],
     rule: /operator-9/,
   },
   {
@@ -26,7 +32,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 2,
     edits: [
       [
-        "operator/cluster/plan/rollout-rollback.ts",
+        "operator/cluster/plan/rollout/rollout-rollback.ts",
         "if (count < quorumOf(size)) return null;",
         "if (count < size + 1) return null;",
       ],
@@ -39,7 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 24,
     edits: [
       [
-        "operator/cluster/plan/replace-member.ts",
+        "operator/cluster/plan/membership/replace-member.ts",
         "return remove(view, operation, slot, slot.member.id);",
         "return { kind: 'deleteClaim', name: `data-${slot.name}`, uid: operation.claimUid ?? '', vacated: null };",
       ],
@@ -70,7 +76,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 20,
     edits: [
       [
-        "operator/cluster/plan/bootstrap.ts",
+        "operator/cluster/plan/lifecycle/bootstrap.ts",
         "if (operation.nonce !== null) return planFirstMember(view, operation, first);",
         "if (operation.nonce !== null && first.boot?.phase !== 'AwaitingTicket') return planFirstMember(view, operation, first);",
       ],
@@ -94,7 +100,9 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a killed restore that may have replaced the data is abandoned",
     theme: "restore",
     first: 25,
-    edits: [["operator/cluster/plan/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"]],
+    edits: [
+      ["operator/cluster/plan/restore/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"],
+    ],
     rule: /./,
   },
   {
@@ -103,8 +111,12 @@ export const MUTANTS: readonly Mutant[] = [
     theme: "restore",
     first: 4,
     edits: [
-      ["operator/cluster/plan/restore-check.ts", "return { ...next, node };", "return next;"],
-      ["operator/cluster/plan/restore-relay.ts", "!cannotMountBackups ||", "true ||"],
+      [
+        "operator/cluster/plan/restore/restore-check.ts",
+        "return { ...next, node };",
+        "return next;",
+      ],
+      ["operator/cluster/plan/restore/restore-relay.ts", "!cannotMountBackups ||", "true ||"],
     ],
     rule: /stopped for nothing.*no node accepts/,
   },
@@ -114,7 +126,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 18,
     edits: [
       [
-        "operator/cluster/plan/restore.ts",
+        "operator/cluster/plan/restore/restore.ts",
         "return planSnapshotCheck(view, operation);",
         "return stopMembers(view, operation);",
       ],
@@ -139,7 +151,7 @@ export const MUTANTS: readonly Mutant[] = [
     theme: "certificates",
     first: 7,
     edits: [
-      ["operator/cluster/plan/ca-rotation.ts", "trusted.includes(print)", 'print !== ""'],
+      ["operator/cluster/plan/security/ca-rotation.ts", "trusted.includes(print)", 'print !== ""'],
       [
         "operator/cluster/model/certificates.ts",
         "trusted.length === 0 ||",
@@ -154,7 +166,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 19,
     edits: [
       [
-        "operator/cluster/plan/root-password.ts",
+        "operator/cluster/plan/security/root-password.ts",
         "[...given.saved, ...passwordsIn(given.secret)]",
         "passwordsIn(given.secret)",
       ],
@@ -185,7 +197,7 @@ export const MUTANTS: readonly Mutant[] = [
         "return others.every(() => true)",
       ],
       [
-        "operator/cluster/plan/peer-urls.ts",
+        "operator/cluster/plan/security/peer-urls.ts",
         "if (member === undefined || !mayMove(member, scheme, transport, members))",
         "if (member === undefined || (!mayMove(member, scheme, transport, members) && scheme === undefined))",
       ],
@@ -224,7 +236,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 43,
     edits: [
       [
-        "operator/cluster/plan/corruption-repair.ts",
+        "operator/cluster/plan/repair/corruption-repair.ts",
         "members.find((slot) => !largest.includes(slot))",
         "members.find(({ member }) => member?.id === corruptAlarms(view)[0]?.memberId)",
       ],
@@ -237,7 +249,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 13,
     edits: [
       [
-        "operator/cluster/plan/corruption-repair.ts",
+        "operator/cluster/plan/repair/corruption-repair.ts",
         'return proceed(view, operation, { step: "Compare", revision });',
         "return { kind: 'disarm', alarm: corruptAlarms(view)[0] };",
       ],
@@ -264,7 +276,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 44,
     edits: [
       [
-        "operator/cluster/plan/space-repair.ts",
+        "operator/cluster/plan/repair/space-repair.ts",
         "if (quotaShare(view) < FULL) return {",
         "return {",
       ],
@@ -277,7 +289,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 26,
     edits: [
       [
-        "operator/cluster/plan/remove-member.ts",
+        "operator/cluster/plan/membership/remove-member.ts",
         "valueOf(view.observed.alarms)?.[0] ?? null",
         "null",
       ],
@@ -288,7 +300,7 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a rollout continues while NOSPACE is raised",
     theme: "volumes",
     first: 10,
-    edits: [["operator/cluster/plan/rollout.ts", "if (!isClear)", "if (false)"]],
+    edits: [["operator/cluster/plan/rollout/rollout.ts", "if (!isClear)", "if (false)"]],
     rule: /operator-9: the pod \S+ was deleted while the alarm/,
   },
   {
@@ -296,7 +308,11 @@ export const MUTANTS: readonly Mutant[] = [
     theme: "volumes",
     first: 100,
     edits: [
-      ["operator/cluster/plan/space-repair.ts", "if (absent !== undefined) {", "if (false) {"],
+      [
+        "operator/cluster/plan/repair/space-repair.ts",
+        "if (absent !== undefined) {",
+        "if (false) {",
+      ],
     ],
     rule: /operator-9: the defragmentation/,
   },
@@ -304,7 +320,9 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a rollout stops a pod while a backup reads",
     theme: "backups",
     first: 19,
-    edits: [["operator/cluster/plan/rollout.ts", "if (isBackupReading(observed))", "if (false)"]],
+    edits: [
+      ["operator/cluster/plan/rollout/rollout.ts", "if (isBackupReading(observed))", "if (false)"],
+    ],
     rule: /operator-9: the pod \S+ was deleted while the backup/,
   },
   {
@@ -346,7 +364,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 72,
     edits: [
       [
-        "operator/cluster/plan/restore-job.ts",
+        "operator/cluster/plan/restore/restore-job.ts",
         "clusterId, boot, rootPassword: null",
         "clusterId, boot",
       ],
@@ -398,7 +416,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 2,
     edits: [
       [
-        "operator/cluster/plan/restore.ts",
+        "operator/cluster/plan/restore/restore.ts",
         "name === first || claim === null ? [] : [claim.metadata.uid",
         "claim === null ? [] : [claim.metadata.uid",
       ],
@@ -476,7 +494,9 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a task that is created again runs again",
     theme: "people",
     first: 8,
-    edits: [["operator/cluster/plan/task-records.ts", ": earlierRunOf(record, task);", ": null;"]],
+    edits: [
+      ["operator/cluster/plan/tasks/task-records.ts", ": earlierRunOf(record, task);", ": null;"],
+    ],
     rule: /once: the task \S+ runs again/,
   },
   {
@@ -485,7 +505,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 1,
     edits: [
       [
-        "operator/cluster/plan/task-records.ts",
+        "operator/cluster/plan/tasks/task-records.ts",
         "status?.phase === undefined",
         "status === undefined",
       ],
@@ -496,7 +516,7 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "the recovery of older claims waits for their quorum",
     theme: "people",
     first: 17,
-    edits: [["operator/cluster/plan/bootstrap.ts", "planRecoveryTask(view) ?? (", "("]],
+    edits: [["operator/cluster/plan/lifecycle/bootstrap.ts", "planRecoveryTask(view) ?? (", "("]],
     rule: /convergence.*rescue-\S+ waiting for the operation Bootstrap/,
   },
 ];

@@ -4,7 +4,7 @@
  */
 import { QUORATE_CLUSTER, QUORATE_TASK } from "../../../operator/kube/resources.ts";
 import type { QuorateCluster, QuorateTask } from "../../../operator/api/gen/types.ts";
-import { minorOf } from "../../../operator/cluster/plan/version-skew.ts";
+import { minorOf } from "../../../operator/cluster/plan/rollout/version-skew.ts";
 import type { Process, World } from "./world.ts";
 
 export class JudgeVersions {

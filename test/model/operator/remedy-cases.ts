@@ -1,7 +1,7 @@
 /** For each remedy that the operator recommends: the problems that lead to it, and what a person who follows it does. */
 import type { QuorateClusterSpec } from "../../../operator/api/gen/types.ts";
 import type { REMEDIES } from "../../../operator/cluster/model/remedies.ts";
-import { RETRY_ANNOTATION } from "../../../operator/cluster/plan/rollout-rollback.ts";
+import { RETRY_ANNOTATION } from "../../../operator/cluster/plan/rollout/rollout-rollback.ts";
 import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,

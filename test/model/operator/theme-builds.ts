@@ -3,7 +3,7 @@
  */
 import { POD, QUORATE_CLUSTER } from "../../../operator/kube/resources.ts";
 import type { Pod } from "../../../operator/cluster/model/kube-types.ts";
-import { RETRY_ANNOTATION } from "../../../operator/cluster/plan/rollout-rollback.ts";
+import { RETRY_ANNOTATION } from "../../../operator/cluster/plan/rollout/rollout-rollback.ts";
 import { CLUSTER } from "./sandbox.ts";
 import type { Scene, Theme } from "./themes.ts";
 import { isBad } from "./withdrawals.ts";

@@ -5,8 +5,8 @@ import type { Secret } from "../../../operator/cluster/model/kube-types.ts";
 import { CLUSTER } from "./sandbox.ts";
 import { alarmsLeft, fillUp, watchRoom } from "./theme-space.ts";
 import type { Scene, Theme } from "./themes.ts";
-import { ROTATE_ANNOTATION } from "../../../operator/cluster/plan/ca-rotation.ts";
-import { FENCE_ANNOTATION } from "../../../operator/cluster/plan/fencing.ts";
+import { ROTATE_ANNOTATION } from "../../../operator/cluster/plan/security/ca-rotation.ts";
+import { FENCE_ANNOTATION } from "../../../operator/cluster/plan/membership/fencing.ts";
 import { NAMESPACE } from "./world.ts";
 
 /** Sets `replicas: 0`, and more after a while. */

@@ -1,7 +1,7 @@
 /** Values that the API server validates and the operator parses: the operator must understand whatever the API server accepts. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isWindowOpen } from "../../../../operator/cluster/plan/update-windows.ts";
+import { isWindowOpen } from "../../../../operator/cluster/plan/rollout/update-windows.ts";
 import { durationMs, parseDuration } from "../../../../src/process/duration.ts";
 import { parseQuantity, quantityOf } from "../../../../operator/api/quantity.ts";
 import { QUORATE_BACKUP_SCHEDULE, QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";

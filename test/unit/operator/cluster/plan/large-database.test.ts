@@ -6,7 +6,7 @@ import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts
 import type { Operation } from "../../../../../operator/cluster/model/journal.ts";
 import { known } from "../../../../../operator/cluster/model/observed-state.ts";
 import { plan } from "../../../../../operator/cluster/plan/plan.ts";
-import { planSurgeEnd } from "../../../../../operator/cluster/plan/surge-end.ts";
+import { planSurgeEnd } from "../../../../../operator/cluster/plan/membership/surge-end.ts";
 import { operationOf } from "../next-action.ts";
 import {
   type MemberSketch,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
-import { planQuorumRecoveryStep } from "../../../../../operator/cluster/plan/quorum-recovery.ts";
+import { planQuorumRecoveryStep } from "../../../../../operator/cluster/plan/repair/quorum-recovery.ts";
 import { next } from "../next-action.ts";
 import { ROLLING, observedStateOf } from "../observed.ts";
 

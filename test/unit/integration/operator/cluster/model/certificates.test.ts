@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { describe, it } from "node:test";
 import { POD, QUORATE_CLUSTER, SECRET } from "../../../../../../operator/kube/resources.ts";
-import { ROTATE_ANNOTATION } from "../../../../../../operator/cluster/plan/ca-rotation.ts";
+import { ROTATE_ANNOTATION } from "../../../../../../operator/cluster/plan/security/ca-rotation.ts";
 import type { Secret } from "../../../../../../operator/cluster/model/kube-types.ts";
 import { CLUSTER, type Sandbox } from "../../../../../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../../../../../model/operator/settled.ts";

@@ -1,0 +1,140 @@
+/**
+ * Plans the operation RemoveMember, which shrinks a cluster by the member with the highest ordinal. It transfers the member's
+ * leadership, removes it from the member list, stops its pod, and deletes its disk if the retention policy says so. Each
+ * reconcile asks for the next action. A "slot" is one ordinal of the StatefulSet, with its pod, its claim, and its entry in the
+ * member list (`slot.member`).
+ */
+import { type Action, stalled, awaitMemberList, wait } from "../../model/action.ts";
+import type { RaisedAlarm } from "../../../members/port.ts";
+import { isBackupReading, valueOf } from "../../model/observed-state.ts";
+import { withBootFile, type Operation } from "../../model/journal.ts";
+import { isKeptByFinalizer, isTerminating } from "../../model/kube-types.ts";
+import { finish, isLate, proceed, write } from "../../model/step.ts";
+import {
+  type MemberSlot,
+  type ClusterView,
+  canRemove,
+  slotOf,
+  quorumOf,
+  leadershipCandidatesOf,
+} from "../../model/cluster-view.ts";
+import { describePod } from "../pod-diagnosis.ts";
+import { willRolloutRaiseQuota } from "../repair/space-repair.ts";
+import type { Exit } from "../../model/exit.ts";
+
+/** After this many attempts to transfer leadership, the leader is removed anyway. */
+const TRANSFERS_MAX = 3;
+
+export function planRemoveMemberStep(
+  view: ClusterView,
+  operation: Operation<"RemoveMember">,
+): Action {
+  if (view.memberList === null) return awaitMemberList();
+  const slot = slotOf(view, operation.member);
+  if (slot?.member != null) return leaveMemberList(view, operation, slot);
+  return deletePodAndDisk(view, operation, slot);
+}
+
+/**
+ * Returns what may interrupt a removal:
+ *
+ * - While the member is in the member list, any other work that is waiting, such as a repair or a newer spec.
+ * - After that, the removal cannot be undone, so only an outage or a step that cannot continue (a "dead end") interrupts it. That
+ *   leaves only a pod and a claim behind, which block nothing.
+ */
+export function exitOfRemoval(view: ClusterView, { member }: { readonly member: string }): Exit {
+  const isInMemberList = slotOf(view, member)?.member != null;
+  if (isInMemberList) return { yieldsTo: "otherWork" };
+  return { yieldsTo: "deadEnd" };
+}
+
+/** Returns the next step toward removing the member from the member list. */
+function leaveMemberList(
+  view: ClusterView,
+  operation: Operation<"RemoveMember">,
+  slot: MemberSlot,
+): Action {
+  const wantedReplicas = view.observed.cluster.spec.replicas ?? view.spec.replicas;
+  if (wantedReplicas > slot.ordinal)
+    return finish(view, "Abandoned", `the spec asks for ${wantedReplicas} members now`);
+  const { member } = slot;
+  // A learner does not vote, so it needs none of the checks below. The caller has already ruled out null.
+  if (member === null || member.isLearner) return { kind: "memberRemove", id: member?.id ?? "" };
+  const { alarms } = view.observed;
+  if (!alarms.known) return wait("AwaitAlarms", `the alarms cannot be read: ${alarms.why}`);
+  const alarm = alarmAgainstRemoval(view);
+  if (alarm !== null)
+    return finish(view, "Abandoned", `the alarm ${alarm.alarm} must be handled first`);
+  if (isBackupReading(view.observed))
+    return wait("AwaitBackup", "a backup is reading from a member");
+  if (!canRemove(view, slot)) {
+    const remaining = view.voters.length - 1;
+    return stalled(
+      "AwaitQuorum",
+      `${slot.name} cannot be removed yet: ${quorumOf(remaining)} of the other ${remaining} voters must be healthy`,
+    );
+  }
+  return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };
+}
+
+/**
+ * Returns the alarm that prevents a removal, or null if there is none.
+ *
+ * Every alarm prevents it, with one exception: the cluster has two voters, NOSPACE is the only alarm, and a pending rollout will
+ * end that alarm by raising the quota. Two voters lose their quorum whenever one restarts, so the removal must go first.
+ */
+export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
+  // `willRolloutRaiseQuota` is false if there is any alarm other than NOSPACE.
+  if (view.voters.length === 2 && willRolloutRaiseQuota(view)) return null;
+  return valueOf(view.observed.alarms)?.[0] ?? null;
+}
+
+/** Returns the next step of a leadership transfer away from this member, or null if the member can be removed now. */
+function transferLeadership(
+  view: ClusterView,
+  operation: Operation<"RemoveMember">,
+  slot: MemberSlot,
+): Action | null {
+  if (view.leader?.name !== slot.name || operation.attempts >= TRANSFERS_MAX) return null;
+  if (operation.step !== "MoveLeader") return proceed(view, operation, { step: "MoveLeader" });
+  const targetId = leadershipCandidatesOf(view)[0]?.member?.id;
+  return targetId === undefined ? null : { kind: "moveLeader", from: slot.name, targetId };
+}
+
+/**
+ * Stops the pod and deletes the claim. The removal can no longer be undone. If something holds the pod or the claim, the
+ * operation ends without waiting for them, so that it blocks no other operation.
+ */
+function deletePodAndDisk(
+  view: ClusterView,
+  operation: Operation<"RemoveMember">,
+  slot: MemberSlot | null,
+): Action {
+  const { member } = operation;
+  const { journal } = view;
+  const ordinal = slot?.ordinal ?? journal.size;
+  // Deletes the member's boot file, which says which disk the member may run with.
+  if (journal.boot[member] !== undefined)
+    return write(view, { boot: withBootFile(journal, member, null) });
+  // Shrinking the StatefulSet stops the pod. `size` is its number of replicas.
+  if (journal.size > ordinal)
+    return proceed(view, operation, { step: "StopPod" }, { size: ordinal });
+  const pod = slot?.pod ?? null;
+  const isPodHeldByFinalizer = pod !== null && isKeptByFinalizer(pod, view.observed.now);
+  const isDoneWaiting = isLate(view, operation) || isPodHeldByFinalizer;
+  if (slot !== null && pod !== null && !isDoneWaiting)
+    return wait(
+      "AwaitPodGone",
+      `the pod of ${member} has not stopped yet: ${describePod(view, slot)}`,
+    );
+  const claim = slot?.claim ?? null;
+  // `claimUid` is null if the retention policy keeps the claim.
+  if (claim !== null && claim.metadata.uid === operation.claimUid) {
+    const { name, uid } = claim.metadata;
+    // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.
+    if (!isTerminating(claim))
+      return { kind: "deleteClaim", name, uid, vacated: slot?.peerUrl ?? null };
+    if (!isDoneWaiting) return wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
+  }
+  return finish(view, "Done", `${member} was removed`);
+}

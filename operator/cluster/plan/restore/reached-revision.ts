@@ -1,0 +1,42 @@
+/**
+ * Remembers roughly how high the cluster's revision has been, so that a restore in place can continue above it.
+ *
+ * A restore adds a billion to the revision of its snapshot. That is not enough if the snapshot is older than an earlier restore,
+ * recovery, or promotion, because each of them has added a billion too. The revision would decrease, and watchers would miss
+ * writes without an error. The journal has the record, because no member may be left to ask when the restore begins.
+ */
+import { BUMP_REVISION } from "../../../../src/api/bump-revision.ts";
+import type { Action } from "../../model/action.ts";
+import type { ClusterView } from "../../model/cluster-view.ts";
+import type { Journal } from "../../model/journal.ts";
+import { valueOf } from "../../model/observed-state.ts";
+import { write } from "../../model/step.ts";
+
+/** The record is renewed whenever the revision has grown by this much, so the journal is rarely written for it. */
+const RECORD_STEP = BUMP_REVISION / 10;
+/** How far the cluster may have come beyond the record. The margin also covers writes while the operator was not running. */
+const MARGIN = BUMP_REVISION / 2;
+
+export function planReachedRevision(view: ClusterView): Action | null {
+  const states = [...view.observed.members.values()].map(({ state }) => valueOf(state));
+  const highest = Math.max(0, ...states.map((state) => state?.revision ?? 0));
+  const changes = withReachedRevision(view.journal, highest);
+  return changes === null ? null : write(view, changes);
+}
+
+/** Returns the changes to the journal that record `revision`, or null if the record is close enough. */
+export function withReachedRevision(journal: Journal, revision: number): Partial<Journal> | null {
+  const isDue = revision >= (journal.reachedRevision ?? 0) + RECORD_STEP;
+  return isDue ? { reachedRevision: revision } : null;
+}
+
+/** Returns a revision that no client of the cluster has seen, or undefined if the usual bump always gives one. */
+export function unusedRevisionOf({
+  reachedRevision = 0,
+  incarnation,
+}: Journal): number | undefined {
+  // Operators before 0.3.0 kept no record. Each of their restores and recoveries has raised the incarnation, which starts at 1.
+  const estimate = (incarnation - 1) * BUMP_REVISION;
+  const unused = Math.max(reachedRevision, estimate) + MARGIN;
+  return unused > BUMP_REVISION ? unused : undefined;
+}
