@@ -58,7 +58,9 @@ export class Forwarder {
     const kept = copyBytes(request);
     const reroute = (): void => {
       try {
-        if (!call.ended) dispatch(kept);
+        // The server counts a canceled write as running until it is answered.
+        if (call.ended) fail(call, API_ERRORS.canceled);
+        else dispatch(kept);
       } catch (error) {
         failWith(call, error);
       }

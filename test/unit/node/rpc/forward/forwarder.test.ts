@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { Forwarder } from "../../../../../node/rpc/forward/forwarder.ts";
+import { ResponseBudget } from "../../../../../node/rpc/range/response-budget.ts";
+import { Status } from "../../../../../src/grpc/service.ts";
+
+it("a write that is canceled while it waits for room for its reply is answered, and not forwarded", async () => {
+  const responses = new ResponseBudget(1);
+  responses.take(1);
+  const outcomes = [];
+  const call = { ended: false, hasBackpressure: false, end: (status) => outcomes.push(status) };
+  const write = { call, isRead: false, isBulky: true };
+  new Forwarder({ responses }).unary(write, Buffer.alloc(0), () => outcomes.push("routed"));
+  call.ended = true;
+  responses.give(1);
+  await new Promise(setImmediate);
+  assert.deepEqual(outcomes, [Status.cancelled]);
+});
