@@ -36,6 +36,10 @@ async function sentEventsOf(member) {
   return valueOf((await scrape(member.clientUrl)).get("etcd_debugging_mvcc_events_total"));
 }
 
+async function streamsAt(member) {
+  return valueOf((await scrape(member.clientUrl)).get("etcd_debugging_mvcc_watch_stream_total"));
+}
+
 it("a client that stops reading a forwarded watch holds back the peer, and misses no event", async () => {
   await besideStall(["--watch-stream-bytes=1048576"], async (client, healthy) => {
     const watch = client.open("Watch/Watch").on("error", () => {});
@@ -93,8 +97,6 @@ it("unread watches beyond the response budget leave the peer, and continue once 
   await besideStall(["--response-budget-bytes=2097152"], async (client, healthy) => {
     const watches = await Promise.all([1, 2, 3].map(() => watchAt(client, { key: KEY })));
     for (const { stream } of watches) stream.pause();
-    const streamsAt = async ({ clientUrl }) =>
-      valueOf((await scrape(clientUrl)).get("etcd_debugging_mvcc_watch_stream_total"));
     let puts = 0;
     await until("only one watch is left at the peer", 60_000, async () => {
       await putAt(healthy[0], "k", LARGE.subarray(0, 200_000));
@@ -105,6 +107,44 @@ it("unread watches beyond the response budget leave the peer, and continue once 
       for (let version = 0; version < puts;)
         for (const { kv } of (await next()).events) assert.equal(Number(kv.version), ++version);
     }
+  });
+});
+
+it("a stand-in sends no copies of a large revision, whose watchers get it from their own member", async () => {
+  const KEYS = 6_000;
+  const range = { key: Buffer.from("a/"), rangeEnd: Buffer.from("a0") };
+  await Sickness.use(CALM_THREE, async (sickness, cluster) => {
+    const [leader, sick, other] = await roles(cluster);
+    const value = LARGE.subarray(0, 500);
+    await withClient(leader, async (writer) => {
+      for (let from = 0; from < KEYS; from += 100) {
+        const keys = Array.from({ length: 100 }, (_, at) => Buffer.from(`a/${from + at}`));
+        await writer.call("KV/Txn", {
+          success: keys.map((key) => ({ requestPut: { key, value } })),
+        });
+      }
+    });
+    const bout = await stall(sickness, sick, leader);
+    await withClient(sick, async (client) => {
+      const watches = await Promise.all(
+        [false, true].map((fragment) => watchAt(client, { ...range, prevKv: true, fragment })),
+      );
+      const received = watches.map(() => 0);
+      for (const [at, { stream }] of watches.entries())
+        stream.on("data", ({ events }) => (received[at] += events.length));
+      await withClient(leader, (writer) => writer.call("KV/DeleteRange", range));
+      await until(
+        "the watches have left the peer, or have events",
+        60_000,
+        async () => received[0] > 0 || (await streamsAt(leader)) + (await streamsAt(other)) === 0,
+      );
+      assert.deepEqual(received, [0, 0]);
+
+      bout.end();
+      await putAt(leader, "a/last");
+      await until("all events have arrived", 60_000, () => received.every((count) => count > KEYS));
+      assert.deepEqual(received, [KEYS + 1, KEYS + 1]);
+    });
   });
 });
 

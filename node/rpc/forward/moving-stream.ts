@@ -86,7 +86,8 @@ export class MovingStream implements StreamReceiver {
     const peer = this.#wantedPeer();
     if (place.kind === "here") {
       // A client that has stopped reading gains nothing from a move.
-      if (peer !== null && this.call.queuedBytes === 0)
+      if (peer === null || this.call.queuedBytes > 0) return;
+      if (place.stream.lacks?.(this.#staysUntilRevision) !== true)
         this.#continueSafely(this.#leave(place.stream), peer);
     } else if (place.kind === "peer" && place.stream.peer !== peer) {
       this.#place = { kind: "recalled", stream: place.stream };

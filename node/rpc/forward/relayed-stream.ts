@@ -49,7 +49,8 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
       facts.call.path === Lease.leaseKeepAlive.path ? "short" : "streams",
     );
     this.#move = move;
-    this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
+    const replyBytesMax = move === null ? 0 : WINDOW_BYTES;
+    this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax }) });
   }
 
   onMessage(message: Uint8Array): void {
@@ -71,9 +72,14 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     this.relay.send({ recall: true });
   }
 
-  onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
+  onResponse(response: ForwardResponse): void {
+    const { messages, authorized, end, position, appliedIndex, declinedRevision } = response;
     const { call } = this.facts;
     const trail = this.#move?.trail;
+    if (trail !== undefined && declinedRevision > 0) {
+      trail.staysUntilRevision = declinedRevision;
+      return this.#drop();
+    }
     if (authorized !== null) trail?.onAuthorized(authorized);
     for (const message of messages) {
       const passed = trail === undefined ? [message] : trail.onResponse(message);

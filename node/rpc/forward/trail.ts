@@ -18,8 +18,8 @@ import type { WatchContext } from "../context.ts";
 import { toWatchRequest } from "../handlers/watch.ts";
 
 export interface Trail {
-  /** This member must reach this revision before the stream leaves it again. */
-  readonly staysUntilRevision: number;
+  /** This member must serve the stream up to this revision before the stream leaves it again. */
+  staysUntilRevision: number;
   /** `request` is only borrowed. */
   onRequest(request: Uint8Array): void;
   /** Returns the responses to pass on now, or null if the stream must continue at this member instead. */
@@ -33,7 +33,7 @@ export interface Trail {
 
 /** Each renewal gets one response, in order. */
 export class RenewalTrail implements Trail {
-  readonly staysUntilRevision = 0;
+  staysUntilRevision = 0;
   #start: StreamPosition;
   readonly #unanswered: Set<Uint8Array>;
 

@@ -10,6 +10,7 @@ import { fieldBytes, writeField } from "../../../src/mvcc/watch/packed-events.ts
 import { revisionOfEvent } from "../../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseContent } from "../../../src/mvcc/watch/watcher.ts";
 import type { CallContext } from "../context.ts";
+import { ForwardedCall } from "../forward/forwarded-call.ts";
 
 export const TOO_LARGE_REASON =
   "the events of one revision do not fit into --response-budget-bytes: list the keys again, and watch from there";
@@ -39,6 +40,11 @@ export function sendEvents(
   call: StreamCall,
   { watchId, revision, events, packed, fragment: wantsFragments, isLive }: WatchResponseContent,
 ): void {
+  // The peer would get a copy of a large revision for each stream, while the watchers of one member share it.
+  if (packed !== undefined && call instanceof ForwardedCall) {
+    const packedBytes = packed.chunks.reduce((sum, { length }) => sum + length, 0);
+    if (call.maybeDecline(packedBytes, revision)) return;
+  }
   const bytes = bytesOf(events);
   // Only a live watcher, which gets the newest events, receives parts. A watcher that is catching up gets the store's current
   // revision in its headers, while a part has the revision of its last event. With the store at revision 900 and the watcher at

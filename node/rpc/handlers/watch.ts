@@ -223,6 +223,12 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     };
   }
 
+  lacks(revision: number): boolean {
+    return this.#stream.watchers
+      .values()
+      .some(({ synced, minRevision }) => !synced && minRevision <= revision);
+  }
+
   #authorization(): Pick<StreamPosition, "appliedIndex" | "login"> {
     return {
       appliedIndex: Math.max(this.#permittedIndex, this.#context.machine.appliedIndex),
