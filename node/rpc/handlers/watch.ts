@@ -224,9 +224,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   lacks(revision: number): boolean {
-    return this.#stream.watchers
-      .values()
-      .some(({ synced, minRevision }) => !synced && minRevision <= revision);
+    for (const { synced, minRevision } of this.#stream.watchers.values())
+      if (!synced && minRevision <= revision) return true;
+    return false;
   }
 
   #authorization(): Pick<StreamPosition, "appliedIndex" | "login"> {
