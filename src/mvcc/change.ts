@@ -48,15 +48,25 @@ export interface ChangeSlice {
   readonly nextSub?: number;
 }
 
+/** Keeps the changes from the revision `from` on readable, with their previous records. Must be released exactly once. */
+export interface Hold {
+  readonly from: number;
+  release(): void;
+}
+
 /** What watchers need from the store to catch up. */
 export interface History {
   /** Revision of the last completed write. */
   readonly revision: Revision;
-  /** -1 before the first compaction. Changes below this revision may be gone; those at it still exist. */
+  /** -1 before the first compaction. No new watcher may start below this revision. */
   readonly compactRevision: number;
+  /** Changes below this revision may be gone; those at it still exist. It is `compactRevision`, unless a hold keeps it lower. */
+  readonly keptRevision: number;
+  /** Keeps `keptRevision` below `from`, or where it is if it has reached `from` already. */
+  hold(from: number): Hold;
   /**
    * The changes of the main revisions [from, end), at most `revisionsMax` of them, or fewer if they are large. Includes writes
-   * that are not committed to the backend yet. `from` must not be below `compactRevision`. The caller checks that before the
+   * that are not committed to the backend yet. `from` must not be below `keptRevision`. The caller checks that before the
    * call and again after it, since a compaction may happen during the read. `fromSub` is a `nextSub`.
    */
   readChanges(

@@ -47,6 +47,8 @@ export class Core {
   readonly pending: PendingChanges = new PendingChanges();
   /** The revisions that readers still need, which a compaction must not remove yet. */
   readonly pins: Pins = new Pins();
+  /** Repeats those of `pins` that keep compacted changes readable for watchers. */
+  readonly holds: Pins = new Pins();
   readonly storedRecords: StoredRecords;
   /** Listeners that are told by how much each write changes the size of a key. */
   readonly sizeTrackers: { onWrite(key: Key, addedBytes: number): void }[] = [];
@@ -95,6 +97,11 @@ export class Core {
     };
     this.storedRecords = new StoredRecords(backend, this.pending, this.onDamage);
     buffer.onCommitted((index) => this.pending.removeCommitted(index));
+  }
+
+  /** See `History.keptRevision`. */
+  get keptRevision(): number {
+    return Math.min(this.compactRevision, this.holds.oldestNeededRevision);
   }
 
   /** Whether `position` is at or after the head, so that a reader there sees the newest version of every key. */

@@ -16,6 +16,7 @@ import {
   type Change,
   type ChangeSlice,
   type EventRecord,
+  type Hold,
   REVISION_BYTES_MAX,
   REVISION_CHANGES_MAX,
 } from "./change.ts";
@@ -37,6 +38,17 @@ const LOAD_BYTES = 1024 * 1024;
 /** The size that is assumed for a record if the index knows nothing about it, and LevelDB may hold large values. */
 const UNKNOWN_RECORD_BYTES = LOAD_BYTES / 32;
 
+export function holdChanges(core: Core, from: number): Hold {
+  const main = Math.max(from - 1, core.keptRevision);
+  const pin = core.pins.pin(main);
+  const hold = core.holds.pin(main);
+  const release = (): void => {
+    hold.release();
+    pin.release();
+  };
+  return { from, release };
+}
+
 /** Resolves to a slice: the changes from (from, fromSub) on, up to `end` or a limit. */
 export async function readChanges(
   core: Core,
@@ -57,12 +69,12 @@ export async function readChanges(
   const storedEnd = Math.min(end, core.pending.firstMain);
   if (from < storedEnd) {
     // `gaps` is told which revisions were read. It throws if a record is missing, which means that the store is damaged.
-    const gaps = new GapDetector(from, fromSub, core.compactRevision);
+    const gaps = new GapDetector(from, fromSub, core.keptRevision);
     const view = core.backend.view();
     // A summary is usually enough, because the watcher can read the record later. That does not hold at the compact revision: a
     // running compaction may still remove such a record, and then only the view has it. So a read that begins there gets whole
     // records.
-    const summaries = from > core.compactRevision;
+    const summaries = from > core.keptRevision;
     const firstKey = toRecordKey(Bucket.keys, toRevisionKey(from, fromSub, false));
     const rows = view.iterate(firstKey, recordKeyOf(storedEnd), { summaries });
     try {
@@ -169,7 +181,7 @@ export function previousRecord(
   const knownVersion = replaced !== null && replaced.main <= previousMain ? replaced : null;
   if (knownVersion !== null && knownVersion.record !== null) return knownVersion.record;
   // As in etcd, the result is that of a range at the previous revision. So there is none if that revision is compacted.
-  if (previousMain < core.compactRevision || previousMain < 1) return undefined;
+  if (previousMain < core.keptRevision || previousMain < 1) return undefined;
   const version = knownVersion ?? core.index.at(change.key, previousMain, SUB_MAX);
   if (version === null) return undefined;
   const { main, sub } = version;

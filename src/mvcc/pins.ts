@@ -58,6 +58,14 @@ export class Pins {
     return this.#count;
   }
 
+  /** The oldest revision that a pin needs; infinite if there is none. Visits all pins. */
+  get oldestNeededRevision(): number {
+    let oldest = Infinity;
+    for (let pin = this.#newest; pin !== null; pin = pin.next)
+      oldest = Math.min(oldest, pin.oldestNeededRevision);
+    return oldest;
+  }
+
   pin(main: number, sub: number = SUB_MAX): Pin {
     const pin = new Pin(this, main, sub);
     pin.next = this.#newest;

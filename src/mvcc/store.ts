@@ -13,7 +13,7 @@ import type { BackendBuffer } from "../backend/buffer.ts";
 import { assert } from "../base/assert.ts";
 import { EMPTY, type Key, toKey } from "../base/bytes.ts";
 import { type CheckpointHeader, type CheckpointSink, writeCheckpoint } from "./checkpoint.ts";
-import type { Change, ChangeSlice, EventRecord, History } from "./change.ts";
+import type { Change, ChangeSlice, EventRecord, History, Hold } from "./change.ts";
 import {
   type CompactionObserver,
   type CompactionProgress,
@@ -24,6 +24,7 @@ import {
 import { Core, type StoreCounts } from "./core.ts";
 import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
 import {
+  holdChanges,
   loadPrevious,
   previousRecord,
   readChanges,
@@ -345,7 +346,15 @@ export class Store implements History {
     return size;
   }
 
-  // The next five methods serve watchers that catch up. `History` documents them.
+  // The members from here to `readRecordNow` serve watchers that catch up. `History` documents them.
+
+  get keptRevision(): number {
+    return this.#core.keptRevision;
+  }
+
+  hold(from: number): Hold {
+    return holdChanges(this.#core, from);
+  }
 
   readChanges(
     from: Revision,

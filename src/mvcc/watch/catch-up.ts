@@ -116,7 +116,7 @@ export class CatchUp {
    * revision was compacted, or if they have caught up.
    */
   #choose(): readonly Watcher[] {
-    const { compactRevision } = this.#options.history();
+    const { keptRevision } = this.#options.history();
     const chosen: Watcher[] = [];
     let roundFrom = 0;
     for (const watcher of this.#waiting) {
@@ -124,7 +124,7 @@ export class CatchUp {
       if (!this.#options.isOpen(watcher)) {
         this.#waiting.delete(watcher);
         watcher.stream.parked.add(watcher);
-      } else if (watcher.minRevision < compactRevision) {
+      } else if (watcher.startsCompacted || watcher.minRevision < keptRevision) {
         this.#options.onCompacted(watcher);
       } else if (watcher.minRevision > this.#options.revision()) {
         this.#waiting.delete(watcher);
@@ -141,10 +141,10 @@ export class CatchUp {
     const from = chosen[0]?.minRevision ?? 0;
     const discardCount = this.#discardCount;
     const history = this.#options.history();
-    const { compactRevision } = history;
+    const { keptRevision } = history;
     // If the round is given up, its watchers stay in the queue.
     const mustGiveUp = (): boolean =>
-      discardCount !== this.#discardCount || isReachedByCompaction(history, from, compactRevision);
+      discardCount !== this.#discardCount || isReachedByCompaction(history, from, keptRevision);
     try {
       const slice =
         this.#slice?.covers(from) === true ? this.#slice : await this.#readSlice(history, from);
@@ -197,10 +197,10 @@ export class CatchUp {
   }
 
   async #readSlice(history: History, from: number): Promise<Slice> {
-    const { compactRevision } = history;
+    const { keptRevision } = history;
     const end = this.#options.revision() + 1;
     const read = await history.readChanges(from as Revision, end as Revision, REVISIONS_PER_SLICE);
-    return new Slice(history, from, read, compactRevision);
+    return new Slice(history, from, read, keptRevision);
   }
 
   /** Delivers a watcher's part of a round that ends before the revision `next`. */

@@ -78,7 +78,7 @@ export class LargeRevisions {
     let lastChange = { unsentBytes: -1, atMs: 0 };
     for (await scheduler.turn(); this.#waiting.size > 0; await scheduler.turn()) {
       for (const watcher of this.#waiting.keys())
-        if (watcher.minRevision < history().compactRevision) this.#release(watcher);
+        if (watcher.minRevision < history().keptRevision) this.#release(watcher);
       const unsentBytes = this.#countUnsent();
       if (unsentBytes !== lastChange.unsentBytes)
         lastChange = { unsentBytes, atMs: scheduler.now() };
@@ -111,9 +111,9 @@ export class LargeRevisions {
   async #serve(revision: number, roomBytes: number): Promise<void> {
     const { scheduler, packedBytesMax: bytesMax } = this.#options;
     const history = this.#options.history();
-    const { compactRevision } = history;
+    const { keptRevision } = history;
     const mustGiveUp = (): boolean =>
-      this.#pass !== pass || isReachedByCompaction(history, revision, compactRevision);
+      this.#pass !== pass || isReachedByCompaction(history, revision, keptRevision);
     const memory = this.#memory;
     const pass = new RevisionPass({
       history,
@@ -170,13 +170,13 @@ export class LargeRevisions {
 }
 
 /**
- * Whether a new compaction has reached `revision` since the compact revision was `before`. One at exactly `revision` counts: it
+ * Whether a new compaction has reached `revision` since `keptRevision` was `before`. One at exactly `revision` counts: it
  * keeps the changes of that revision, but removes their previous records (prev_kv).
  */
 export function isReachedByCompaction(
-  { compactRevision }: History,
+  { keptRevision }: History,
   revision: number,
   before: number,
 ): boolean {
-  return compactRevision !== before && compactRevision >= revision;
+  return keptRevision !== before && keptRevision >= revision;
 }

@@ -20,10 +20,15 @@ export function writeField(into: Uint8Array, at: number, event: Uint8Array): num
 }
 
 export class PackedEvents {
+  readonly revision: number;
   count = 0;
   readonly #full: Uint8Array[] = [];
   #filling = NO_BYTES;
   #at = 0;
+
+  constructor(revision: number) {
+    this.revision = revision;
+  }
 
   /** The fields of the response. Each chunk has whole events. */
   get chunks(): readonly Uint8Array[] {

@@ -6,7 +6,7 @@
  * - A key or range with very many watchers is a crowd. A crowd rests after each delivery. Its clients then get fewer and larger
  *   responses, which cost them less time. Crowds have their own budget, so no other watcher waits for them.
  */
-import { type Change, type History, REVISION_BYTES_MAX } from "../change.ts";
+import { type Change, type History, type Hold, REVISION_BYTES_MAX } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
@@ -46,6 +46,8 @@ export class PendingEvents {
   #rested: Watcher[] = [];
   /** Watchers that become unsynced after the current change. */
   readonly #fallingBehind: Watcher[] = [];
+  /** Covers all pending events, because a watcher that falls behind reads them again from the history. */
+  #hold: Hold | null = null;
   /** The calls of `flush` that are scheduled. */
   readonly #wakeUps = new Set<"nextTurn" | "afterRest">();
 
@@ -67,6 +69,7 @@ export class PendingEvents {
 
   /** Adds the event of a change to the watchers in `sets`. Those that cannot take it now become unsynced. */
   add(change: Change, sets: readonly WatcherSet[]): void {
+    this.#hold ??= this.#options.history().hold(change.main);
     const event = new WatchEvent(change);
     let watcherCount = 0;
     for (const { watchers } of sets) watcherCount += watchers.length;
@@ -122,6 +125,21 @@ export class PendingEvents {
     if (isDelivered && this.#crowds.size === 0) this.#memory.reset();
     // Under a steady load, some events are always pending. They keep the old memory until they are delivered.
     else if (!this.#memory.hasRoom(0)) this.#memory = new EventMemory();
+    this.#shortenHold(isDelivered && this.#crowds.size === 0);
+  }
+
+  /** Releases the delivered revisions. While events are pending, that takes a search, so it waits for a compaction. */
+  #shortenHold(isEmpty: boolean): void {
+    const former = this.#hold;
+    const history = this.#options.history();
+    if (former === null || (!isEmpty && history.compactRevision < former.from)) return;
+    let from = Infinity;
+    if (!isEmpty)
+      for (const list of this.#lists())
+        for (const { pending, pendingFrom } of list)
+          if (pending !== null) from = Math.min(from, pendingFrom);
+    this.#hold = from === Infinity ? null : history.hold(from);
+    former.release();
   }
 
   /** Delivers all pending events now. */
@@ -130,6 +148,7 @@ export class PendingEvents {
       this.flushNow(list);
       list.length = 0;
     }
+    this.#shortenHold(/* isEmpty */ true);
   }
 
   /** Delivers the pending events of these watchers now. */

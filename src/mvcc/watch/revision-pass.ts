@@ -62,7 +62,8 @@ export class RevisionPass {
     shared?.watchers.push(watcher);
     if (shared !== undefined || this.#plannedBytes + knownBytes > this.#options.roomBytes) return;
     this.#plannedBytes += knownBytes;
-    const response = { watchers: [watcher], events: new PackedEvents(), bytes: 0 };
+    const events = new PackedEvents(this.#options.revision);
+    const response = { watchers: [watcher], events, bytes: 0 };
     const standIn = new Watcher(watcher.stream, watcher.id, watcher.requestFrom(0));
     this.#byRequest.set(request, response);
     this.#byStandIn.set(standIn, response);

@@ -57,10 +57,10 @@ export class Shadow implements WatchSink {
     this.#store.close(this.#stream);
   }
 
-  deliver({ kind, watchId, events, revision }: WatchResponseContent): void {
+  deliver({ kind, watchId, events, packed }: WatchResponseContent): void {
     if (kind !== "events") return;
-    const last = events.at(-1);
-    this.#quietFrom.set(watchId, (last === undefined ? revision : revisionOfEvent(last)) + 1);
+    const revision = packed?.revision ?? revisionOfEvent(events.at(-1) as Uint8Array);
+    this.#quietFrom.set(watchId, revision + 1);
   }
 
   /** Never called, because nothing is queued. */

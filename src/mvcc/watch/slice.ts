@@ -32,22 +32,22 @@ export class Slice {
   readonly #history: History;
   readonly #from: number;
   readonly #events: readonly WatchEvent[];
-  readonly #compactRevision: number;
+  readonly #keptRevision: number;
 
-  /** `loaded` has the changes from the revision `from` on. `compactRevision` must have been read before they were loaded. */
-  constructor(history: History, from: number, loaded: ChangeSlice, compactRevision: number) {
+  /** `loaded` has the changes from the revision `from` on. `keptRevision` must have been read before they were loaded. */
+  constructor(history: History, from: number, loaded: ChangeSlice, keptRevision: number) {
     this.next = loaded.next;
     this.#history = history;
     this.#from = from;
     this.#events = loaded.changes
       .filter(({ main }) => main < loaded.next)
       .map((change) => new WatchEvent(change));
-    this.#compactRevision = compactRevision;
+    this.#keptRevision = keptRevision;
   }
 
   /** Whether a round that begins at `from` can use this slice. It cannot after a compaction, which may have removed records. */
   covers(from: number): boolean {
-    const hasSameCompaction = this.#compactRevision === this.#history.compactRevision;
+    const hasSameCompaction = this.#keptRevision === this.#history.keptRevision;
     return hasSameCompaction && from >= this.#from && from < this.next;
   }
 

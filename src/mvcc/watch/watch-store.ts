@@ -14,6 +14,7 @@ import { assert } from "../../base/assert.ts";
 import type { Random } from "../../base/ports.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { Change, History, KeySpan } from "../change.ts";
+import { HeldWatchers } from "./held-watchers.ts";
 import type { PackedEvents } from "./packed-events.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { PendingEvents } from "./pending-events.ts";
@@ -81,6 +82,7 @@ export class WatchStore {
   readonly #streams = new Set<WatchStream>();
   readonly #catchUp: CatchUp;
   readonly #pending: PendingEvents;
+  readonly #held = new HeldWatchers(() => this.#history);
   /** For each stream whose progress notifications are due, the watchers that have not been notified yet. */
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
   #watcherCount = 0;
@@ -260,8 +262,12 @@ export class WatchStore {
     this.#watcherCount++;
     this.#trackFurthestAhead(watcher);
     if (watcher.progressNotify) stream.progressNotifyCount++;
-    if (startRevision === 0 || startRevision > this.#revision) this.#becomeSynced(watcher);
-    else this.#catchUp.add(watcher);
+    if (startRevision === 0 || startRevision > this.#revision) {
+      this.#becomeSynced(watcher);
+      return;
+    }
+    watcher.startsCompacted = startRevision < this.#history.compactRevision;
+    this.#catchUp.add(watcher);
   }
 
   /** Ends a watcher and delivers "canceled" as its last response. Returns false if there is no such watcher. */
@@ -336,6 +342,7 @@ export class WatchStore {
   /** Sends progress notifications that are due. Called about every 100 ms with the monotonic time. */
   tick(nowMs: number): void {
     this.flush();
+    this.#held.tick(this.#options.scheduler.now());
     for (const stream of this.#streams) {
       if (stream.progressNotifyCount === 0) continue;
       if (stream.nextNotifyMs === Infinity) this.#scheduleNotify(stream, nowMs);
@@ -395,6 +402,7 @@ export class WatchStore {
         else watcher.minRevision = firstNeeded;
       }
     }
+    this.#held.clear();
   }
 
   /**
@@ -434,12 +442,16 @@ export class WatchStore {
     watcher.synced = false;
     this.#synced.remove(watcher);
     this.#catchUp.add(watcher);
+    // A full stream is the client's fault, unless the response for a held watcher may have filled it.
+    const { blocked, heldCount } = watcher.stream;
+    if (!blocked || heldCount > 0) this.#held.add(watcher, this.#options.scheduler.now());
   }
 
   #becomeSynced(watcher: Watcher): void {
     watcher.minRevision = Math.max(watcher.minRevision, this.#revision + 1);
     watcher.synced = true;
     this.#synced.add(watcher);
+    this.#held.remove(watcher);
   }
 
   #end(watcher: Watcher, kind: "compacted" | "tooLarge", compactRevision: number): void {
@@ -454,6 +466,7 @@ export class WatchStore {
     watcher.pending = null;
     if (watcher.synced) this.#synced.remove(watcher);
     else this.#catchUp.remove(watcher);
+    this.#held.remove(watcher);
     this.#watcherCount--;
     if (watcher.progressNotify) watcher.stream.progressNotifyCount--;
   }

@@ -106,6 +106,8 @@ export class Watcher {
   /** Whether the write path feeds the watcher. If so, all its events up to now are delivered or in `pending`. */
   synced = false;
   closed = false;
+  /** Whether the start revision was compacted before the watcher was added. A hold for other watchers does not change that. */
+  startsCompacted = false;
   /** The watcher's position in its `WatcherSet`. */
   position = -1;
   /** Events that are not delivered yet; null if there are none. */
@@ -189,6 +191,8 @@ export class WatchStream {
   closed = false;
   /** Unsynced watchers that wait until the stream is no longer blocked. */
   readonly parked: Set<Watcher> = new Set();
+  /** Number of watchers in `HeldWatchers`. */
+  heldCount = 0;
   /** Number of watchers that have asked for progress notifications. */
   progressNotifyCount = 0;
   /** The monotonic time at which the next progress notifications are due; infinite until the first ones are scheduled. */

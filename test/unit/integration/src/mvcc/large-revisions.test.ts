@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { decodeEvent, type Event } from "../../../../../src/api/gen/mvcc.ts";
 import { decodeWatchResponse } from "../../../../../src/api/gen/watch.ts";
 import { toKey } from "../../../../../src/base/bytes.ts";
+import { Shadow } from "../../../../../src/mvcc/watch/shadow.ts";
 import { WatchStore } from "../../../../../src/mvcc/watch/watch-store.ts";
 import type { WatchRequest, WatchResponseContent } from "../../../../../src/mvcc/watch/watcher.ts";
 import type { WriteTxn } from "../../../../../src/mvcc/write-txn.ts";
@@ -19,6 +20,8 @@ class World {
   readonly fixture: Fixture;
   readonly watch: WatchStore;
   nowMs = 0;
+  /** Whether each write ends its turn. */
+  flushes = true;
 
   /** Puts the keys at revision 2. */
   static async open(responseBytesMax = Infinity, keys = KEYS, valueBytes = 20): Promise<World> {
@@ -47,7 +50,7 @@ class World {
     work(txn);
     this.watch.onChanges(txn.end(), txn.changes, txn.unlisted);
     this.fixture.seal();
-    this.watch.flush();
+    if (this.flushes) this.watch.flush();
   }
 
   deleteKeys(): void {
@@ -146,11 +149,84 @@ describe("a large revision", () => {
     });
   }
 
-  it("is not delivered in part if a compaction removes it meanwhile", async () => {
+  for (const compactedAt of [3, 5]) {
+    it(`is delivered with its previous values despite a compaction at ${compactedAt}`, async () => {
+      const world = await World.open();
+      const client = world.client("k", { prevKv: true });
+      const bystander = world.client("k18000x", end(""));
+      world.deleteKeys();
+      world.put("k18000x");
+      world.put("z");
+      const compacted = world.fixture.compacted(compactedAt);
+      const tooLate = world.client("k", { startRevision: compactedAt - 1 });
+      await world.catchUp();
+      await compacted;
+      assert.deepEqual([client, bystander, tooLate].map(received), [
+        [KEYS, ["k18000x"]],
+        [["k18000x"]],
+        [`compacted ${compactedAt}`],
+      ]);
+      const [deletes = []] = client.responses.map(eventsOf);
+      assert.ok(deletes.every(({ prevKv }) => prevKv?.value.length === 20));
+      assert.equal(world.fixture.store.pinCount, 0);
+    });
+  }
+
+  it("keeps the undelivered events that were compacted just before it", async () => {
     const world = await World.open();
-    const client = world.client("k", { prevKv: true });
+    const bystander = world.client("k18000x", { ...end(""), prevKv: true });
+    world.flushes = false;
+    world.put("k18000x");
+    world.put("z");
+    const compacted = world.fixture.compacted(4);
+    world.flushes = true;
+    world.deleteKeys();
+    await world.catchUp();
+    await compacted;
+    assert.deepEqual(received(bystander).flat(), ["k18000x", "k18000x"]);
+  });
+
+  for (const outcome of ["reads", "stalls"] as const) {
+    it(`holds the watchers of the stream that it fills, until the client ${outcome}`, async () => {
+      const world = await World.open();
+      const client = world.client("k");
+      const [stream] = world.watch.streams;
+      assert.ok(stream !== undefined);
+      world.watch.create(stream, request("z"));
+      client.responses.length = 0;
+      client.bytesEach = 10_000_000;
+      world.deleteKeys();
+      while (!stream.blocked) await settled(1);
+      world.put("z");
+      world.put("y");
+      const compacted = world.fixture.compacted(5);
+      if (outcome === "stalls") world.nowMs += 60_000;
+      world.watch.tick(world.nowMs);
+      if (outcome === "stalls") await compacted;
+      client.bytesEach = 0;
+      client.drain();
+      await world.catchUp();
+      await compacted;
+      const rest = outcome === "reads" ? [["z"]] : ["compacted 5", "compacted 5"];
+      assert.deepEqual(received(client), [KEYS, ...rest]);
+    });
+  }
+
+  it("lets a shadow advance from the revision after it", async () => {
+    const world = await World.open();
+    const shadow = new Shadow(world.watch);
+    shadow.add(request("k", { ...end("l"), watchId: 1 }));
     world.deleteKeys();
     world.put("z");
+    await world.catchUp();
+    assert.deepEqual([shadow.advance(1, 3), shadow.advance(1, 4)], [3, 5]);
+  });
+
+  it("is not delivered in part if a compaction removes it while a resumed watcher reads it", async () => {
+    const world = await World.open();
+    world.deleteKeys();
+    world.put("z");
+    const client = world.client("k", { prevKv: true, startRevision: 3 });
     await settled(10);
     await world.fixture.compacted(4);
     await world.catchUp();

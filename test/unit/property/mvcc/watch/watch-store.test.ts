@@ -7,7 +7,13 @@ import fc from "fast-check";
 import { decodeEvent } from "../../../../../src/api/gen/mvcc.ts";
 import type { ValueRead } from "../../../../../src/backend/backend.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
-import type { Change, ChangeSlice, EventRecord, History } from "../../../../../src/mvcc/change.ts";
+import type {
+  Change,
+  ChangeSlice,
+  EventRecord,
+  History,
+  Hold,
+} from "../../../../../src/mvcc/change.ts";
 import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import type { Store } from "../../../../../src/mvcc/store.ts";
 import { WatchStore } from "../../../../../src/mvcc/watch/watch-store.ts";
@@ -98,6 +104,14 @@ class SlowHistory implements History {
 
   get compactRevision(): number {
     return this.#store.compactRevision;
+  }
+
+  get keptRevision(): number {
+    return this.#store.keptRevision;
+  }
+
+  hold(from: number): Hold {
+    return this.#store.hold(from);
   }
 
   async readChanges(from: Revision, end: Revision): Promise<ChangeSlice> {

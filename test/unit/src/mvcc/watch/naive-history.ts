@@ -4,7 +4,13 @@ import assert from "node:assert/strict";
 import type { ValueRead } from "../../../../../src/backend/backend.ts";
 import { deferred } from "../../../../../src/base/deferred.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
-import type { Change, ChangeSlice, EventRecord, History } from "../../../../../src/mvcc/change.ts";
+import type {
+  Change,
+  ChangeSlice,
+  EventRecord,
+  History,
+  Hold,
+} from "../../../../../src/mvcc/change.ts";
 import type { Scheduler } from "../../../../../src/mvcc/scheduler.ts";
 import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import type { WatchResponseContent, WatchSink } from "../../../../../src/mvcc/watch/watcher.ts";
@@ -26,6 +32,17 @@ export class NaiveHistory implements History {
   /** The revisions of the unread records that were read, and the number of slices. */
   readonly recordsRead: number[] = [];
   slicesRead = 0;
+  readonly #heldRevisions = new Map<Hold, number>();
+
+  get keptRevision(): number {
+    return Math.min(this.compactRevision, ...this.#heldRevisions.values());
+  }
+
+  hold(from: number): Hold {
+    const hold = { from, release: (): void => assert.ok(this.#heldRevisions.delete(hold)) };
+    this.#heldRevisions.set(hold, Math.max(from - 1, this.keptRevision));
+    return hold;
+  }
 
   write(...writes: readonly Write[]): readonly Change[] {
     const main = ++(this.revision as number) as Revision;
