@@ -4,7 +4,7 @@
  * old.
  */
 import { Timer } from "../../src/base/timer.ts";
-import type { ArchiveStatus, MomentSpec, QuorateCluster, RestoreSource } from "../api/gen/types.ts";
+import type { ArchiveStatus } from "../api/gen/types.ts";
 import { statusOf } from "../backup/archive-health.ts";
 import { parseReport } from "../backup/archive-report.ts";
 import { ARCHIVE_PORT, archiveSelector } from "../backup/jobs/archive.ts";
@@ -61,25 +61,7 @@ export function archiveText(
   return `restorable ${restorableFrom} to ${restorableTo} (${ago} ago), revision ${revision ?? 0}, ${proof}`;
 }
 
-/** Returns the source for a restore to the time or revision `at`, from the archive that the cluster's spec names. */
-export function archivedMoment(
-  { metadata: { name }, spec: { archive } }: QuorateCluster,
-  at: MomentSpec,
-): RestoreSource {
-  if (archive === undefined) throw noArchiveError(name);
-  const { storeRef, pvc, path, encryptionKeySecretRef } = archive;
-  return {
-    archive: {
-      ...(storeRef === undefined ? {} : { storeRef }),
-      ...(pvc === undefined ? {} : { pvc }),
-      ...(path === undefined ? {} : { path }),
-      ...(encryptionKeySecretRef === undefined ? {} : { encryptionKeySecretRef }),
-      at,
-    },
-  };
-}
-
-function noArchiveError(cluster: string): Error {
+export function noArchiveError(cluster: string): Error {
   return usageError(`${cluster} has no archive: add spec.archive, or restore a backup`);
 }
 

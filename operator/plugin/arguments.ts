@@ -4,7 +4,7 @@
  * Some commands, such as `doctor` and `history`, are passed on to the `quorate ctl` command of the same name. For such a passed
  * command, the plugin parses only the cluster's name and its own global flags, and leaves the other words to `quorate ctl`.
  */
-import { fitsUsage, flagLines, synopsis } from "../../src/process/command.ts";
+import { commandHelp, fitsUsage, flagLines, synopsis } from "../../src/process/command.ts";
 import { type Dialect, parseFlags, PLAIN, takesNext } from "../../src/process/flag-parser.ts";
 import type { Flag, FlagTable, FlagValues } from "../../src/process/flag.ts";
 import { ARCHIVE_COMMAND } from "./archive.ts";
@@ -54,9 +54,16 @@ export interface Arguments {
   readonly ignored: readonly string[];
 }
 
-export function helpText(): string {
+/** Returns the help of the command that `args` name, or the list of all commands if they name none. */
+export function helpText(args: readonly string[] = []): string {
+  const isFlagValue = (at: number): boolean => takesNext(ALL_FLAGS, args[at - 1] ?? "");
+  const word = args.find((each, at) => !each.startsWith("-") && !isFlagValue(at));
+  const named = COMMANDS.find(({ words }) => words === word);
+  const globalFlags = `Flags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
+  if (named !== undefined)
+    return `Usage: ${commandHelp("kubectl quorate", named, named.help)}\n${globalFlags}`;
   const lines = COMMANDS.map((each) => `  kubectl quorate ${synopsis(each)}\n      ${each.help}\n`);
-  return `Manages Quorate clusters.\n\n${lines.join("")}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
+  return `Manages Quorate clusters.\n\n${lines.join("")}\n'kubectl quorate COMMAND --help' lists the flags of a command.\n\n${globalFlags}`;
 }
 
 /** The command line of a command that is passed on to `quorate ctl`, split by which program parses each word. */
@@ -152,5 +159,8 @@ export function readArguments(args: readonly string[]): Arguments {
   const ignored = [...line.given.keys()].filter(
     (name) => !(name in { ...GLOBAL_FLAGS, ...command.flags }),
   );
+  // In kubectl, this flag selects the Kubernetes cluster, so ignoring it would run the command on another one.
+  if (ignored.includes("cluster"))
+    throw usageError(`${word} has no --cluster: select the Kubernetes cluster with --context`);
   return { command, flags: line.values, operands, ignored };
 }

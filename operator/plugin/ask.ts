@@ -16,9 +16,9 @@ import { REQUEST_NAME_MAX } from "../api/schema/shared.ts";
 import { digestOf } from "../base/digest.ts";
 import { QUORATE_BACKUP, QUORATE_CLUSTER, QUORATE_TASK, apiVersion } from "../kube/resources.ts";
 import type { KubeObject } from "../kube/api.ts";
-import { archivedMoment } from "./archive.ts";
-import { command, DATA_LOSS_FLAG, type Globals, NAMING_FLAGS } from "./command.ts";
+import { command, DATA_LOSS_FLAG, type Globals } from "./command.ts";
 import { follow } from "./follow.ts";
+import { describeRestorePoint, RESTORE_SOURCE_FLAGS, restoreSourceOf } from "./restore-source.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 import { size } from "../../src/base/columns.ts";
 
@@ -66,38 +66,21 @@ export const ASK_COMMANDS = [
   }),
   command({
     words: "restore",
-    usage: "CLUSTER --backup BACKUP | --at TIME | --revision REVISION, and --acknowledge-data-loss",
-    help: "restores the cluster's data from a backup, or to a point in time in its archive; later writes are lost",
-    flags: {
-      backup: NAMING_FLAGS.backup,
-      at: NAMING_FLAGS.at,
-      revision: NAMING_FLAGS.revision,
-      ...DATA_LOSS_FLAG,
-    },
+    usage:
+      "CLUSTER --backup BACKUP | --at TIME | --revision REVISION | --store STORE …, and --acknowledge-data-loss",
+    help: "restores the cluster's data from a backup, from a point in time in its archive, or from what 'quorate archive list' shows in a store; later writes are lost",
+    flags: { ...RESTORE_SOURCE_FLAGS, ...DATA_LOSS_FLAG },
     rejects: ["to"],
     async run(session, flags, [name]) {
-      const { backup, at, revision } = flags;
-      const restorePoints = [
-        ...(backup === null ? [] : [backup]),
-        ...(at === null ? [] : [at]),
-        ...(revision === null ? [] : [`revision ${revision}`]),
-      ];
-      const [moment] = restorePoints;
-      if (moment === undefined || restorePoints.length > 1)
-        throw usageError(
-          "specify one restore point: --backup BACKUP (a QuorateBackup), or --at TIME or --revision REVISION in the cluster's archive",
-        );
+      const point = describeRestorePoint(flags);
       if (!flags["acknowledge-data-loss"])
         throw usageError(
-          `this deletes everything that was written to ${name} after ${moment}, and wipes the disks of its members: confirm with --acknowledge-data-loss`,
+          `this deletes everything that was written to ${name} after ${point}, and wipes the disks of its members: confirm with --acknowledge-data-loss`,
         );
-      const from =
-        backup === null
-          ? archivedMoment(await clusterOf(session, name), {
-              ...(at === null ? {} : { time: at }),
-              ...(revision === null ? {} : { revision }),
-            })
-          : { backupRef: { name: backup } };
+      for (const unused of ["store", "claim", "path"] as const)
+        if (flags.backup !== null && flags[unused] !== null)
+          session.note(`Warning: restore ignores --${unused}`);
+      const from = restoreSourceOf(flags, await clusterOf(session, name));
       await runTask(session, flags, name, "restore", {
         restore: { from, acknowledgeDataLoss: true },
       });

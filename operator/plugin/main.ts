@@ -23,7 +23,10 @@ const hasHelpFlag = ownArgs.includes("--help") || ownArgs.includes("-h");
 if (argv.length === 0 || isHelpCommand || hasHelpFlag) {
   // Some commands only run `quorate ctl`, and their help comes from there. For any other command, this is null.
   const ctlCommand = splitCtlCommand(argv.slice(isHelpCommand ? 1 : 0));
-  const text = ctlCommand === null ? helpText() : await ctlCommandHelp(ctlCommand);
+  const text =
+    ctlCommand === null
+      ? helpText(ownArgs.slice(isHelpCommand ? 1 : 0))
+      : await ctlCommandHelp(ctlCommand);
   process.stdout.write(fitText(text, columnsOf(process.stdout)));
 } else if (ownArgs.includes("--version"))
   process.stdout.write(`kubectl-quorate ${QUORATE_VERSION} (commit ${ownCommit()})\n`);

@@ -308,6 +308,11 @@ export const MEMBER = {
     "lowest acceptable revision after the restore; --bump-revision is added as often as it takes to reach it",
     { min: 0 },
   ),
+  "raise-to": flag.integer(
+    0,
+    "raise the revision to exactly this number, unless --bump-revision or --min-revision gives a higher one",
+    { min: 0 },
+  ),
   incarnation: flag.integer(1, "incarnation (recovery epoch) of the restored member", { min: 0 }),
 };
 

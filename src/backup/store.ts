@@ -107,6 +107,21 @@ export async function lookUp(
   return null;
 }
 
+/** Returns the error that a read of the object gets because it is in a cold tier, or null. Rejects with any other error. */
+export async function coldErrorOf(
+  store: ObjectStore,
+  object: ObjectInfo,
+  signal: AbortSignal,
+): Promise<StoreError | null> {
+  try {
+    await store.checkReadable?.(object, signal);
+    return null;
+  } catch (thrown) {
+    if (thrown instanceof StoreError && thrown.kind === "cold") return thrown;
+    throw thrown;
+  }
+}
+
 /** Reads a whole object. Rejects with "failed" if it is longer than `bytesMax`. */
 export async function getSmall(
   store: ObjectStore,

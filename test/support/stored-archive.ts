@@ -4,6 +4,8 @@ import { mkdirSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { baseFolder, originKey, segmentKey, tailKey } from "../../src/backup/archiver/layout.ts";
+import { ClaimStore } from "../../src/backup/claim.ts";
+import { COLD_ADVICE, type ObjectInfo, StoreError } from "../../src/backup/store.ts";
 import { encodeManifest, manifestKey, snapshotKey } from "../../src/backup/layout.ts";
 import {
   encodeSegment,
@@ -17,6 +19,15 @@ import { entryData, type MachineFixture } from "../unit/src/state-machine/fixtur
 import { freezeId } from "../../src/api/freeze-alarm.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { putRequest } from "../../src/api/gen/kv.ts";
+
+/** A folder that reports some files as a bucket reports those in a cold tier. */
+export class TieredStore extends ClaimStore {
+  readonly coldKeys: Set<string> = new Set();
+
+  async checkReadable({ key }: ObjectInfo): Promise<void> {
+    if (this.coldKeys.has(key)) throw new StoreError("cold", `${key}: ${COLD_ADVICE}`);
+  }
+}
 
 /** The log of one cluster. Each entry is a put, a second after the one before, and each is marked. */
 export class StoredHistory {

@@ -8,7 +8,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { encodeManifest, type Manifest, manifestKey } from "../layout.ts";
-import { lookUp } from "../store.ts";
+import { coldErrorOf, lookUp } from "../store.ts";
 import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type SourceOptions, openSource } from "../transfer/source.ts";
@@ -85,11 +85,15 @@ export class Bases {
       };
   }
 
-  /** Returns the key of a file of the newest snapshot that is no longer in the store, or null. */
-  async findLostFile(): Promise<string | null> {
+  /** Returns why a restore cannot read the newest snapshot: a file is gone, or in a cold tier. Returns null if it can. */
+  async findLoss(): Promise<string | null> {
     const { archive, signal } = this.#options;
-    for (const key of this.#last?.keys ?? [])
-      if ((await lookUp(archive.objects, key, signal)) === null) return key;
+    for (const key of this.#last?.keys ?? []) {
+      const found = await lookUp(archive.objects, key, signal);
+      if (found === null) return `${archive.objects.uri(key)} no longer exists`;
+      const coldError = await coldErrorOf(archive.objects, found, signal);
+      if (coldError !== null) return coldError.message;
+    }
     return null;
   }
 

@@ -5,10 +5,21 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { columnsOf } from "../../base/terminal-text.ts";
+import { timeText } from "../../base/time-text.ts";
 import type { FlagValues } from "../../process/flag.ts";
 import { openLog } from "../../process/logger.ts";
 import { systemTime } from "../../process/time.ts";
-import { CLUSTER_ID, EXTRACT, ONE_TIME, PLACE, SOURCE, STORE, TARGET, WORK } from "../flags.ts";
+import {
+  CLUSTER_ID,
+  EXTRACT,
+  ONE_TIME,
+  PLACE,
+  SNAPSHOT,
+  SOURCE,
+  STORE,
+  TARGET,
+  WORK,
+} from "../flags.ts";
 import {
   command,
   findCommand,
@@ -41,8 +52,11 @@ import {
   misconfigured,
   toFailure,
 } from "../transfer/result.ts";
+import { fetchSnapshot } from "../transfer/stored-snapshot.ts";
 import { fetchArchive } from "./fetch.ts";
 import { findSpans } from "./find-restore.ts";
+import { listSources } from "./list.ts";
+import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import { outcomeText } from "./outcome-text.ts";
 import { proveArchive } from "./prove.ts";
 import { serve, SERVE_FLAGS } from "./serve.ts";
@@ -72,6 +86,22 @@ const runArchiver = command(
   (options, { signal }) => serve(options, signal).then(() => null),
 );
 
+const list = command(
+  {
+    words: "list",
+    help: "lists the archives and backups in a store, with the flags that restore each of them",
+    flags: {
+      ...COMMON,
+      cluster: { ...PLACE.cluster, help: "list only the clusters with this name" },
+      path: { ...PLACE.path, help: "list only what is below this folder of the store" },
+    },
+  },
+  async (options, { signal }) => {
+    using store = await openStore(options);
+    return await listSources(store, { path: options.path, cluster: options.cluster, signal });
+  },
+);
+
 const status = command(
   {
     words: "status",
@@ -97,6 +127,8 @@ const status = command(
     state.onProof(
       lastSpan === undefined ? null : await archive.lastProof(lastSpan.history.folder, signal),
     );
+    const { coldError } = await checkOldestSnapshots(archive, spans, signal);
+    if (coldError !== null) state.onFailure("presence", coldError);
     return state.status();
   },
 );
@@ -120,15 +152,27 @@ const verify = command(
 const fetch = command(
   {
     words: "fetch",
-    help: "copies the snapshot and the log that 'quorate snapshot restore' needs into --dir",
+    help: "copies the files that 'quorate snapshot restore' needs from an archive or a backup into --dir",
     flags: {
       dir: { ...WORK.dir, help: "folder to copy the files to; it must be absent or empty" },
+      ...SNAPSHOT,
       ...TARGET,
       ...COMMON,
     },
   },
   async (options, io): Promise<Outcome> => {
     using store = await openStore(options);
+    const { key, sha256 } = options;
+    const nextFlags = `--min-revision=${timeText(io.now())} --data-dir=…`;
+    if (key !== null) {
+      const [archiveFlag] = targetFlags(options);
+      if (archiveFlag !== undefined)
+        misconfigured(`--key names a backup, which has only one state: remove ${archiveFlag}`);
+      const dir = required(options, "dir");
+      const snapshot = await timed(io, () => fetchSnapshot(store, key, sha256, dir, io));
+      io.log(`next: quorate snapshot restore ${snapshot.base} ${nextFlags}`);
+      return { kind: "archiveFetch", ...snapshot };
+    }
     const archive = archiveIn(store, options);
     const folder = required(options, "dir");
     const fetched = await timed(io, () =>
@@ -139,7 +183,7 @@ const fetch = command(
       flag.includes(" ") ? ` '${flag}'` : ` ${flag}`,
     );
     io.log(
-      `next: quorate snapshot restore ${fetched.base} --log=${fetched.log}${flags.join("")} --data-dir=…`,
+      `next: quorate snapshot restore ${fetched.base} --log=${fetched.log}${flags.join("")} ${nextFlags}`,
     );
     return { kind: "archiveFetch", ...fetched };
   },
@@ -194,6 +238,7 @@ const prove = command(
 
 export const SUBCOMMANDS: readonly Runnable<Outcome>[] = [
   runArchiver,
+  list,
   status,
   verify,
   fetch,

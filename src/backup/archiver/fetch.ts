@@ -12,6 +12,7 @@ import { pathFromSnapshot, segmentName, TAIL_NAME } from "../../archive/segment-
 import { QuorateError } from "../../base/errors.ts";
 import { downloadSnapshot, withVolumeFullError } from "../transfer/download.ts";
 import { TransferError } from "../transfer/result.ts";
+import { createFetchFolder } from "../transfer/stored-snapshot.ts";
 import { type VerifiedSnapshot, retryIfDamaged, verifySnapshot } from "../transfer/verify.ts";
 import { type SegmentFile, nullIfDamaged } from "./archive-store.ts";
 import { type Found, type Wanted, findRestore, notRestorableError } from "./find-restore.ts";
@@ -49,13 +50,7 @@ export async function fetchFound(
 ): Promise<Fetched> {
   const { archive, signal, log, checkSpace } = options;
   const { base, manifest } = found;
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  const [existingName] = await readdir(folder);
-  if (existingName !== undefined)
-    throw new TransferError(
-      "Misconfigured",
-      `${folder} is not empty, it contains ${existingName}: choose another folder`,
-    );
+  await createFetchFolder(folder);
   try {
     const file = join(folder, "base.db");
     log(`fetching ${archive.objects.uri(base.folder)}`);

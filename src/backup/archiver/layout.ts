@@ -102,3 +102,18 @@ export function parseArchiveKey(history: string, pathInHistory: string): Archive
   if (baseIndexHex === undefined) return { kind: "other" };
   return { kind: "base", index: Number(`0x${baseIndexHex}`), folder: `${history}/${folder}`, file };
 }
+
+/** Returns the folder PATH/CLUSTER of the archive that has this key, or null if no archiver writes such a key. */
+export function archiveOfKey(key: string): string | null {
+  const parts = key.split("/");
+  // A file lies one to three levels below its history, and a history lies below the cluster's folder.
+  const historyAt = [2, 3, 4]
+    .map((depth) => parts.length - depth)
+    .find(
+      (at) =>
+        at > 0 &&
+        parseHistoryName(parts[at] ?? "") !== null &&
+        parseArchiveKey("", parts.slice(at + 1).join("/")).kind !== "other",
+    );
+  return historyAt === undefined ? null : parts.slice(0, historyAt).join("/");
+}

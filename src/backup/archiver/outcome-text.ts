@@ -1,5 +1,6 @@
 /** Formats the result of a one-time archive command for a terminal. A pipe gets JSON instead. */
-import type { TransferResult } from "../transfer/result.ts";
+import { columns } from "../../base/columns.ts";
+import type { ListResult, TransferResult } from "../transfer/result.ts";
 import type { ArchiveStatus } from "./state.ts";
 
 export function outcomeText(outcome: TransferResult | ArchiveStatus): string {
@@ -9,10 +10,35 @@ export function outcomeText(outcome: TransferResult | ArchiveStatus): string {
     const counts = `Snapshots: ${bases}. Segments of the log: ${segments}.`;
     return [`Nothing is damaged. ${counts}`, ...gapLines(gaps)].join("\n");
   }
-  if (outcome.kind === "archiveFetch") return `Fetched ${outcome.base} and ${outcome.log}.`;
+  if (outcome.kind === "archiveFetch")
+    return `Fetched ${outcome.base}${outcome.log === undefined ? "" : ` and ${outcome.log}`}.`;
+  if (outcome.kind === "list") return listText(outcome);
   if (outcome.kind === "archiveProve")
     return `The archive has the same data as the cluster at revision ${outcome.revision}.`;
   return JSON.stringify(outcome);
+}
+
+function listText({ sources, broken }: ListResult): string {
+  const rows = sources.map(({ type, cluster, from, to, revision, flags, problem }) => [
+    `${type}${problem === null ? "" : " (!)"}`,
+    ...[cluster, from, to, revision].map((cell) => `${cell ?? "-"}`),
+    flags.join(" "),
+  ]);
+  const notes = sources.flatMap(({ flags, gaps, problem }) =>
+    [...(problem === null ? [] : [`(!) ${problem}`]), ...gapLines(gaps)].map(
+      (note) => `${flags.join(" ")}: ${note}`,
+    ),
+  );
+  // The table is not wrapped, so that the flags can be copied.
+  const table =
+    rows.length === 0
+      ? "There is no archive and no complete backup."
+      : columns(
+          ["TYPE", "CLUSTER", "FROM", "TO", "REVISION", "RESTORE WITH"],
+          rows,
+          null,
+        ).trimEnd();
+  return [table, ...notes, ...broken].join("\n");
 }
 
 function statusText(status: ArchiveStatus): string {

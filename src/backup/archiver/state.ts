@@ -56,7 +56,7 @@ export const PROBLEMS: Readonly<Record<Work, string>> = {
   deletion: "cannot delete what is older than the window",
   tail: "cannot record that nothing was written recently",
   proof: "cannot read the result of the last test restore",
-  presence: "cannot check that the newest snapshot still exists",
+  presence: "cannot confirm that the snapshots are readable",
 };
 
 /** The answer to a ping: at the time of the ping, the cluster had no entry after `index`. */
@@ -228,6 +228,6 @@ export function gapsBetween(spans: readonly Span[]): ArchiveStatus["gaps"] {
 }
 
 /** Formats the start of a span. The text has no fractions of a second, so it is rounded up to a time that can be restored. */
-function spanStartText(fromMs: number): string {
+export function spanStartText(fromMs: number): string {
   return timeText(fromMs + 999);
 }

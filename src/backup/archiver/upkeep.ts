@@ -7,7 +7,8 @@
  * - "deletion" removes the files that have become too old. It is due after a review that finds the newest entry restorable.
  * - "tail" records how long the cluster has been idle.
  * - "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
- * - "presence" checks that the newest snapshot still exists, and requests a new one if it does not.
+ * - "presence" checks that the newest snapshot can still be read, and requests a new one if it cannot. It also checks the oldest
+ *   snapshots, with which the restorable periods begin.
  *
  * Of the log writer's two indexes, `storedIndex` is the last entry in the archive, and `markedIndex` is the last one whose time
  * (its mark) is there too.
@@ -17,10 +18,12 @@ import type { Logger } from "../../base/ports.ts";
 import type { Time } from "../../process/time.ts";
 import type { ArchiveStore } from "./archive-store.ts";
 import type { Bases } from "./bases.ts";
+import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import type { History } from "./inventory.ts";
 import { lineageOf } from "./lineage.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { findPlace } from "./place.ts";
+import type { Span } from "./restorable.ts";
 import { type ArchiveState, PROBLEMS, type Work } from "./state.ts";
 
 /** For everything that the archiver retries. */
@@ -77,6 +80,8 @@ export class Upkeep {
   /** When a test restore last differed from the cluster; empty if none has. It keeps a difference from being handled twice. */
   #lastDifferedAt = "";
   #writerOfLostLog: LogWriter | null = null;
+  /** The result of the last review. */
+  #spans: readonly Span[] = [];
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
@@ -183,6 +188,7 @@ export class Upkeep {
       // The span must belong to the log that is being written, and its gapless run of entries must include the newest one.
       const reachesLogEnd = lastSpan?.history.folder === folder && lastSpan.run.last >= storedIndex;
       state.onSpans(spans, reachesLogEnd);
+      this.#spans = spans;
       this.#isDeletionDue = reachesLogEnd && !this.#hasDeletedSinceSnapshot;
     } catch (thrown) {
       this.#reviewAtIndexes.add(AT_ONCE);
@@ -211,12 +217,17 @@ export class Upkeep {
 
   async #checkPresence(writer: LogWriter): Promise<void> {
     const { archive, bases, signal } = this.#options;
-    const lostKey = await bases.findLostFile();
-    if (lostKey === null) return;
-    const { history } = await findPlace(archive, writer.clusterId, signal);
-    if (history === null || history.segments.length === 0) this.#writerOfLostLog = writer;
-    this.#reviewAtIndexes.add(AT_ONCE);
-    this.onBreak(`${archive.objects.uri(lostKey)} no longer exists`);
+    const loss = await bases.findLoss();
+    if (loss !== null) {
+      const { history } = await findPlace(archive, writer.clusterId, signal);
+      if (history === null || history.segments.length === 0) this.#writerOfLostLog = writer;
+      this.#reviewAtIndexes.add(AT_ONCE);
+      this.onBreak(loss);
+    }
+    const { isAnyMissing, coldError } = await checkOldestSnapshots(archive, this.#spans, signal);
+    if (isAnyMissing) this.#reviewAtIndexes.add(AT_ONCE);
+    // A new snapshot cannot replace an old one, so this is a problem until the file is brought back or deleted.
+    if (coldError !== null) throw coldError;
   }
 
   /** Reads the result of the last test restore. If it differed from the cluster, requests a snapshot, unless one is newer. */

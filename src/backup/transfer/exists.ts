@@ -1,5 +1,5 @@
 /** Implements `transfer exists`, which finds the files that a restore could not read. */
-import { lookUp, type ObjectStore, StoreError } from "../store.ts";
+import { coldErrorOf, lookUp, type ObjectStore } from "../store.ts";
 import type { TransferIo } from "../program.ts";
 import type { ExistsResult } from "./result.ts";
 
@@ -18,13 +18,10 @@ export async function runExists(
       missing.push(position);
       continue;
     }
-    try {
-      await store.checkReadable?.(found, signal);
-    } catch (thrown) {
-      if (!(thrown instanceof StoreError) || thrown.kind !== "cold") throw thrown;
-      log(thrown.message);
-      cold.push(position);
-    }
+    const coldError = await coldErrorOf(store, found, signal);
+    if (coldError === null) continue;
+    log(coldError.message);
+    cold.push(position);
   }
   return { kind: "exists", missing, ...(cold.length === 0 ? {} : { cold }) };
 }

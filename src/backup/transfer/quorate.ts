@@ -139,12 +139,20 @@ export function cannotRun(program: string, { message }: Error): TransferError {
   );
 }
 
+/** Whether `snapshot restore` has the flag in this `quorate` program, which may be from an earlier release. */
+export async function hasRestoreFlag(
+  quorate: readonly string[],
+  flag: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await runQuorate(quorate, ["snapshot", "restore", "--help"], signal)).includes(flag);
+}
+
 /** Rejects if this `quorate` program cannot restore archives, as in the first release. */
 export async function checkRestoresArchives(
   quorate: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  const help = await runQuorate(quorate, ["snapshot", "restore", "--help"], signal);
-  if (!help.includes("--to-revision"))
+  if (!(await hasRestoreFlag(quorate, "--to-revision", signal)))
     throw new TransferError("Misconfigured", "the members cannot restore archives: upgrade them");
 }

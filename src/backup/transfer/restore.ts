@@ -21,7 +21,13 @@ import { codeOf } from "../../base/errors.ts";
 import { replaceFile } from "../../process/replace-file.ts";
 import type { ObjectStore } from "../store.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
-import { type BuiltMember, type RestoredMember, bumpOf, restoreMember } from "./quorate.ts";
+import {
+  type BuiltMember,
+  type RestoredMember,
+  bumpOf,
+  hasRestoreFlag,
+  restoreMember,
+} from "./quorate.ts";
 import { type RestoreResult, TransferError } from "./result.ts";
 import { downloadSnapshot } from "./download.ts";
 import { spaceShortage } from "./space.ts";
@@ -62,6 +68,8 @@ export interface RestoreOptions {
   readonly buildOnly?: boolean;
   /** The lowest acceptable revision after the restore. It is ignored if the restore does not bump the revision. */
   readonly minRevision?: number;
+  /** Like `minRevision`, but reached exactly, and not in steps of the bump. */
+  readonly raiseTo?: number;
   /** Command line of the program `quorate`. */
   readonly quorate: readonly string[];
   readonly member: RestoredMember;
@@ -186,23 +194,30 @@ async function build(options: RestoreOptions): Promise<RestoreResult> {
 }
 
 /**
- * Builds the member in `path`. If its revision is below `minRevision`, builds it again with a larger bump. The bump cannot be
- * chosen beforehand, because only `quorate` finds out which revision the source has.
+ * Builds the member in `path`. If its revision is too low, builds it again with a larger bump. The bump cannot be chosen
+ * beforehand, because only `quorate` finds out which revision the source has. From 0.4.0 on, `quorate` reaches `raiseTo` by itself.
  */
 async function buildMember(
-  { quorate, member, minRevision = 0, signal, log }: RestoreOptions,
+  { quorate, member, minRevision = 0, raiseTo = 0, signal, log }: RestoreOptions,
   source: SourceFiles,
   path: string,
 ): Promise<BuiltMember> {
-  const buildWith = (bumpRevision: number): Promise<BuiltMember> =>
-    restoreMember(quorate, source.path, path, { ...member, bumpRevision }, signal, source.flags);
+  const buildWith = (bumpRevision: number, ...more: readonly string[]): Promise<BuiltMember> => {
+    const flags = [...source.flags, ...more];
+    return restoreMember(quorate, source.path, path, { ...member, bumpRevision }, signal, flags);
+  };
   const bump = bumpOf(member);
+  if (bump === 0) return await buildWith(bump);
+  const isOneBuildEnough =
+    raiseTo >= minRevision + bump && (await hasRestoreFlag(quorate, "--min-revision", signal));
+  if (isOneBuildEnough) return await buildWith(bump, `--min-revision=${raiseTo}`);
   const built = await buildWith(bump);
-  if (bump === 0 || built.revision >= minRevision) return built;
+  const missingBumps = Math.ceil((minRevision - built.revision) / bump);
+  const missing = Math.max(missingBumps * bump, raiseTo - built.revision);
+  if (missing <= 0) return built;
   log(`building the member again, because the cluster may have used revision ${built.revision}`);
   await rm(path, { recursive: true });
-  const missingBumps = Math.ceil((minRevision - built.revision) / bump);
-  return await buildWith((1 + missingBumps) * bump);
+  return await buildWith(bump + missing);
 }
 
 interface SourceFiles {

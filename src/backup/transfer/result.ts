@@ -94,11 +94,36 @@ export interface ArchiveVerifyResult {
 
 export interface ArchiveFetchResult {
   readonly kind: "archiveFetch";
-  /** The files for `quorate snapshot restore BASE --log=LOG`. */
+  /** The files for `quorate snapshot restore BASE --log=LOG`. A backup has no log. */
   readonly base: string;
-  readonly log: string;
+  readonly log?: string;
   readonly bytes: number;
   readonly seconds: number;
+}
+
+/** A backup, or the part of an archive that belongs to one cluster ID. Times are RFC 3339, and null if they are unknown. */
+export interface ListedSource {
+  readonly type: "archive" | "backup";
+  readonly cluster: string;
+  readonly clusterId: string;
+  /** The earliest time that an archive can restore. Null for a backup. */
+  readonly from: string | null;
+  /** The time and the revision of the newest state. */
+  readonly to: string | null;
+  readonly revision: number | null;
+  readonly gaps: ArchiveVerifyResult["gaps"];
+  /** Selects the newest state in `archive fetch` and in `kubectl quorate restore`. */
+  readonly flags: readonly string[];
+  /** Why a restore may fail; null if no reason is known. */
+  readonly problem: string | null;
+}
+
+export interface ListResult {
+  readonly kind: "list";
+  /** The newest first. */
+  readonly sources: readonly ListedSource[];
+  /** A message for each backup that is incomplete or damaged. */
+  readonly broken: readonly string[];
 }
 
 /** The restored archive had the same data as the cluster at this revision. */
@@ -124,6 +149,7 @@ export type TransferResult =
   | ArchiveVerifyResult
   | ArchiveFetchResult
   | ArchiveProveResult
+  | ListResult
   | TransferFailure;
 
 /** Kubernetes truncates termination messages after 4096 bytes, which would break the JSON. */
@@ -162,6 +188,7 @@ const KINDS: ReadonlySet<string> = new Set([
   "archiveVerify",
   "archiveFetch",
   "archiveProve",
+  "list",
   "failure",
 ]);
 

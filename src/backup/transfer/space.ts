@@ -5,9 +5,14 @@ const SPACE_FACTOR = 2.5;
 /** For the first segments of the WAL. */
 const SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
 
+/** Returns the free space that a restore of a snapshot of this size needs. */
+export function restoreSpaceBytes(snapshotBytes: number): number {
+  return snapshotBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES;
+}
+
 /** Returns a message that says how much space the restore needs, or null if there is enough. */
 export function spaceShortage(freeBytes: number, snapshotBytes: number): string | null {
-  const needed = snapshotBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES;
+  const needed = restoreSpaceBytes(snapshotBytes);
   return freeBytes >= needed
     ? null
     : `the volume has ${mebibytes(freeBytes)} MiB of free space, but the restore needs ${mebibytes(needed)} MiB: increase its size`;

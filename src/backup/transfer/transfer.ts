@@ -3,7 +3,6 @@
  * `operator/backup/jobs` write its command line. The store in this file is the object store that holds the backups.
  */
 import { writeFileSync } from "node:fs";
-import { dirname } from "node:path";
 import type { FlagValues } from "../../process/flag.ts";
 import { checkRestore, fetchArchive } from "../archiver/fetch.ts";
 import { ClaimStore } from "../claim.ts";
@@ -40,7 +39,7 @@ import {
 import { startRelay } from "../relay.ts";
 import { untilAborted } from "../store-attempt.ts";
 import type { ObjectStore } from "../store.ts";
-import { readManifest, runBackup } from "./backup.ts";
+import { runBackup } from "./backup.ts";
 import { runDelete } from "./delete.ts";
 import { runExists } from "./exists.ts";
 import {
@@ -63,6 +62,7 @@ import {
 } from "./restore.ts";
 import { type TransferResult, encodeResult, exitCodeOf, toFailure } from "./result.ts";
 import { RunningCluster } from "./running.ts";
+import { snapshotInfoOf } from "./stored-snapshot.ts";
 import { verifySnapshot, retryIfDamaged } from "./verify.ts";
 
 /** The flags that name the data to restore or verify: a snapshot, or a point in an archive. */
@@ -119,7 +119,8 @@ const restore = command(
       return await runRestore({ snapshot, ...destinationOf(options, io) });
     }
     const key = required(options, "key");
-    const describe = (): Promise<SnapshotInfo> => snapshotInfoOf(options, store, key, io.signal);
+    const describe = (): Promise<SnapshotInfo> =>
+      snapshotInfoOf(store, key, options.sha256, io.signal);
     return await runRestore({ snapshot: { store, key, describe }, ...destinationOf(options, io) });
   },
 );
@@ -263,7 +264,7 @@ async function checkSnapshot(
 ) {
   const key = required(options, "key");
   const checked = await retryIfDamaged(async () => {
-    const { expected } = await snapshotInfoOf(options, store, key, signal);
+    const { expected } = await snapshotInfoOf(store, key, options.sha256, signal);
     return await verifySnapshot(store, key, expected, signal);
   }, log);
   return { ...checked, uri: store.uri(key) };
@@ -304,6 +305,7 @@ function destinationOf(
     inPlace: options["in-place"],
     buildOnly: options["build-only"],
     minRevision: options["min-revision"],
+    raiseTo: options["raise-to"],
     quorate: options.quorate,
     member: {
       name: required(options, "member"),
@@ -316,22 +318,5 @@ function destinationOf(
     signal,
     now,
     log,
-  };
-}
-
-/** Returns the expected hashes and size of a snapshot, from the flags and from the snapshot's manifest, if it has one. */
-async function snapshotInfoOf(
-  { sha256 }: StoredDataOptions,
-  store: ObjectStore,
-  key: string,
-  signal: AbortSignal,
-): Promise<SnapshotInfo> {
-  const folder = dirname(key);
-  const manifest = folder === "." ? null : await readManifest(store, folder, signal);
-  const hasManifest = manifest !== null && key === `${folder}/${manifest.file}`;
-  if (!hasManifest) return { expected: { sha256, plainSha256: null }, sizeBytes: null };
-  return {
-    expected: { sha256: sha256 ?? manifest.storedSha256, plainSha256: manifest.sha256 },
-    sizeBytes: manifest.sizeBytes,
   };
 }

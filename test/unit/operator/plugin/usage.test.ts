@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
-import { COMMANDS, readArguments } from "../../../../operator/plugin/arguments.ts";
+import { COMMANDS, helpText, readArguments } from "../../../../operator/plugin/arguments.ts";
 import { deadline } from "../../../support/deadline.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
@@ -33,6 +33,13 @@ describe("usage errors of kubectl quorate", () => {
       "move-leader kv --to=kv-0",
       "restore kv --backup=b --to=west --acknowledge-data-loss",
       "backup kv --store=s --revision=5",
+      "restore kv --key=a/b --acknowledge-data-loss",
+      "restore kv --store=s --acknowledge-data-loss",
+      "restore kv --store=s --claim=c --key=a/b --acknowledge-data-loss",
+      "restore kv --store=s --key=a/b --revision=5 --acknowledge-data-loss",
+      "restore kv --backup=b --cluster-id=5 --acknowledge-data-loss",
+      "restore kv --cluster=staging --revision=5 --acknowledge-data-loss",
+      "replace kv kv-0 --cluster=staging",
       "demote kv --to=absent",
       "demote kv --to=kv",
       "fence kv kv-7",
@@ -77,6 +84,13 @@ describe("usage errors of kubectl quorate", () => {
       error: new KubeError("notFound", 'pods "kv-7" not found'),
     });
     await assert.rejects(stage.run("logs", "kv", "kv-7"), /could not read any log/);
+  });
+
+  it("--help after a command shows only that command, with its flags", () => {
+    const text = helpText(["-n", "backup", "restore", "kv", "--help"]);
+    assert.match(text, /^Usage: kubectl quorate restore CLUSTER.*--cluster-id.*--namespace/s);
+    assert.doesNotMatch(text, /move-leader/);
+    assert.match(helpText(["--help"]), /move-leader/);
   });
 
   it("--timeout takes seconds or a duration", () => {

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { ArchiveStore } from "../../../../../src/backup/archiver/archive-store.ts";
+import { Bases } from "../../../../../src/backup/archiver/bases.ts";
 import { ArchiveState } from "../../../../../src/backup/archiver/state.ts";
 import { Upkeep } from "../../../../../src/backup/archiver/upkeep.ts";
 import { ClaimStore } from "../../../../../src/backup/claim.ts";
 import { systemTime as time } from "../../../../../src/process/time.ts";
-import { StoredHistory } from "../../../../support/stored-archive.ts";
+import { StoredHistory, TieredStore } from "../../../../support/stored-archive.ts";
 import { scratch } from "../../../node/cli/offline/fixture.ts";
 import { MachineFixture } from "../../state-machine/fixture.ts";
 
@@ -27,7 +30,7 @@ async function deletions(isDue) {
     archive: new ArchiveStore(new ClaimStore(folder.path), "kv"),
     bases: {
       open: async () => {},
-      findLostFile: async () => null,
+      findLoss: async () => null,
       isDue: () => isDue,
       make: async () => writer.markedIndex + 2,
       clean: async () => ++count,
@@ -75,5 +78,55 @@ describe("a snapshot that is due", () => {
       await upkeep.settle();
       assert.equal(count, isFrozen ? 0 : 1);
     }
+  });
+});
+
+describe("a snapshot that a lifecycle rule has taken away", () => {
+  /** Runs the chores of an archive with two snapshots, before and after `change`. */
+  async function statusAfter(change) {
+    using folder = scratch();
+    const noon = Date.UTC(2026, 11, 19, 12);
+    const history = new StoredHistory(folder.path, "kv", await MachineFixture.open(), noon);
+    const keys = [];
+    for (const _ of ["oldest", "newest"]) {
+      history.write(10);
+      keys.push(`${await history.snapshot()}/snapshot.db.gz`);
+    }
+    const store = new TieredStore(folder.path);
+    const archive = new ArchiveStore(store, "kv");
+    const { signal } = new AbortController();
+    const day = 86_400_000;
+    const now = () => history.nowMs;
+    const bases = new Bases({ archive, everyMs: day, windowMs: day, signal, now });
+    const state = new ArchiveState(time);
+    const logger = { info: () => {}, warn: () => {} };
+    const upkeep = new Upkeep({ archive, bases, state, intervalMs: 0, time, logger, signal });
+    const indexes = { storedIndex: 20, markedIndex: 20 };
+    const writer = { folder: "kv/5", clusterId: 5n, ...indexes, storeTail: async () => null };
+    // A frozen cluster gets no snapshot, so one that has become due stays due.
+    const isFrozen = true;
+    await upkeep.enter((await archive.inventory(signal))[0], 1);
+    for (let tick = 0; tick < 4; tick++) {
+      if (tick === 2) change({ store, keys, root: folder.path });
+      upkeep.onTick(writer, isFrozen);
+      await upkeep.settle();
+    }
+    return { ...state.status(), isDue: bases.isDue(20, time.now()) };
+  }
+
+  it("is replaced if it is the newest one, and is in a cold tier", async () => {
+    const { isDue } = await statusAfter(({ store, keys }) => store.coldKeys.add(keys[1]));
+    assert.equal(isDue, true);
+  });
+
+  it("is a problem if it is the oldest one, and is in a cold tier", async () => {
+    const { isDue, problem } = await statusAfter(({ store, keys }) => store.coldKeys.add(keys[0]));
+    assert.match(problem?.message ?? "", /in a cold storage tier/);
+    assert.equal(isDue, false);
+  });
+
+  it("shortens the restorable period if it is the oldest one, and is deleted", async () => {
+    const status = await statusAfter(({ root, keys }) => rmSync(join(root, keys[0])));
+    assert.deepEqual([status.restorableFrom, status.problem], ["2026-12-19T12:00:20Z", null]);
   });
 });

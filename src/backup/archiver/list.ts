@@ -1,0 +1,100 @@
+/** Implements `quorate archive list`, which finds everything that can be restored from a store: archives and backups. */
+import { timeText } from "../../base/time-text.ts";
+import { backupsAmong, type ListedBackup, listFolder } from "../list-backups.ts";
+import { coldErrorOf, type ObjectStore, StoreError } from "../store.ts";
+import { type ListedSource, type ListResult, TransferError } from "../transfer/result.ts";
+import { ArchiveStore } from "./archive-store.ts";
+import type { History } from "./inventory.ts";
+import { archiveOfKey } from "./layout.ts";
+import { checkOldestSnapshots } from "./oldest-snapshots.ts";
+import { restorableSpans } from "./restorable.ts";
+import { gapsBetween, spanStartText } from "./state.ts";
+
+export interface ListOptions {
+  /** The folder to search at any depth; null for the whole store. */
+  readonly path: string | null;
+  /** The name of the only cluster to list; null for all. */
+  readonly cluster: string | null;
+  readonly signal: AbortSignal;
+}
+
+/** Rejects if the store fails, so that an outage never looks like an empty store. */
+export async function listSources(store: ObjectStore, options: ListOptions): Promise<ListResult> {
+  const { path, cluster, signal } = options;
+  const objects = await listFolder(store, path, signal);
+  const sources: ListedSource[] = [];
+  for (const folder of new Set(objects.map(({ key }) => archiveOfKey(key)))) {
+    if (folder === null || (cluster !== null && placeOf(folder).cluster !== cluster)) continue;
+    const archive = new ArchiveStore(store, folder);
+    const byId = Map.groupBy(await archive.inventory(signal), ({ clusterId }) => clusterId);
+    for (const [clusterId, histories] of byId)
+      sources.push(await archiveSource(archive, clusterId, histories, signal));
+  }
+  const { backups, broken } = await backupsAmong(store, objects, signal);
+  for (const backup of backups)
+    if (cluster === null || backup.manifest.cluster === cluster)
+      sources.push(await backupSource(store, backup, signal));
+  return {
+    kind: "list",
+    sources: sources.toSorted((a, b) => (b.to ?? "").localeCompare(a.to ?? "")),
+    broken: broken.map(({ message }) => message),
+  };
+}
+
+/** Splits the folder of an archive. An archive at the root gets the path "/", because a missing path has a default. */
+function placeOf(folder: string): { readonly path: string; readonly cluster: string } {
+  const slash = folder.lastIndexOf("/");
+  return { path: slash < 0 ? "/" : folder.slice(0, slash), cluster: folder.slice(slash + 1) };
+}
+
+async function archiveSource(
+  archive: ArchiveStore,
+  clusterId: string,
+  histories: readonly History[],
+  signal: AbortSignal,
+): Promise<ListedSource> {
+  const { path, cluster } = placeOf(archive.folder);
+  const flags = [`--path=${path}`, `--cluster=${cluster}`, `--cluster-id=${clusterId}`];
+  const named = { type: "archive", cluster, clusterId, flags } as const;
+  const unknown = { from: null, to: null, revision: null, gaps: [] };
+  try {
+    const spans = await restorableSpans(archive, histories, signal);
+    const last = spans.at(-1);
+    if (last === undefined)
+      return { ...named, ...unknown, problem: "it has no snapshot with the log after it" };
+    const first = spans.find(({ isTimed }) => isTimed);
+    return {
+      ...named,
+      from: first === undefined ? null : spanStartText(first.fromMs),
+      to: timeText(last.toMs),
+      revision: last.revision,
+      gaps: gapsBetween(spans),
+      problem: (await checkOldestSnapshots(archive, spans, signal)).coldError?.message ?? null,
+    };
+  } catch (thrown) {
+    // One archive with another encryption key, or with a cold log, must not hide the others.
+    const lacksKey = thrown instanceof TransferError && thrown.reason === "Misconfigured";
+    const isCold = thrown instanceof StoreError && thrown.kind === "cold";
+    if (!lacksKey && !isCold) throw thrown;
+    return { ...named, ...unknown, problem: thrown.message };
+  }
+}
+
+async function backupSource(
+  store: ObjectStore,
+  { snapshot, manifest: { cluster, clusterId, created, revision } }: ListedBackup,
+  signal: AbortSignal,
+): Promise<ListedSource> {
+  const createdMs = Date.parse(created);
+  return {
+    type: "backup",
+    cluster,
+    clusterId,
+    flags: [`--key=${snapshot.key}`],
+    from: null,
+    to: Number.isNaN(createdMs) ? null : timeText(createdMs),
+    revision,
+    gaps: [],
+    problem: (await coldErrorOf(store, snapshot, signal))?.message ?? null,
+  };
+}
