@@ -5,6 +5,9 @@ import type { FlagValues } from "../../../src/process/flag.ts";
 import { usageError } from "./command.ts";
 import type { RESTORE_FLAGS } from "./restore-flags.ts";
 
+/** How old the time in --min-revision may be without a warning. The user needs a moment to type the command. */
+const FRESH_MS = 60_000;
+
 /** The new revision is the higher of the two results. All older revisions are compacted. */
 export interface Raise {
   /** Added to the old revision. */
@@ -43,11 +46,15 @@ function parseMinimum(text: string, memberCount: number, unixMs: number): number
   );
 }
 
-/** Returns a warning if this restore, which has ended at `revision`, or the next one may lower the revision. */
+/**
+ * Returns a warning if this restore, which began at `unixMs` and has ended at `revision`, or the next one may lower the revision.
+ */
 export function raiseWarning(raise: Raise | null, revision: number, unixMs: number): string | null {
   if (raise === null) return null;
   if (raise.minRevision === null)
     return `If the cluster was restored, recovered, or promoted after this data was saved, clients have seen higher revisions.\nIn that case, restore all members with --min-revision=${timeText(unixMs)} instead.`;
+  if (revision < minRevisionAt(unixMs - FRESH_MS))
+    return `This revision is lower than the current time accounts for. That is right only if other members have just been restored with the same --min-revision.\nIf you have used the value for an earlier restore, clients have seen higher revisions: restore all members with --min-revision=${timeText(unixMs)} instead.`;
   return revision > minRevisionAt(unixMs)
     ? `This revision is higher than the current time accounts for. If you restore again soon, use --min-revision=${revision + BUMP_REVISION}.`
     : null;

@@ -42,7 +42,8 @@ export async function restore(
     memberFlags.map(([name, value]) => `--${name}=${value}`),
     {},
   );
-  const raise = raiseOf(flags, config.initialCluster.size, Date.now());
+  const beganMs = Date.now();
+  const raise = raiseOf(flags, config.initialCluster.size, beganMs);
   await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
@@ -51,7 +52,7 @@ export async function restore(
     const revision = await buildMember({ source, config, bootstrap, raise });
     const { clusterId, memberId } = bootstrap.identity;
     const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
-    const warning = raiseWarning(raise, revision, Date.now());
+    const warning = raiseWarning(raise, revision, beganMs);
     const restored = { config, revision, warning, clusterId: cluster, memberId: member };
     const result = {
       header: ["data directory", "cluster", "member", "revision"],

@@ -16,6 +16,7 @@ import { attachArchivedState } from "./archive.ts";
 import { attachFollowed } from "./followed.ts";
 import { type Attached, NOTHING } from "./attached.ts";
 import { type TransferImage, buildJob } from "./job.ts";
+import { attachRaise } from "./raise.ts";
 import { attachRelay } from "./relay.ts";
 import { attachStorage } from "./storage.ts";
 import { readRunningJob } from "../attached-claim.ts";
@@ -76,19 +77,9 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
       `--initial-cluster-token=${input.token}#${input.nonce}`,
       `--peer-urls=${peerUrl}`,
       `--incarnation=${input.incarnation}`,
-      ...revisionFlagsOf(input),
     ],
-    attached: [...(origin === null ? [] : attachOrigin(origin, input)), volume],
+    attached: [...(origin === null ? [] : attachOrigin(origin, input)), volume, attachRaise(input)],
   });
-}
-
-/**
- * Earlier releases have no `--min-revision`. Their program gets that revision as its bump, which reaches the minimum too. The
- * larger bump is not used for all programs, because it would double the revision with each restore of a recent backup.
- */
-function revisionFlagsOf({ minRevision, isOwnProgram }: RestoreJobInput): string[] {
-  if (minRevision === undefined) return [];
-  return [`${isOwnProgram === true ? "--min-revision" : "--bump-revision"}=${minRevision}`];
 }
 
 function subcommandOf({ stage, origin }: RestoreJobInput): string {

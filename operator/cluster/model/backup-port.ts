@@ -132,7 +132,7 @@ export interface RestoreTarget extends JobBase {
   readonly token: string;
   /** The restored member's incarnation. From then on, a member whose data has a lower one serves nothing. */
   readonly incarnation: number;
-  /** The lowest acceptable revision after the restore. Absent if the usual bump is enough. */
+  /** The lowest acceptable revision after the restore. A cluster that will follow another one ignores it. */
   readonly minRevision?: number | undefined;
 }
 

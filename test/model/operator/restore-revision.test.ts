@@ -1,46 +1,77 @@
-/** A restore in place continues above every revision that the cluster has had. */
+/** A restore continues above every revision that the cluster has had. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { JOB } from "../../../operator/kube/resources.ts";
+import { minRevisionOf } from "../../../operator/cluster/plan/restore/reached-revision.ts";
+import { JOB, PERSISTENT_VOLUME_CLAIM } from "../../../operator/kube/resources.ts";
+import { minRevisionAt, REVISION_LIMIT } from "../../../src/api/bump-revision.ts";
 import { flagOf, purposeOf } from "./jobs.ts";
-import { MINUTE, settled } from "./settled.ts";
+import { MINUTE, settled, started } from "./settled.ts";
 import { backUp, restoreBackup } from "./users.ts";
+import { NAMESPACE } from "./world.ts";
 
 const BILLION = 1_000_000_000;
+/** Higher than the time's minimum in the model. */
+const HIGH = 50_000 * BILLION;
 const ONE = { replicas: 1 };
 
-/** Resolves to the flags --min-revision and --bump-revision of the Job that builds the data. */
-async function restore(sandbox, task) {
-  const { api } = sandbox;
-  let flags = [];
+/** Resolves to the minimum that the Job which builds the data gets: in its flag, and in the variable for earlier releases. */
+async function minimumDuring(sandbox, act) {
+  let minimum = [];
   sandbox.onAction = () => {
-    const job = api.store.all(JOB).find((each) => purposeOf(each) === "restore");
-    if (job !== undefined) flags = [flagOf(job, "min-revision"), flagOf(job, "bump-revision")];
+    const job = sandbox.api.store.all(JOB).find((each) => purposeOf(each) === "restore");
+    if (job === undefined) return;
+    const { env = [] } = job.spec.template.spec.containers[0];
+    const variable = env.find(({ name }) => name === "MIN_REVISION")?.value ?? "";
+    minimum = [flagOf(job, "raise-to"), variable].map(Number);
+    assert.equal(flagOf(job, "bump-revision"), "");
   };
-  await restoreBackup(sandbox, task);
-  return flags;
+  await act();
+  return minimum;
+}
+
+const restore = (sandbox) => minimumDuring(sandbox, () => restoreBackup(sandbox));
+
+async function assertFromTime({ time }, run) {
+  const lowest = minRevisionAt(time.wall());
+  const [minimum] = await run();
+  assert.ok(minimum >= lowest && minimum <= minRevisionAt(time.wall()), `it is ${minimum}`);
 }
 
 async function raiseRevision({ world, time }) {
-  world.revisionBump = 2 * BILLION;
+  world.revisionBump = HIGH;
   await time.run(MINUTE);
 }
 
-function assertAbove(flag) {
-  assert.ok(Number(flag) > 2.1 * BILLION && Number(flag) < 3 * BILLION, `the flag is "${flag}"`);
+function assertAbove(minimum) {
+  assert.ok(minimum > HIGH + 0.1 * BILLION && minimum < HIGH + 2 * BILLION, `it is ${minimum}`);
 }
 
-describe("a restore in place", () => {
-  it("asks for no revision at first, and for a higher one later, even without a record", () =>
+describe("a restore", () => {
+  it("in place asks for the time's minimum, which covers what the journal has missed", () =>
     settled(
       1,
       async (sandbox) => {
         backUp(sandbox);
-        assert.deepEqual(await restore(sandbox), ["", ""]);
-        assert.equal(sandbox.journal.reachedRevision, undefined);
-        assert.deepEqual(await restore(sandbox, "again"), [`${1.5 * BILLION}`, ""]);
+        await assertFromTime(sandbox, () => restore(sandbox));
       },
       ONE,
+    ));
+
+  it("into a new cluster asks for the time's minimum", () =>
+    started(
+      1,
+      async (sandbox) => {
+        const metadata = { name: "backups", namespace: NAMESPACE };
+        sandbox.api.store.create(PERSISTENT_VOLUME_CLAIM, {
+          apiVersion: "v1",
+          kind: "PersistentVolumeClaim",
+          metadata,
+          spec: {},
+        });
+        const settle = () => sandbox.time.until("ready", 5 * MINUTE, () => sandbox.isSettled(1));
+        await assertFromTime(sandbox, () => minimumDuring(sandbox, settle));
+      },
+      { ...ONE, bootstrap: { restoreFrom: { pvc: { claimName: "backups", path: "old.db" } } } },
     ));
 
   it("asks for a revision above that of the cluster, even if no member reports it any more", () =>
@@ -50,24 +81,28 @@ describe("a restore in place", () => {
         backUp(sandbox);
         await raiseRevision(sandbox);
         sandbox.world.revisionBump = 0;
-        const [minimum, bump] = await restore(sandbox);
-        assertAbove(minimum);
-        assert.equal(bump, "");
+        assertAbove((await restore(sandbox))[0]);
       },
       ONE,
     ));
 
-  it("gives that revision as the bump to the program of an earlier release", () =>
+  it("gives that revision to the program of an earlier release, but not as its bump", () =>
     settled(
       1,
       async (sandbox) => {
         backUp(sandbox);
         sandbox.restores.images.set(sandbox.reconciler().defaults.image, "private");
         await raiseRevision(sandbox);
-        const [minimum, bump] = await restore(sandbox);
-        assertAbove(bump);
-        assert.equal(minimum, "");
+        const [flag, variable] = await restore(sandbox);
+        assertAbove(variable);
+        assert.equal(flag, 0);
       },
       { ...ONE, version: "1.3.0" },
     ));
+
+  it("ends no lower than in earlier releases if the clock is behind, and below the limit if it is ahead", () => {
+    // Without a record, 0.3.0 took the first multiple of a billion above 1.5 billion after one recovery.
+    assert.equal(minRevisionOf({ incarnation: 2 }, 0), 2.5 * BILLION);
+    assert.ok(minRevisionOf({ incarnation: 2 }, Date.UTC(9999, 0)) < REVISION_LIMIT);
+  });
 });

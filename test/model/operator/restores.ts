@@ -30,7 +30,7 @@ type Built = Snapshot & { readonly follows?: true };
 export const SPARE_NODE = "node-spare";
 const NODES = [SPARE_NODE, ...Array.from({ length: 9 }, (_, at) => `node-kv-${at}`)];
 /** Commands and flags that earlier releases reject. */
-const NEW_WORDS = /^(relay|replace|--relay|--build-only|--check-program|--min-revision)/;
+const NEW_WORDS = /^(relay|replace|--relay|--build-only|--check-program|--min-revision|--raise-to)/;
 
 export class Restores {
   readonly #sandbox: Sandbox;

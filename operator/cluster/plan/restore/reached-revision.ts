@@ -4,8 +4,9 @@
  * A restore adds a billion to the revision of its snapshot. That is not enough if the snapshot is older than an earlier restore,
  * recovery, or promotion, because each of them has added a billion too. The revision would decrease, and watchers would miss
  * writes without an error. The journal has the record, because no member may be left to ask when the restore begins.
+ * The time covers what the journal has missed, and a new cluster, whose journal knows nothing of the earlier one.
  */
-import { BUMP_REVISION } from "../../../../src/api/bump-revision.ts";
+import { BUMP_REVISION, minRevisionAt } from "../../../../src/api/bump-revision.ts";
 import type { Action } from "../../model/action.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import type { Journal } from "../../model/journal.ts";
@@ -28,6 +29,15 @@ export function planReachedRevision(view: ClusterView): Action | null {
 export function withReachedRevision(journal: Journal, revision: number): Partial<Journal> | null {
   const isDue = revision >= (journal.reachedRevision ?? 0) + RECORD_STEP;
   return isDue ? { reachedRevision: revision } : null;
+}
+
+/**
+ * Returns the lowest revision for a restore at this time. Operators before 0.4.0 ended less than one bump above the unused
+ * revision. The minimum includes that bump, so that a clock that is behind never gives a lower revision than they did.
+ */
+export function minRevisionOf(journal: Journal, unixMs: number): number {
+  const unused = unusedRevisionOf(journal);
+  return Math.max(minRevisionAt(unixMs), unused === undefined ? 0 : unused + BUMP_REVISION);
 }
 
 /** Returns a revision that no client of the cluster has seen, or undefined if the usual bump always gives one. */

@@ -50,6 +50,17 @@ describe("the revision of a restore", () => {
     assert.doesNotMatch(second.stderr, /--min-revision/);
   });
 
+  it("comes with a warning if the time of an earlier restore is used again", async ({ mock }) => {
+    mock.timers.enable({ apis: ["Date"], now: Date.UTC(2027, 0) });
+    const flag = "--min-revision=2027-01-01T00:00:00Z";
+    assert.doesNotMatch((await restore(newer, flag)).stderr, /--min-revision/);
+    mock.timers.tick(600_000);
+    assert.match(
+      (await restore(older, flag)).stderr,
+      /--min-revision=2027-01-01T00:10:00Z instead/,
+    );
+  });
+
   it("is at least the bumped one, and below 10^14, whatever the time", async () => {
     for (const [flags, expected] of [
       [["--min-revision=2001-01-01T00:00:00Z"], 1_000_000_002],
