@@ -60,12 +60,22 @@ describe("a prefix at its size limit", () => {
     });
   });
 
-  it("judges a transaction by the branch that it takes, also if it compares a value", async () => {
+  it("judges a transaction by the branch that it takes, also if it compares a value or many keys", async () => {
     await withMembers(1, FLAGS, async (cluster) => {
       await using client = clientOf(cluster.member(0));
       const { kv } = client;
       await kv.put("/state", "open");
+      for (let from = 0; from < 4_200; from += 100) {
+        const puts = Array.from({ length: 100 }, (_, at) => op.put(`/many/${from + at}`, ""));
+        await kv
+          .txn()
+          .do(...puts)
+          .commit();
+      }
       await fill(client);
+      const ifUnchanged = () => kv.txn().if(compare.version({ prefix: "/many/" }, "=", 1));
+      await ifUnchanged().do(op.put("/other", "")).else(op.put("/jobs/retry", "")).commit();
+      await assert.rejects(ifUnchanged().do(op.put("/jobs/new", "")).commit(), NO_SPACE);
       const ofDeleted = kv.txn().if(compare.value("/jobs/gone", "=", VALUE));
       assert.equal((await ofDeleted.do(op.put("/jobs/gone", "")).commit()).succeeded, false);
       const ifOpen = kv.txn().if(compare.value("/state", "=", "open"));

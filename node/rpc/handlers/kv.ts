@@ -129,17 +129,18 @@ function proposeWrite(
     return;
   }
   const messageCopy = copyBytes(message);
+  const writeCopy = decodeWrite(kind, messageCopy);
   const caughtUp = mayExceedLimit
-    ? context.prefixLimits.catchUp(messageCopy.length)
-    : linearize(context);
+    ? context.prefixLimits.rejects(writeCopy, messageCopy.length)
+    : linearize(context).then(() => false);
   caughtUp
-    .then(() => {
-      const converted = toPortable(context.machine, decodeWrite(kind, messageCopy), principal);
+    .then((exceedsLimit) => {
+      const converted = toPortable(context.machine, writeCopy, principal);
       if ("error" in converted) {
         fail(call, converted.error);
         return;
       }
-      if (context.prefixLimits.rejects(converted.write)) {
+      if (exceedsLimit) {
         failForSpace(context, call, API_ERRORS.noSpace);
         return;
       }

@@ -3,7 +3,7 @@
  * nor enlarge one by more than `GROWTH_BYTES_MAX`. The member that receives a write checks the limit before it proposes the
  * write. So members need not have the same limits, and writes in flight can exceed a limit.
  *
- * kv.ts first calls the quick check `mayReject`. If that is true, it waits for `catchUp`, and then lets `rejects` decide.
+ * kv.ts first calls the quick check `mayReject`. If that is true, it lets `rejects` decide.
  */
 import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../../src/api/gen/kv.ts";
@@ -13,7 +13,7 @@ import type { PrefixSize } from "../../../src/mvcc/prefix-size.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { printable } from "../../../src/reports/report.ts";
 import type { Write } from "../../../src/state-machine/portable-write.ts";
-import { Executor, putsOf } from "../../../src/state-machine/txn.ts";
+import { type Branch, Executor, putsOf } from "../../../src/state-machine/txn.ts";
 import type { PrefixLimit } from "../../config/prefix-limits.ts";
 import { linearize } from "../../consensus/propose.ts";
 import type { Replica } from "../../consensus/replica.ts";
@@ -24,7 +24,7 @@ import { systemScheduler } from "../../runtime/scheduler.ts";
  * status, which can have 12 KiB of termination messages.
  */
 const GROWTH_BYTES_MAX = 16 * 1024;
-/** The size limit of all writes that wait in `catchUp`. Without a quorum, each waits for the whole request timeout. */
+/** The size limit of all writes that wait in `rejects`. Without a quorum, each waits for the whole request timeout. */
 const WAITING_BYTES_MAX = 16 * 2 ** 20;
 /** The pause between two warnings about the same prefix. A flood of short-lived keys crosses the limit again and again. */
 const WARNING_PAUSE_MS = 60_000;
@@ -95,33 +95,40 @@ export class PrefixLimits {
   }
 
   /**
-   * Catches up with the cluster before a write is rejected. If this member lags, the key may already exist, or its prefix may
-   * have room again.
+   * Like `mayReject`, but catches up with the cluster first. If this member lags, the key may already exist, or its prefix may
+   * have room again. Only the branch that a transaction will take counts. For example, an update of a deleted key must fail its
+   * compare, and must not be rejected as if it created the key.
    */
-  async catchUp(writeBytes: number): Promise<void> {
+  async rejects(write: Write, writeBytes: number): Promise<boolean> {
     if (this.#waitingBytes >= WAITING_BYTES_MAX) throw toError(API_ERRORS.tooManyRequests);
     this.#waitingBytes += writeBytes;
     try {
       await linearize(this.#context);
+      if (!this.mayReject(write)) return false;
+      if (write.kind !== "txn") return true;
+      return putsOf(await this.#branchOf(write.value)).some(this.#rejectsPut);
     } finally {
       this.#waitingBytes -= writeBytes;
     }
   }
 
-  /**
-   * Like `mayReject`, but only for the branch that the transaction will take. For example, an update of a deleted key must fail
-   * its compare, and must not be rejected as if it created the key.
-   */
-  rejects(write: Write): boolean {
-    if (!this.mayReject(write)) return false;
-    if (write.kind !== "txn") return true;
+  async #branchOf(request: TxnRequest): Promise<Branch> {
     const { store, lessor } = this.#context.machine;
     const executor = new Executor(store, lessor);
-    // `loadBranch` is a generator. It returns the chosen branch in its first step, unless a compare is long or needs the disk.
-    const step = executor.loadBranch(write.value, executor.currentPosition()).next();
-    // If the branch is not known, the verdict of `mayReject` on both branches stands.
-    if (step.done !== true) return true;
-    return putsOf(step.value).some(this.#rejectsPut);
+    const pin = store.pin(executor.currentPosition());
+    try {
+      const compares = executor.loadBranch(request, pin);
+      let step = compares.next();
+      while (step.done !== true) {
+        if (step.value.length === 0) await systemScheduler.turn();
+        // A snapshot has replaced the store.
+        if (this.#context.machine.store !== store) return await this.#branchOf(request);
+        step = compares.next(await store.records(step.value));
+      }
+      return step.value;
+    } finally {
+      pin.release();
+    }
   }
 
   readonly #rejectsPut = (put: PutRequest): boolean => {
