@@ -30,7 +30,8 @@ export class TransferPace {
   /**
    * Gives other work one turn of the event loop, and adapts the transfer to how long that work took, in whole milliseconds:
    * - 0: the member is idle. The next read is short. If the main thread has had to wait for a processor, the machine is short of
-   *   them, and the transfer sleeps.
+   *   them. The transfer then sleeps, and its next read takes about as long as it has waited. Otherwise a million small rows
+   *   would take ten thousand sleeps.
    * - 1: the next read is short, and the transfer does not sleep.
    * - 2 or more: the member is busy, so turns are long and few. The next read takes about as long as the other work did, such as
    *   500 rows after 5 ms, and the transfer does not sleep. Otherwise new writes would outrun it.
@@ -45,7 +46,10 @@ export class TransferPace {
     // Waits of less than a millisecond add up until a later pause.
     const newlyWaitedMs = totalWaitedMs - this.#accountedWaitMs;
     if (newlyWaitedMs < 1) return;
-    if (otherWorkMs < 1) await sleep(Math.min(SLEEP_MS_MAX, SLEEP_PER_WAITED_MS * newlyWaitedMs));
+    if (otherWorkMs < 1) {
+      this.rows = Math.min(ROWS_MAX, ROWS_PER_MS * Math.floor(newlyWaitedMs));
+      await sleep(Math.min(SLEEP_MS_MAX, SLEEP_PER_WAITED_MS * newlyWaitedMs));
+    }
     this.#accountedWaitMs = this.#runQueueMs();
   }
 }

@@ -56,12 +56,12 @@ describe("the pace of a snapshot transfer", () => {
     ]);
   });
 
-  it("sleeps once for each wait for a processor, up to a limit", async (context) => {
+  it("sleeps once for each wait for a processor, and then reads more, up to a limit", async (context) => {
     const rounds = [{ waitsMs: 4, waitsAsleepMs: 5 }, {}, { waitsBeforeMs: 60_000 }];
     assert.deepEqual(await paceOf(context, ...rounds), [
-      [100, 8],
+      [400, 8],
       [100, 0],
-      [100, 30],
+      [2_000, 30],
     ]);
   });
 
