@@ -133,6 +133,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   context: unknown = null;
   messages: MessageCounts | null = null;
   ended = false;
+  readonly copiesParts = true;
   readonly path: string;
   /** Asks the client to use a new connection. Present only if the `Caller` offers it. */
   readonly reconnect?: (ageMsMin: number) => boolean;
@@ -263,14 +264,17 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   }
 
   send(message: Uint8Array): void {
-    if (this.ended) return;
-    if (this.messages !== null) this.messages.sent++;
-    this.#unconsumedBytes += message.length;
-    this.#listener.onMessage(copyBytes(message));
+    if (!this.ended) this.#sendWithoutCopy(copyBytes(message));
   }
 
   sendParts(parts: readonly Uint8Array[]): void {
-    this.send(Buffer.concat(parts));
+    if (!this.ended) this.#sendWithoutCopy(Buffer.concat(parts));
+  }
+
+  #sendWithoutCopy(message: Uint8Array): void {
+    if (this.messages !== null) this.messages.sent++;
+    this.#unconsumedBytes += message.length;
+    this.#listener.onMessage(message);
   }
 
   /** Calls back at once, because `sendParts` has already copied the parts. */

@@ -119,6 +119,8 @@ export interface StreamCall extends ServerCall {
   send(message: Uint8Array): void;
   /** Queues one message in parts, which must not change afterwards. */
   sendParts(parts: readonly Uint8Array[]): void;
+  /** Set if `sendParts` copies the parts, so that calls cannot share their memory. */
+  readonly copiesParts?: true;
   /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
   readonly queuedBytes: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */

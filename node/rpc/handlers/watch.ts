@@ -146,6 +146,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return this.#call.connectionQueuedBytes;
   }
 
+  get copiesPacked(): boolean {
+    return this.#call.copiesParts === true;
+  }
+
   get hasBackpressure(): boolean {
     return this.#call.hasBackpressure;
   }

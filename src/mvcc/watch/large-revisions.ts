@@ -129,7 +129,7 @@ export class LargeRevisions {
     this.#pass = pass;
     try {
       await pass.run();
-      if (!mustGiveUp()) await this.#deliver(pass);
+      if (!mustGiveUp()) await this.#deliver(pass, roomBytes);
     } catch (error) {
       if (!mustGiveUp()) throw error;
     } finally {
@@ -137,16 +137,24 @@ export class LargeRevisions {
     }
   }
 
-  async #deliver(pass: RevisionPass): Promise<void> {
+  async #deliver(pass: RevisionPass, roomBytes: number): Promise<void> {
     const budget = new DeliveryBudget();
+    let copiedBytes = 0;
     // A large response fills its stream, so the small ones go first.
     for (const response of pass.responses.toSorted((a, b) => a.bytes - b.bytes)) {
       const unsent: Unsent = new Map();
       for (const watcher of response.watchers) {
         if (budget.isUsedUp) await budget.renew(this.#options.scheduler);
-        budget.spend(0, response.bytes);
         if (this.#pass !== pass) return;
-        if (!watcher.closed) this.#settle(watcher, response, unsent);
+        if (watcher.closed) continue;
+        const isCopied = watcher.stream.sink.copiesPacked === true && response.events !== null;
+        if (isCopied && copiedBytes + response.bytes > roomBytes) {
+          this.#waiting.set(watcher, response.bytes);
+          continue;
+        }
+        if (isCopied) copiedBytes += response.bytes;
+        budget.spend(0, response.bytes);
+        this.#settle(watcher, response, isCopied ? new Map() : unsent);
       }
     }
   }

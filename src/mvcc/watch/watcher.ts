@@ -66,6 +66,8 @@ export interface WatchSink {
   readonly connectionQueuedBytes: number;
   /** Whether the connection has so much unsent data that only a stream with nothing queued should get more. */
   readonly hasBackpressure: boolean;
+  /** Whether the sink copies `packed` events, so that each of its responses takes memory of its own. */
+  readonly copiesPacked?: boolean;
   /** Set if the stream has no client. See shadow.ts. */
   readonly isShadow?: true;
 }

@@ -149,6 +149,21 @@ describe("a large revision", () => {
     });
   }
 
+  it("counts once for each stream that copies it", async () => {
+    const world = await World.open(ONE_RESPONSE_BYTES);
+    const clients = [world.client("k"), world.client("k"), world.client("k")];
+    for (const client of clients)
+      Object.assign(client, { copiesPacked: true, bytesEach: ONE_RESPONSE_BYTES });
+    world.deleteKeys();
+    for (let slow = 2; slow >= 0; slow--) {
+      await world.catchUp(slow);
+      await settled(200);
+      assert.equal(clients.filter(({ responses }) => responses.length === 0).length, slow);
+      for (const client of clients) client.drain();
+    }
+    assert.deepEqual(clients.map(received), [[KEYS], [KEYS], [KEYS]]);
+  });
+
   for (const compactedAt of [3, 5]) {
     it(`is delivered with its previous values despite a compaction at ${compactedAt}`, async () => {
       const world = await World.open();

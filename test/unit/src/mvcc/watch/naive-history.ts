@@ -137,6 +137,7 @@ export class RecordingSink implements WatchSink {
   queuedBytes = 0;
   connectionQueuedBytes = 0;
   hasBackpressure = false;
+  copiesPacked = false;
   /** Size that each response adds to `queuedBytes`; 0 for a client that reads immediately. */
   bytesEach = 0;
   #waiting: (() => void)[] = [];
