@@ -27,11 +27,20 @@ import type { MemberStats } from "../stats/stats.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { linearize, proposeAsLeader } from "./propose.ts";
 
-/** `notLeader`: the leader must renew the lease. `lost`: leadership could not be confirmed, so the client should retry. */
+/**
+ * `notLeader`: the leader must renew the lease. `lost`: leadership could not be confirmed, so the client should retry. `denied`:
+ * the caller has lost its permission while the renewal waited.
+ */
 export type Renewal =
   | { readonly kind: "renewed"; readonly ttl: number }
   | { readonly kind: "notLeader" }
-  | { readonly kind: "lost" };
+  | { readonly kind: "lost" }
+  | { readonly kind: "denied" };
+
+/** Stands for the TTL of a denied renewal, also between members. */
+export const DENIED_TTL = -1;
+
+type PermissionCheck = (id: bigint) => boolean;
 
 export interface LeaseManagerContext {
   readonly logger: Logger;
@@ -127,8 +136,13 @@ export class LeaseManager {
    * knowledge. "No such lease" always waits for a quorum, because the client then gives up everything that depends on the lease.
    *
    * `renewer` is passed on to the lessor only for a renewal that is tried at once, and not for one that waits for a quorum.
+   * The caller has checked the permission. `isStillAllowed` repeats that check after a wait.
    */
-  renew(id: bigint, renewer?: Renewer): Renewal | Promise<Renewal> {
+  renew(
+    id: bigint,
+    renewer?: Renewer,
+    isStillAllowed?: PermissionCheck,
+  ): Renewal | Promise<Renewal> {
     const now = this.#clock.now();
     this.#confirmIfStalled(now);
     const { loop, machine } = this.#context;
@@ -137,10 +151,11 @@ export class LeaseManager {
     const wallAgeMs = Math.abs(this.#clock.wall() - this.#renewalConfirmedAtUnixMs);
     const ageMs = Math.max(now - this.#renewalConfirmedAtMs, wallAgeMs);
     const isConfirmed = ageMs < CONFIRMED_ELECTIONS * this.#electionMs;
-    if (!isConfirmed || loop.renewalBlockers.blocks(id)) return this.#renewSlowly(id);
+    const mustWait = !isConfirmed || loop.renewalBlockers.blocks(id);
+    if (mustWait) return this.#renewSlowly(id, isStillAllowed);
     this.#assertNotFrozen();
     const outcome = machine.lessor.renew(id, now, renewer);
-    if (outcome.kind !== "renewed") return this.#renewSlowly(id);
+    if (outcome.kind !== "renewed") return this.#renewSlowly(id, isStillAllowed);
     this.renewedCount++;
     return outcome;
   }
@@ -168,7 +183,7 @@ export class LeaseManager {
   }
 
   /** Renews a lease after a quorum has confirmed this leader. Until then, `postpone` keeps the lease from expiring. */
-  async #renewSlowly(id: bigint): Promise<Renewal> {
+  async #renewSlowly(id: bigint, isStillAllowed?: PermissionCheck): Promise<Renewal> {
     const askedAtMs = this.#clock.now();
     const askedAtUnixMs = this.#clock.wall();
     const waiting = { id };
@@ -183,6 +198,7 @@ export class LeaseManager {
     this.#assertNotFrozen();
     const { lessor } = this.#context.machine;
     for (let attempt = 0; attempt < RENEW_ATTEMPTS; attempt++) {
+      if (isStillAllowed?.(id) === false) return { kind: "denied" };
       const outcome = lessor.renew(id, this.#clock.now());
       switch (outcome.kind) {
         case "renewed":

@@ -342,6 +342,7 @@ export class RaftLoop {
     if (ready.softState !== null) this.#onSoftState(ready.softState);
     if (ready.hardState !== null) this.#hardState = ready.hardState;
     if (ready.snapshot !== null) this.#installSnapshot(ready.snapshot);
+    if (this.#softState.role === "leader") this.renewalBlockers.onAppended(ready.append);
     // Peers work on the messages while this member writes and applies.
     if (ready.send.length > 0) this.#options.events.send(ready.send);
     this.#persist(ready, now);

@@ -2,7 +2,7 @@
  * Finds the committed entries that the leader must apply before it renews a lease. A renewal overtakes all other entries, so that
  * no client loses a lease because of another client's writes. node/DESIGN.md explains why that is safe.
  *
- * An entry is examined only if a renewal arrives between its commit and its apply, and at most once.
+ * The leader examines each entry as it appends it, because the entry may have left the memory when a renewal arrives.
  */
 import { decodeCommand } from "../../src/api/gen/command.ts";
 import { AlarmAction } from "../../src/api/gen/maintenance.ts";
@@ -24,14 +24,19 @@ export interface BlockedRenewal {
   onUnblocked(): void;
 }
 
+interface Blocker {
+  readonly index: Index;
+  readonly ids: readonly bigint[] | "all";
+}
+
 export class RenewalBlockers {
   readonly #raft: Raft;
   #applied: Index;
-  /** The last entry that was examined. Committed entries never change, so the findings outlast a change of leader. */
-  #examined: Index = NO_INDEX;
-  /** The last entry that blocks all renewals. */
+  /** The blocking entries that `blocks` has not yet found committed, in the order of the log. */
+  readonly #appended: Blocker[] = [];
+  /** The last committed entry that blocks all renewals. */
   #lastForAll: Index = NO_INDEX;
-  /** The last unapplied entry about each lease, in the order of the log. */
+  /** The last committed, unapplied entry about each lease, in the order of the log. */
   readonly #lastByLease = new Map<bigint, Index>();
   readonly #waiting = new Set<BlockedRenewal>();
 
@@ -42,11 +47,22 @@ export class RenewalBlockers {
 
   /** Whether a renewal of the lease must wait. Always true unless this member leads, and has applied its term's first entry. */
   blocks(id: bigint): boolean {
-    const entries = this.#raft.leaderBacklog(this.#examined);
-    if (entries === null) return true;
-    for (const entry of entries) this.#examine(entry);
-    if (this.#examined <= this.#applied) return false;
+    const committed = this.#raft.leaderCommit;
+    if (committed === null) return true;
+    if (committed <= this.#applied) return false;
+    this.#noteCommitted(committed);
     return this.#lastForAll > this.#applied || this.#lastByLease.has(id);
+  }
+
+  /** Called with the entries that this member appends as the leader, before it sends them. */
+  onAppended(entries: readonly Entry[]): void {
+    const from = entries[0]?.index ?? Infinity;
+    // Another leader has replaced these entries of an earlier term.
+    while ((this.#appended.at(-1)?.index ?? NO_INDEX) >= from) this.#appended.pop();
+    for (const { index, data } of entries) {
+      if (data.length > 0 && !UNRELATED_COMMANDS.has(readCommandField(data)))
+        this.#appended.push({ index, ids: blockedLeases(data) });
+    }
   }
 
   /** Calls `onUnblocked` as soon as `blocks` is false, which may be at once or never. */
@@ -62,6 +78,7 @@ export class RenewalBlockers {
   /** Called after Raft was told that the entries up to `applied` are applied. */
   onApplied(applied: Index): void {
     this.#applied = applied;
+    if (this.#appended.length > 0) this.#takeAppended(applied);
     for (const [id, index] of this.#lastByLease) {
       if (index > applied) break;
       this.#lastByLease.delete(id);
@@ -73,16 +90,20 @@ export class RenewalBlockers {
     }
   }
 
-  #examine({ index, data }: Entry): void {
-    this.#examined = index;
-    if (UNRELATED_COMMANDS.has(readCommandField(data))) return;
-    const ids = blockedLeases(data);
-    if (ids === "all") this.#lastForAll = index;
-    else
-      for (const id of ids) {
-        this.#lastByLease.delete(id); // moves the lease to the end
-        this.#lastByLease.set(id, index);
-      }
+  #noteCommitted(committed: Index): void {
+    for (const { index, ids } of this.#takeAppended(committed)) {
+      if (ids === "all") this.#lastForAll = index;
+      else
+        for (const id of ids) {
+          this.#lastByLease.delete(id); // moves the lease to the end
+          this.#lastByLease.set(id, index);
+        }
+    }
+  }
+
+  #takeAppended(through: Index): readonly Blocker[] {
+    const end = this.#appended.findIndex(({ index }) => index > through);
+    return this.#appended.splice(0, end < 0 ? Infinity : end);
   }
 }
 

@@ -41,6 +41,7 @@ interface RpcError extends Error {
 
 /** Renewals that go to the leader in one call. The answer has the order of `ids`. */
 interface Renewals {
+  readonly isChecked: boolean;
   readonly leader: MemberId;
   readonly ids: bigint[];
   readonly answer: Promise<LeaseRenewResponse>;
@@ -79,12 +80,22 @@ export class PeerCalls {
 
   /**
    * Renews a lease at the leader. Returns the TTL in seconds, or 0 if there is no such lease. A user's renewals of one event-loop
-   * turn share one call. Users do not share a call, because its answer waits for the slowest renewal.
+   * turn share one call. Users do not share a call, because its answer waits for the slowest renewal. If `isChecked`,
+   * the leader checks the user's permission, and may return `DENIED_TTL`.
    */
-  async renewLease(leader: MemberId, id: bigint, user: string = ""): Promise<number> {
+  async renewLease(
+    leader: MemberId,
+    id: bigint,
+    user: string = "",
+    isChecked: boolean = false,
+  ): Promise<number> {
     let batch = this.#renewals.get(user);
-    if (batch === undefined || batch.leader !== leader || batch.ids.length >= RENEWALS_MAX) {
-      batch = this.#beginRenewals(leader, user);
+    if (
+      batch?.leader !== leader ||
+      batch.isChecked !== isChecked ||
+      batch.ids.length >= RENEWALS_MAX
+    ) {
+      batch = this.#beginRenewals(leader, user, isChecked);
       this.#renewals.set(user, batch);
     }
     const at = batch.ids.push(id) - 1;
@@ -93,16 +104,20 @@ export class PeerCalls {
   }
 
   /** Returns an empty batch, which is sent at the end of this event-loop turn with the IDs that it has by then. */
-  #beginRenewals(leader: MemberId, user: string): Renewals {
+  #beginRenewals(leader: MemberId, user: string, isChecked: boolean): Renewals {
     const ids: bigint[] = [];
     const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = turnEnded.then(() => {
       if (this.#renewals.get(user)?.ids === ids) this.#renewals.delete(user);
       // A holder is the client that renews a lease. `tellsHolders` promises that this member reports the holders separately
       // (`lease-holders.ts`). Older releases leave it false, and the leader then records their renewals without a client.
-      return this.ask(leader, Peer.leaseRenew, { ids, tellsHolders: true });
+      return this.ask(leader, Peer.leaseRenew, {
+        ids,
+        tellsHolders: true,
+        checkedUser: isChecked ? user : "",
+      });
     });
-    return { leader, ids, answer };
+    return { leader, isChecked, ids, answer };
   }
 
   describe(peer: MemberId, padding: Uint8Array = EMPTY): Promise<DescribeResponse> {

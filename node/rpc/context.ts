@@ -62,6 +62,7 @@ export interface LeaseContext extends CallContext, Quota {
   readonly leases: LeaseManager;
   readonly peers: PeerCalls;
   readonly recorder: Recorder;
+  readonly responses: ResponseBudget;
 }
 
 /** For membership and versions, which depend on the state of the peers. */

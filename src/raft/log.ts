@@ -113,11 +113,6 @@ export class Log {
     return this.#tail.bytes;
   }
 
-  /** Earlier entries must be read from the storage, even if they are not applied yet. */
-  get firstCached(): Index {
-    return this.#tail.offset;
-  }
-
   get last(): Index {
     return plus(this.#tail.end, -1);
   }

@@ -255,19 +255,12 @@ export class Raft {
   }
 
   /**
-   * Returns the entries after `after` that are committed but not applied. Null unless this member leads and has applied the first
-   * entry of its term. From then on, it is the first to learn of each commit, so no member has applied more than these entries.
-   * This does not confirm the leadership: another member may lead by now without this one knowing.
-   *
-   * Also null if some of the entries have left the cache.
+   * The commit index, if this member leads and has applied the first entry of its term; otherwise null. From then on, it is the
+   * first to learn of each commit. This does not confirm the leadership: another member may lead by now without this one knowing.
    */
-  leaderBacklog(after: Index): readonly Entry[] | null {
+  get leaderCommit(): Index | null {
     const { role, log } = this.#core;
-    if (role.kind !== "leader" || log.applied < role.termStart) return null;
-    const from = (Math.max(after, log.applied) + 1) as Index;
-    if (from > log.committed) return [];
-    if (from < log.firstCached) return null;
-    return log.entries(from, (log.committed + 1) as Index, Number.POSITIVE_INFINITY);
+    return role.kind === "leader" && log.applied >= role.termStart ? log.committed : null;
   }
 
   /** The term of the entry at `index`; null if the log does not have the entry, or no longer has it. */

@@ -22,6 +22,6 @@ export function* deleteKeysOf(
 }
 
 /** Keys are latin1 strings, so the order of strings is that of their bytes. A lease has no key twice. */
-function compareKeys(a: Key, b: Key): number {
+export function compareKeys(a: Key, b: Key): number {
   return a < b ? -1 : 1;
 }

@@ -74,6 +74,10 @@ class KeepAlive {
     return Number(value[0]["TTL"]);
   }
 
+  async assertDenied(id: bigint): Promise<void> {
+    await assert.rejects(this.renew(id), /permission denied/).finally(() => this.#client.close());
+  }
+
   async close(): Promise<void> {
     this.#stream.cancel();
     await assert.rejects(this.#answers.next(), /CANCELLED/);
@@ -169,6 +173,11 @@ describe("what another member has acknowledged", () => {
           const [allowed, denied] = await watchBoth(slowMember, slow.token, watched);
           assert.equal(allowed, "");
           assert.match(String(denied), /permission denied/);
+          const revoked = new KeepAlive(slowMember, slow.token);
+          assert.equal(await revoked.renew(id), 60);
+          const { rangeEnd } = onPrefix("keys", prefix).perm ?? assert.fail();
+          await quick.ask(Auth.roleRevokePermission, { role: "keys", key, rangeEnd });
+          await revoked.assertDenied(id);
         }
         await keepAlive.close();
         await quick.ask(Auth.authDisable, {});

@@ -25,7 +25,9 @@ import type {
 import { Peer } from "../../../src/api/gen/methods.ts";
 import type { StreamPosition } from "../../../src/api/gen/peer.ts";
 import { checkLeaseGrant } from "../../../src/api/validate.ts";
-import { copyBytes, fromKey } from "../../../src/base/bytes.ts";
+import { copyBytes, EMPTY, fromKey, type Key, successor, toKey } from "../../../src/base/bytes.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import { sortInSlices } from "../../../src/base/sliced-sort.ts";
 import { Status, type StreamCall, type UnaryCall } from "../../../src/grpc/service.ts";
 import {
   grantedTtl,
@@ -34,11 +36,15 @@ import {
   NO_LEASE,
   type Renewer,
 } from "../../../src/lease/lessor.ts";
+import { PART_BYTES } from "../../../src/mvcc/row-fields.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import type { Reply } from "../../../src/state-machine/reply.ts";
+import { compareKeys } from "../../../src/state-machine/revoke.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
+import { DENIED_TTL } from "../../consensus/lease-manager.ts";
 import { type Answer, linearize, proposeCall } from "../../consensus/propose.ts";
 import type { ClientConnection } from "../../recorder/lease-holder.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { CallContext, LeaseContext } from "../context.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { MovableStream } from "../forward/movable.ts";
@@ -59,6 +65,13 @@ import { runOnLeader } from "../run-on-leader.ts";
 
 /** What a lease is estimated to add to the database, as in etcd. */
 const LEASE_BYTES = 64;
+/** The memory that a lease or a key takes in a response before that is encoded. */
+const LISTED_ITEM_BYTES = 128;
+const KEYS_PER_TURN = 8_192;
+/** A renewal in progress takes over a kilobyte. Beyond this many on one stream, only their IDs wait. */
+const RENEWING_MAX = 10_000;
+/** A stream with more waiting IDs ends with an error. */
+const UNSTARTED_MAX = 500_000;
 
 export const grant: Unary = (context, call, message, principal) => {
   const request = decodeLeaseGrantRequest(message);
@@ -142,6 +155,8 @@ class KeepAliveCall implements MovableStream, Renewer {
   #lastPendingResponse: Promise<void> | null = null;
   /** The renewals whose responses are pending, in order. Each is an object, because the same lease may be there several times. */
   readonly #unanswered = new Set<{ readonly id: bigint }>();
+  /** The renewals that come after `#unanswered`. */
+  #unstarted: bigint[] = [];
   #halfClosed = false;
   /** Such a token may be the only sign that the cluster has turned authentication on. False once the member has caught up. */
   #isTokenAhead: boolean;
@@ -164,19 +179,26 @@ class KeepAliveCall implements MovableStream, Renewer {
   onMessage(message: Uint8Array): void {
     try {
       const { id } = decodeLeaseKeepAliveRequest(message);
-      const { auth, following, store } = this.#context.machine;
+      if (this.#unstarted.length === 0 && this.#unanswered.size < RENEWING_MAX) this.#renew(id);
+      else if (this.#unstarted.push(id) > UNSTARTED_MAX)
+        fail(this.#call, API_ERRORS.tooManyRequests);
+    } catch (error) {
+      failWith(this.#call, error);
+    }
+  }
+
+  #renew(id: bigint): void {
+    try {
+      const { following, store } = this.#context.machine;
       const { revision } = store;
       // A renewal is forbidden in a cluster that follows another one, and for a user without the permission. This member's state
       // may be stale, so it catches up and checks again before it rejects the renewal.
-      const seemsForbidden =
-        following.isActive ||
-        this.#isTokenAhead ||
-        (auth.enabled && this.#permissionError(id) !== null);
+      const seemsForbidden = following.isActive || this.#isTokenAhead || !this.#isAllowed(id);
       if (seemsForbidden) {
         this.#answerLater(id, revision, this.#catchUpAndRenew(id));
         return;
       }
-      const renewal = this.#context.leases.renew(id, this);
+      const renewal = this.#context.leases.renew(id, this, this.#isAllowed);
       if (
         this.#lastPendingResponse === null &&
         !(renewal instanceof Promise) &&
@@ -186,7 +208,11 @@ class KeepAliveCall implements MovableStream, Renewer {
         return;
       }
       this.#context.holders.onRenewalAttempted(id, this.#connection, this.#user);
-      this.#answerLater(id, revision, renewedTtl(this.#context, id, this.#user, renewal));
+      const isChecked = this.#principal !== null;
+      const ttl = renewedTtl(this.#context, id, { user: this.#user, isChecked }, renewal).then(
+        (seconds) => (seconds === DENIED_TTL ? this.#catchUpAndRenew(id) : seconds),
+      );
+      this.#answerLater(id, revision, ttl);
     } catch (error) {
       failWith(this.#call, error);
     }
@@ -207,6 +233,7 @@ class KeepAliveCall implements MovableStream, Renewer {
 
   onClose(): void {
     this.#unanswered.clear();
+    this.#unstarted = [];
   }
 
   /**
@@ -214,9 +241,8 @@ class KeepAliveCall implements MovableStream, Renewer {
    * does no harm.
    */
   handOver(): StreamPosition {
-    const requests = Array.from(this.#unanswered, ({ id }) =>
-      copyBytes(encodeLeaseKeepAliveRequest({ id })),
-    );
+    const ids = Array.from(this.#unanswered, ({ id }) => id).concat(this.#unstarted);
+    const requests = ids.map((id) => copyBytes(encodeLeaseKeepAliveRequest({ id })));
     return {
       appliedIndex: 0,
       login: this.#principal && toLogin(this.#principal),
@@ -233,6 +259,9 @@ class KeepAliveCall implements MovableStream, Renewer {
   prepareToResume(): boolean {
     return true;
   }
+
+  readonly #isAllowed = (id: bigint): boolean =>
+    !this.#context.machine.auth.enabled || this.#permissionError(id) === null;
 
   /**
    * Returns the error if the stream's user may not renew the lease, or null if the user may. A renewal needs the permission to
@@ -266,7 +295,9 @@ class KeepAliveCall implements MovableStream, Renewer {
     const { auth, following } = context.machine;
     if (following.isActive) throw toError(FOLLOW_ERRORS.following);
     const error = auth.enabled ? this.#permissionError(id) : null;
-    if (error === null) return await renewedTtl(context, id, this.#user, context.leases.renew(id));
+    // This check has seen all that was committed before the renewal arrived, so the leader need not repeat it.
+    const caller = { user: this.#user, isChecked: false };
+    if (error === null) return await renewedTtl(context, id, caller, context.leases.renew(id));
     context.holders.onRejected(id, this.#connection);
     throw toError(error);
   }
@@ -289,6 +320,8 @@ class KeepAliveCall implements MovableStream, Renewer {
         if (seconds > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
         if (!this.#unanswered.delete(renewal)) return; // The stream has closed or moved.
         this.#answer(id, revision, seconds);
+        if (this.#unstarted.length > 0 && this.#unanswered.size <= RENEWING_MAX / 2)
+          for (const next of this.#unstarted.splice(0, RENEWING_MAX / 2)) this.#renew(next);
         if (this.#lastPendingResponse !== answered) return; // A later response is pending.
         this.#lastPendingResponse = null;
         if (this.#halfClosed) this.#call.end(Status.ok, "");
@@ -309,11 +342,12 @@ class KeepAliveCall implements MovableStream, Renewer {
 /**
  * Resolves with the renewed lease's TTL, or 0 if there is no such lease. `first` is the result of the first attempt, which the
  * caller has made on this member, and which may still be in progress. If this member could not renew the lease, asks the leader.
+ * With `isChecked`, another leader checks the permission too. Resolves with `DENIED_TTL` if a check has failed.
  */
 async function renewedTtl(
   context: LeaseContext,
   id: bigint,
-  user: string,
+  { user, isChecked }: { readonly user: string; readonly isChecked: boolean },
   first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
   if (!(first instanceof Promise) && first.kind === "renewed") return first.ttl;
@@ -327,10 +361,11 @@ async function renewedTtl(
       const attempt = begun ?? context.leases.renew(id);
       begun = null;
       const renewal = await attempt;
+      if (renewal.kind === "denied") return DENIED_TTL;
       if (renewal.kind !== "renewed") throw toError(API_ERRORS.notLeader);
       return renewal.ttl;
     },
-    (leader) => context.peers.renewLease(leader, id, user),
+    (leader) => context.peers.renewLease(leader, id, user, isChecked),
   );
 }
 
@@ -346,7 +381,8 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
   kind: "read",
   async run(context) {
     await linearize(context);
-    return listLocalLeases(context);
+    const bytes = context.machine.lessor.size * LISTED_ITEM_BYTES;
+    return await withinBudget(context, bytes, () => listLocalLeases(context));
   },
   finish: finishWithPermissionCheck(leasesPermissionError),
   // Without a leader, the member lists its own leases. etcd answers without a quorum, and `etcdctl lease list` has no time limit.
@@ -358,6 +394,24 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
     return response;
   },
 };
+
+/** Builds a response of about `bytes`. A large one waits for the `ResponseBudget` and for a turn, as a large range does. */
+async function withinBudget<Response>(
+  { responses }: LeaseContext,
+  bytes: number,
+  build: () => Response | Promise<Response>,
+): Promise<Response> {
+  if (bytes <= PART_BYTES) return await build();
+  if (responses.freeBytes > 0) responses.take(bytes);
+  else await new Promise((resolve) => responses.onRoom(() => resolve(responses.take(bytes))));
+  try {
+    await systemScheduler.turn();
+    return await build();
+  } finally {
+    // By then, the caller has encoded the response.
+    setImmediate(() => responses.give(bytes));
+  }
+}
 
 function listLocalLeases(context: LeaseContext): LeaseLeasesResponse {
   const { lessor, store } = context.machine;
@@ -396,12 +450,15 @@ function keysPermissionError(
   principal: Principal | null,
   { keys }: LeaseTimeToLiveResponse,
 ): ApiError | null {
-  if (principal === null || !context.machine.auth.enabled) return null;
+  const { auth, authorizer } = context.machine;
+  const [first, last] = [keys[0], keys.at(-1)];
+  if (principal === null || !auth.enabled || first === undefined || last === undefined) return null;
+  const check = (key: Uint8Array, rangeEnd: Uint8Array): ApiError | null =>
+    authorizer.checkKeys(principal, { kind: "range", value: rangeRequest({ key, rangeEnd }) });
+  // The keys are sorted, and most users may read everything between them.
+  if (check(first, fromKey(successor(toKey(last)))) === null) return null;
   for (const key of keys) {
-    const error = context.machine.authorizer.checkKeys(principal, {
-      kind: "range",
-      value: rangeRequest({ key }),
-    });
+    const error = check(key, EMPTY);
     if (error !== null) return error;
   }
   return null;
@@ -412,6 +469,20 @@ async function timeToLiveAsLeader(
   request: LeaseTimeToLiveRequest,
 ): Promise<LeaseTimeToLiveResponse> {
   await linearize(context);
+  const keyCount = request.keys ? (context.machine.lessor.find(request.id)?.keyCount ?? 0) : 0;
+  const bytes = keyCount * LISTED_ITEM_BYTES;
+  if (bytes > context.responses.replyBytesMax)
+    throw new QuorateError(
+      "resourceExhausted",
+      `the lease has ${keyCount} keys, which is too many for one reply: ask without keys, or raise --response-budget-bytes`,
+    );
+  return await withinBudget(context, bytes, () => describeLease(context, request));
+}
+
+async function describeLease(
+  context: LeaseContext,
+  request: LeaseTimeToLiveRequest,
+): Promise<LeaseTimeToLiveResponse> {
   const { following, lessor, store } = context.machine;
   // This member may have lost leadership meanwhile, and only the leader knows the remaining time. In a cluster that follows
   // another one, no member knows it, and each lease has its whole time left.
@@ -419,8 +490,18 @@ async function timeToLiveAsLeader(
   const header = headerOf(context, store.revision);
   const time = lessor.timeToLive(request.id, performance.now());
   if (time === undefined) return { header, id: request.id, ttl: -1, grantedTtl: 0, keys: [] };
-  const keys = request.keys ? (lessor.keysOf(request.id) ?? []).map(fromKey) : [];
+  const keys = request.keys ? await encodeSorted([...(lessor.find(request.id)?.keys() ?? [])]) : [];
   return { header, id: request.id, ttl: time.ttl, grantedTtl: time.grantedTtl, keys };
+}
+
+async function encodeSorted(keys: readonly Key[]): Promise<Uint8Array[]> {
+  const sorting = sortInSlices(keys, compareKeys);
+  let step = sorting.next();
+  for (; step.done !== true; step = sorting.next()) await systemScheduler.turn();
+  const encoded: Uint8Array[] = [];
+  for (const key of step.value)
+    if (encoded.push(fromKey(key)) % KEYS_PER_TURN === 0) await systemScheduler.turn();
+  return encoded;
 }
 
 /** Returns an error unless the user may read all keys of all listed leases, as in etcd. */

@@ -30,6 +30,7 @@ import {
 } from "../../../src/grpc/service.ts";
 import type { ProposeMessage } from "../../../src/raft/message.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
+import { DENIED_TTL, type Renewal } from "../../consensus/lease-manager.ts";
 import type { Integrity } from "../../integrity/integrity.ts";
 import { neededProtocol } from "../../consensus/entry-rules.ts";
 import { failWith } from "../../consensus/fail.ts";
@@ -255,10 +256,17 @@ function isCommand(data: Uint8Array): boolean {
 /** Renews leases for the clients of a peer. Fails unless this member is the leader. */
 async function renewLeases(
   context: RpcContext,
-  { ids, tellsHolders }: LeaseRenewRequest,
+  { ids, tellsHolders, checkedUser: user }: LeaseRenewRequest,
 ): Promise<LeaseRenewResponse> {
-  const renewals = await Promise.all(ids.map(async (id) => context.leases.renew(id)));
-  const ttls = renewals.map((renewal) => {
+  const isAllowed = (id: bigint): boolean => {
+    const { auth, authorizer } = context.machine;
+    if (user === "" || !auth.enabled) return true;
+    return authorizer.checkLease({ user, authRevision: auth.revision }, "leaseWrite", id) === null;
+  };
+  const renew = async (id: bigint): Promise<Renewal> =>
+    isAllowed(id) ? await context.leases.renew(id, undefined, isAllowed) : { kind: "denied" };
+  const ttls = (await Promise.all(ids.map(renew))).map((renewal) => {
+    if (renewal.kind === "denied") return DENIED_TTL;
     if (renewal.kind === "renewed") return renewal.ttl;
     throw new QuorateError("unavailable", API_ERRORS.notPrimaryLessor.text);
   });

@@ -2162,14 +2162,19 @@ export interface LeaseRenewRequest {
   ids: readonly bigint[];
   /** The sender tells in its LeaseNews whose renewals these are. Older builds do not. */
   tellsHolders: boolean;
+  /** Since 0.4.0. Unless it is empty, the leader checks this user's permission, which the sender may know from older entries. */
+  checkedUser: string;
 }
 
 export function leaseRenewRequest(init: Partial<LeaseRenewRequest> | null = null): LeaseRenewRequest {
-  const m: LeaseRenewRequest = { ids: [], tellsHolders: false };
+  const m: LeaseRenewRequest = { ids: [], tellsHolders: false, checkedUser: "" };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendLeaseRenewRequest(w: Writer, m: LeaseRenewRequest): void {
+  if (m.checkedUser !== "") {
+    w.string(26, m.checkedUser);
+  }
   if (m.tellsHolders) {
     w.bool(16, m.tellsHolders);
   }
@@ -2186,7 +2191,7 @@ export function encodeLeaseRenewRequest(m: LeaseRenewRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_LeaseRenewRequest: ReadonlySet<number> = new Set([1, 2]);
+const KNOWN_LeaseRenewRequest: ReadonlySet<number> = new Set([1, 2, 3]);
 
 export function mergeLeaseRenewRequest(r: Reader, m: LeaseRenewRequest): LeaseRenewRequest {
   let idsList: bigint[] | null = null;
@@ -2207,6 +2212,10 @@ export function mergeLeaseRenewRequest(r: Reader, m: LeaseRenewRequest): LeaseRe
         m.tellsHolders = r.bool();
         break;
       }
+      case 26: {
+        m.checkedUser = r.string();
+        break;
+      }
       default:
         r.skip(tag, KNOWN_LeaseRenewRequest);
     }
@@ -2220,7 +2229,7 @@ export function decodeLeaseRenewRequest(buffer: Uint8Array, start = 0, end: numb
 
 /** One time to live for each id, in the order of the request. */
 export interface LeaseRenewResponse {
-  /** Seconds; 0 if the lease does not exist. */
+  /** Seconds; 0 if the lease does not exist, and -1 if checked_user may not renew it. */
   ttls: readonly number[];
 }
 

@@ -1175,6 +1175,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
   LeaseRenewRequest: defineMessage("quorate.LeaseRenewRequest", leaseRenewRequest, encodeLeaseRenewRequest, decodeLeaseRenewRequest, [
     {"name":"ids","property":"ids","number":1,"type":"int64","typeName":null,"repeated":true,"id":true,"oneof":null},
     {"name":"tells_holders","property":"tellsHolders","number":2,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"checked_user","property":"checkedUser","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   LeaseRenewResponse: defineMessage("quorate.LeaseRenewResponse", leaseRenewResponse, encodeLeaseRenewResponse, decodeLeaseRenewResponse, [
     {"name":"ttls","property":"ttls","number":1,"type":"int64","typeName":null,"repeated":true,"id":false,"oneof":null},

@@ -76,7 +76,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a leader reports a lease gone that others have granted": {
     file: "node/consensus/lease-manager.ts",
-    find: "if (!isConfirmed || loop.renewalBlockers.blocks(id)) return this.#renewSlowly(id);",
+    find: "if (mustWait) return this.#renewSlowly(id, isStillAllowed);",
     replace: "if (!machine.lessor.has(id)) return { kind: 'renewed', ttl: 0 };",
     claim: "a lease lives as long as promised",
   },

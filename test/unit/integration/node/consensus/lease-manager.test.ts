@@ -125,6 +125,7 @@ describe("the lease manager", () => {
     let renewal;
     member.machine.apply = (entry) => {
       renewal ??= watched(manager.renew(7n));
+      assert.equal(member.loop.renewalBlockers.blocks(7n), false);
       return apply(entry);
     };
     await cluster.settle();
@@ -346,6 +347,22 @@ describe("a renewal behind committed entries that the leader has not applied", (
       assert.deepEqual(renewed, [expected]);
       await cluster.close();
     });
+
+  it("is denied if an entry that it has waited for takes its permission away", async () => {
+    const leader = await LeaseLeader.of(3);
+    const { cluster, member, manager } = leader;
+    const { revision } = member.machine.auth;
+    let renewed: Renewal[] = [];
+    await cluster.withHeldDisk(member, async () => {
+      member.propose(ADD_ROLE);
+      await cluster.settle();
+      renewed = watched(
+        manager.renew(7n, undefined, () => member.machine.auth.revision === revision),
+      );
+    });
+    assert.deepEqual([renewed, manager.renewedCount], [[{ kind: "denied" }], 0]);
+    await cluster.close();
+  });
 
   it("waits no longer than for the last entry about its lease", async () => {
     const leader = await LeaseLeader.of(3);
