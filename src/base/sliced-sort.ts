@@ -20,11 +20,22 @@ export function* sortInSlices<Item>(
     yield;
   }
   runs.push(run.toSorted(compare));
-  for (;;) {
-    const [left = [], right] = runs.splice(0, 2);
-    if (right === undefined) return left;
-    runs.push(yield* merge(left, right, compare));
+  while (runs.length > 1) {
+    for (let at = 0; at + 1 < runs.length; at++) {
+      const merged = yield* merge(runs[at] as Item[], runs[at + 1] as Item[], compare);
+      runs.splice(at, 2, merged);
+      if (merged.length > MERGED_PER_SLICE) yield;
+    }
   }
+  return runs[0] as Item[];
+}
+
+function precedes<Item>(
+  a: readonly Item[],
+  b: readonly Item[],
+  compare: Comparator<Item>,
+): boolean {
+  return a.length === 0 || b.length === 0 || compare(a.at(-1) as Item, b[0] as Item) <= 0;
 }
 
 function* merge<Item>(
@@ -32,6 +43,9 @@ function* merge<Item>(
   right: readonly Item[],
   compare: Comparator<Item>,
 ): Generator<undefined, Item[]> {
+  // The items often arrive in order, or in the opposite order.
+  if (precedes(left, right, compare)) return left.concat(right);
+  if (precedes(right, left, compare)) return right.concat(left);
   const merged: Item[] = [];
   let leftAt = 0;
   let rightAt = 0;

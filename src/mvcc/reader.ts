@@ -26,18 +26,24 @@ import { LOAD_ROWS_MAX, RowCollector } from "./row-collector.ts";
 import { PART_BYTES, RowFields, splitFields } from "./row-fields.ts";
 import { SLICE_MS } from "./scheduler.ts";
 import { Selection } from "./sort-rows.ts";
-import type { Version } from "./version.ts";
+import type { RecordSource, Version } from "./version.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SORTED_LOAD_BYTES = 512 * 1024;
 /** The assumed size of a record outside the value files, which is unknown until it is loaded. */
 const SMALL_RECORD_BYTES = 1024;
 /**
- * The largest total size of the rows that `rangeAt` returns without a promise. `RowFields.take` returns one buffer, called a
+ * The largest total size of the rows that `range` returns without a promise. `RowFields.take` returns one buffer, called a
  * part, at a time, and rows of this size fit well into the first one.
  */
 const SYNCHRONOUS_BYTES_MAX = PART_BYTES / 2;
+const FEW_SLOTS = 64;
 const WHOLE_RECORDS = plainQuery("" as Key, null);
+
+export interface FewRows {
+  readonly summary: RangeSummary;
+  readonly rows: readonly RecordSource[];
+}
 
 export class Reader {
   readonly #core: Core;
@@ -65,17 +71,9 @@ export class Reader {
       const entry = core.index.cachedRecord(query.key);
       if (entry !== null) return resultOfGet([entry.view], core.revision);
     }
-    return (
-      this.revisionError(query.revision) ?? this.rangeAt(query, this.#readPosition(query), scratch)
-    );
-  }
-
-  /** Like `range`, at a position within a transaction that the caller has pinned. */
-  rangeAt(
-    query: RangeQuery,
-    position: Position,
-    scratch: Uint8Array | null,
-  ): RangeRows | Promise<RangeRows> {
+    const error = this.revisionError(query.revision);
+    if (error !== null) return error;
+    const position = this.#readPosition(query);
     if (isGet(query)) return this.#get(query.key, position, scratch);
     const rows = new RowFields();
     const wantsCount = true;
@@ -109,6 +107,14 @@ export class Reader {
     oldest: Position,
   ): RangeSummary | Promise<RangeSummary> {
     return this.#list(query, position, rows, /* wantsCount */ true, oldest);
+  }
+
+  /** Implements `Store.selectFew`. */
+  selectFew(query: RangeQuery, position: Position): FewRows | null {
+    if (query.keysOnly || query.sortTarget === "value") return null;
+    const selection = new Selection(query);
+    const walk = new RangeWalk(this.#core, query, position, selection, /* wantsCount */ true);
+    return walk.step(FEW_SLOTS) ? { summary: walk.summary, rows: selection.sorted() } : null;
   }
 
   /** Implements `Store.collectInto`. */

@@ -8,8 +8,10 @@
  * - In memory. It is copied at once.
  * - In a value file. It stays there until it is sent.
  * - In LevelDB. Its row is called "missing", and stays empty until `load` fills it. Missing rows are loaded in the order of
- *   revisions, which is their order on disk, so that each of LevelDB's blocks is read once.
+ *   revisions, which is their order on disk, so that each of LevelDB's blocks is read once. Once the response is full, only
+ *   their sizes are kept.
  */
+import { giveBuffer } from "../base/buffer-pool.ts";
 import { EMPTY, type Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { FiledRows } from "./filed-rows.ts";
@@ -17,7 +19,7 @@ import { MissingRows } from "./missing-rows.ts";
 import type { Position } from "./pins.ts";
 import { isAnsweredByIndex, type RangeQuery, type RowTarget, STEP_SLOTS } from "./range.ts";
 import { encodeRecord, headSize, withoutValue, writeHeadExceptKey } from "./record.ts";
-import { PART_BYTES, type RowFields, TAG_KVS } from "./row-fields.ts";
+import { PART_BYTES, recordSizeOf, type RowFields, TAG_KVS } from "./row-fields.ts";
 import type { SelectedRow } from "./sort-rows.ts";
 import type { StoredFields } from "./stored-records.ts";
 import type { Leaf } from "./tree-node.ts";
@@ -147,8 +149,7 @@ export class RowCollector implements RowTarget {
     // The size is -1 unless the record is in a value file.
     const size = core.backend.values.sizeOf(main, sub);
     if (size >= 0) {
-      (rows.filed ??= new FiledRows(core, this.#position)).push(main, sub);
-      rows.addFiledRow(size);
+      rows.file(rows.addRow(), this.#filed().push(main, sub), size);
       return true;
     }
     const row = rows.addRow();
@@ -157,6 +158,19 @@ export class RowCollector implements RowTarget {
     if (pending !== undefined) rows.copy(row, pending);
     else (this.#missing ??= new MissingRows()).push(row, main, sub);
     return pending !== undefined;
+  }
+
+  #filed(): FiledRows {
+    return (this.#rows.filed ??= new FiledRows(this.#core, this.#position));
+  }
+
+  /** Keeps only the size of a missing row's record, which is read again when it is sent. */
+  #fileMissing({ rows, mains, subs }: MissingRows, place: number, size: number): void {
+    this.#rows.throwIfReleased();
+    const filed = this.#filed();
+    filed.hasSmallRecords = true;
+    const record = filed.push(mains[place] as number, subs[place] as number);
+    this.#rows.file(rows[place] as number, record, size);
   }
 
   /**
@@ -189,7 +203,17 @@ export class RowCollector implements RowTarget {
       rowNumbers[at] = missing.rows[from + (order[at] as number)] as number;
     }
     rows.throwIfReleased();
-    for (const part of parts) rows.add(rowNumbers, part);
+    for (const part of parts) {
+      if (!rows.isFull) {
+        rows.add(rowNumbers, part);
+        continue;
+      }
+      for (const [at, end] of part.ends.entries()) {
+        const size = recordSizeOf(end - (part.ends[at - 1] ?? 0));
+        this.#fileMissing(missing, from + (order[part.from + at] as number), size);
+      }
+      giveBuffer(part.bytes);
+    }
     const leftOut: number[] = [];
     for (let place = from; place < from + order.length; place++) {
       if (!rows.isFilled(missing.rows[place] as number)) leftOut.push(place);
@@ -218,7 +242,9 @@ export class RowCollector implements RowTarget {
         copied = 0;
         await this.turn();
       }
-      this.#rows.copy(missing.rows[places[at] as number] as number, record);
+      const place = places[at] as number;
+      if (this.#rows.isFull) this.#fileMissing(missing, place, record.length);
+      else this.#rows.copy(missing.rows[place] as number, record);
       copied += record.length;
     }
     return records;

@@ -7,6 +7,7 @@
  * 3. As the client reads, `take` copies the fields of the next rows into a buffer called a part.
  *
  * A row whose record is in a value file is called filed. It has no block, because `take` reads the record directly into the part.
+ * So are the rows from LevelDB for which no memory is left.
  *
  * The response of a transaction also has raw rows, for the bytes between its keys, and rows with another tag.
  */
@@ -60,7 +61,7 @@ export class RowFields {
   /** Reads the records of the rows that are in value files. Null until there is such a row. */
   filed: FiledRows | null = null;
   readonly #blocks: (Block | null)[] = [];
-  /** Where the field of each row is: see `NUMBERS_PER_ROW`. For a filed row, `OFFSET` has the size of the record instead. */
+  /** Where the field of each row is: see `NUMBERS_PER_ROW`. For a filed row, `OFFSET` has its number in `filed` instead. */
   #places: Uint32Array = NO_PLACES;
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
@@ -70,7 +71,7 @@ export class RowFields {
   /** The tag of each row, or 0 if it keeps its first byte. Null unless `setTag` has changed one. */
   #tags: Uint8Array | null = null;
 
-  /** `onHeld` is called with the difference after each change of `heldBytes`. `heldBytesMax` is for `throwIfTooLarge`. */
+  /** `onHeld` is called with the difference after each change of `heldBytes`. `heldBytesMax` is for `isFull` and `throwIfTooLarge`. */
   constructor(
     onHeld: (bytes: number) => void = () => {},
     heldBytesMax: number = Infinity,
@@ -84,6 +85,11 @@ export class RowFields {
   /** Whether all rows have been taken. */
   get areAllTaken(): boolean {
     return this.taken === this.count;
+  }
+
+  /** Whether further rows from LevelDB must be filed. This leaves half of the limit for the places of rows, and for sorts. */
+  get isFull(): boolean {
+    return this.heldBytes > this.#heldBytesMax / 2;
   }
 
   throwIfReleased(): void {
@@ -156,9 +162,9 @@ export class RowFields {
     this.open.set(record, at);
   }
 
-  /** Adds a filed row, whose record has `size` bytes. The caller has just pushed the row's revision to `filed`. */
-  addFiledRow(size: number): void {
-    this.#setPlace(this.addRow(), FILED, size, 1 + varintSize(size) + size);
+  /** Makes `row` a filed row. Its record has `size` bytes, and the number `record` in `filed`. */
+  file(row: number, record: number, size: number): void {
+    this.#setPlace(row, FILED, record, 1 + varintSize(size) + size);
   }
 
   /**
@@ -236,9 +242,9 @@ export class RowFields {
     let size = places[NUMBERS_PER_ROW * firstRow + SIZE] as number;
     let row = firstRow + 1;
     if (blockNumber === FILED) {
-      const recordSize = places[NUMBERS_PER_ROW * firstRow + OFFSET] as number;
+      const record = places[NUMBERS_PER_ROW * firstRow + OFFSET] as number;
       // This only queues the read, which `take` performs.
-      this.filed?.read(part, writeTagAndLength(part, partOffset, recordSize));
+      this.filed?.read(record, part, writeTagAndLength(part, partOffset, recordSizeOf(size)));
       this.taken = row;
       return partOffset + size;
     }
@@ -315,6 +321,13 @@ export class RowFields {
     this.heldBytes += bytes;
     this.#onHeld(bytes);
   }
+}
+
+/** The size of the record in a field of `fieldSize` bytes. */
+export function recordSizeOf(fieldSize: number): number {
+  let lengthSize = 1;
+  while (varintSize(fieldSize - 1 - lengthSize) > lengthSize) lengthSize++;
+  return fieldSize - 1 - lengthSize;
 }
 
 /** Writes the tag and the length of a field, and returns the offset after them. */

@@ -45,13 +45,32 @@ class Candidate implements SelectedRow {
   }
 }
 
-const ASCENDING: Readonly<Record<SortTarget, (a: Candidate, b: Candidate) => number>> = {
-  key: (a, b) => a.ordinal - b.ordinal,
-  version: (a, b) => a.version - b.version,
-  create: (a, b) => a.create - b.create,
-  mod: (a, b) => a.main - b.main,
-  value: (a, b) => compareBytes(a.source?.value as Uint8Array, b.source?.value as Uint8Array),
+type Comparator = (a: Candidate, b: Candidate) => number;
+
+/** The ascending and the descending order for each target. Each is one function, because a sort spends its time calling it. */
+const ORDERS: Readonly<Record<SortTarget, readonly [Comparator, Comparator]>> = {
+  key: [(a, b) => a.ordinal - b.ordinal, (a, b) => b.ordinal - a.ordinal],
+  version: [
+    (a, b) => a.version - b.version || a.ordinal - b.ordinal,
+    (a, b) => b.version - a.version || a.ordinal - b.ordinal,
+  ],
+  create: [
+    (a, b) => a.create - b.create || a.ordinal - b.ordinal,
+    (a, b) => b.create - a.create || a.ordinal - b.ordinal,
+  ],
+  mod: [
+    (a, b) => a.main - b.main || a.ordinal - b.ordinal,
+    (a, b) => b.main - a.main || a.ordinal - b.ordinal,
+  ],
+  value: [
+    (a, b) => compareValues(a, b) || a.ordinal - b.ordinal,
+    (a, b) => compareValues(b, a) || a.ordinal - b.ordinal,
+  ],
 };
+
+function compareValues(a: Candidate, b: Candidate): number {
+  return compareBytes(a.source?.value as Uint8Array, b.source?.value as Uint8Array);
+}
 
 /** A walk over the index calls `select` for each row of the range. The reader calls `endStep` after each step, and then sorts. */
 export class Selection implements RowTarget {
@@ -59,7 +78,7 @@ export class Selection implements RowTarget {
   readonly unloaded: Version[] = [];
   readonly #isByValue: boolean;
   readonly #limit: number;
-  readonly #compare: (a: Candidate, b: Candidate) => number;
+  readonly #compare: Comparator;
   /** If there is a limit, a binary heap with the worst row first. */
   readonly #best: Candidate[] = [];
   /** The object for the next row. */
@@ -71,10 +90,7 @@ export class Selection implements RowTarget {
   constructor({ limit, sortOrder, sortTarget }: RangeQuery) {
     this.#isByValue = sortTarget === "value";
     this.#limit = limit > 0 ? limit : Number.POSITIVE_INFINITY;
-    const ascending = ASCENDING[sortTarget];
-    const isDescending = sortOrder === "descend";
-    this.#compare = (a, b) =>
-      (isDescending ? ascending(b, a) : ascending(a, b)) || a.ordinal - b.ordinal;
+    this.#compare = ORDERS[sortTarget][sortOrder === "descend" ? 1 : 0];
   }
 
   /** An estimate of the memory that the kept rows take. */

@@ -39,8 +39,8 @@ import { slotVersionAt } from "./leaf-slot.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Pin, Position } from "./pins.ts";
 import { PrefixSize } from "./prefix-size.ts";
-import type { RangeOutcome, RangeQuery, RevisionError, RangeRows, RangeSummary } from "./range.ts";
-import { Reader } from "./reader.ts";
+import type { RangeOutcome, RangeQuery, RevisionError, RangeSummary } from "./range.ts";
+import { type FewRows, Reader } from "./reader.ts";
 import type { RowCollector } from "./row-collector.ts";
 import type { RowFields } from "./row-fields.ts";
 import { type Rebuilt, rebuildIndex } from "./rebuild.ts";
@@ -48,7 +48,7 @@ import { type CheckpointSource, loadCheckpoint } from "./load-checkpoint.ts";
 import { FIRST_REVISION, type Revision, toRevisionKey } from "./revision.ts";
 import { TreeIndex } from "./tree-index.ts";
 import type { LeafVisitor } from "./tree-node.ts";
-import type { Version } from "./version.ts";
+import type { RecordSource, Version } from "./version.ts";
 import { WriteTxn } from "./write-txn.ts";
 
 export const CACHE_BYTES_MAX: number = 32 * 1024 * 1024;
@@ -248,7 +248,7 @@ export class Store implements History {
    * Returns the encoded KeyValue of a version, or undefined if that would mean waiting for the disk. Copy the result to keep it.
    * Throws "corruption".
    */
-  recordNow(version: Version): Uint8Array | undefined {
+  recordNow(version: RecordSource): Uint8Array | undefined {
     return version.record ?? this.#core.storedRecords.loadIfCached(version.main, version.sub);
   }
 
@@ -297,9 +297,12 @@ export class Store implements History {
     return this.#reader.range(query, scratch);
   }
 
-  /** Like `range`, at a position that the caller has pinned or has just obtained. Ignores `query.revision`. */
-  rangeAt(query: RangeQuery, position: Position): RangeRows | Promise<RangeRows> {
-    return this.#reader.rangeAt(query, position, null);
+  /**
+   * Selects the rows of a range at a pinned position, for `recordNow` in the same turn. Returns null if the interval has many
+   * keys, or if the rows are not whole records in an order that the index knows. Ignores `query.revision`.
+   */
+  selectFew(query: RangeQuery, position: Position): FewRows | null {
+    return this.#reader.selectFew(query, position);
   }
 
   /**
@@ -314,12 +317,12 @@ export class Store implements History {
     return this.#reader.rangeInto(query, rows, wantsCount);
   }
 
-  /** Like `rangeInto`, for one of several reads that share `rows`. `oldest` pins the oldest position of them all. */
+  /** Like `rangeInto`, for one of several reads that share `rows`. `oldest` is the oldest position of them all, and is pinned. */
   listAt(
     query: RangeQuery,
     position: Position,
     rows: RowFields,
-    oldest: Pin,
+    oldest: Position,
   ): RangeSummary | Promise<RangeSummary> {
     return this.#reader.listAt(query, position, rows, oldest);
   }

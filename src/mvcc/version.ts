@@ -41,3 +41,6 @@ export class Version {
     return this.#record;
   }
 }
+
+/** What it takes to get the record of a version. */
+export type RecordSource = Pick<Version, "main" | "sub" | "record">;

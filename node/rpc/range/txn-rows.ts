@@ -57,10 +57,12 @@ export function readsOf(store: Store, op: OpReply, reads: OpRead[] = []): readon
 
 class Records implements OpRows {
   readonly all: Uint8Array[] = [];
-  readonly more = false;
+  readonly count: number;
+  readonly more: boolean;
 
-  get count(): number {
-    return this.all.length;
+  constructor(count: number, more: boolean) {
+    this.count = count;
+    this.more = more;
   }
 
   append(writer: Writer, tag: number): void {
@@ -68,16 +70,18 @@ class Records implements OpRows {
   }
 }
 
-/** Returns the rows if they need neither a walk nor the disk, and all but the last fit into one part. Otherwise returns null. */
+/** Returns the rows if they need neither a long walk nor the disk, and all but the last fit into one part. Otherwise returns null. */
 export function rowsAtHand(store: Store, reads: readonly OpRead[]): RowsByOp | null {
   if (reads.length === 0) return NO_ROWS;
   const byOp = new Map<OpReply, OpRows>();
   let bytes = 0;
   for (const read of reads) {
-    if (read.kind === "list") return null;
-    const records = new Records();
+    const few = read.kind === "list" ? store.selectFew(read.query, read.position) : null;
+    const versions = read.kind === "list" ? few?.rows : read.versions;
+    if (versions === undefined) return null;
+    const records = new Records(few?.summary.count ?? versions.length, few?.summary.more ?? false);
     byOp.set(read.op, records);
-    for (const version of read.versions) {
+    for (const version of versions) {
       const record = bytes > PART_BYTES ? undefined : store.recordNow(version);
       if (record === undefined) return null;
       records.all.push(record);

@@ -13,7 +13,16 @@ import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { withoutValue } from "../../../../src/mvcc/record.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { RowFields } from "../../../../src/mvcc/row-fields.ts";
-import { bytes, Fixture, k, show, showOutcome, takeAll, whole } from "../../src/mvcc/fixture.ts";
+import {
+  bytes,
+  Fixture,
+  k,
+  rangeAt,
+  show,
+  showOutcome,
+  takeAll,
+  whole,
+} from "../../src/mvcc/fixture.ts";
 import { type Entry, Model, showEntry, within } from "./model.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { runs } from "../../../support/runs.ts";
@@ -232,7 +241,7 @@ class Pair {
       pinned.push({
         expected: model.rangeAt(all, main, sub - 1),
         read: async () => {
-          const rows = await this.#fixture.store.rangeAt(all, pin);
+          const rows = await rangeAt(this.#fixture.store, all, pin);
           pin.release();
           return showOutcome(rows);
         },

@@ -18,6 +18,7 @@ import { anyCommand } from "./commands.ts";
 import { NaiveMachine, type Shown } from "./naive-machine.ts";
 import { runs } from "../../../support/runs.ts";
 import { SEED } from "../../../support/seed.ts";
+import { rangeAt } from "../../src/mvcc/fixture.ts";
 
 type Step =
   | { readonly kind: "command"; readonly command: CommandKind; readonly waits: boolean }
@@ -195,7 +196,7 @@ async function showOp(fixture: MachineFixture, op: OpReply): Promise<Shown> {
     }
     case "range": {
       const { store } = fixture.machine;
-      const rows = await store.rangeAt(queryOf(op.request), op.position);
+      const rows = await rangeAt(store, queryOf(op.request), op.position);
       return { kind, revision, rows: rows.rows.map(showRecord) };
     }
     case "txn": {

@@ -5,7 +5,17 @@ import { Bucket } from "../../../../src/backend/buckets.ts";
 import { keyOf } from "../../../../src/mvcc/record.ts";
 import { type Revision, toRevisionKey } from "../../../../src/mvcc/revision.ts";
 import { deadline } from "../../../support/deadline.ts";
-import { bytes, Fixture, k, query, show, showOutcome, testScheduler, whole } from "./fixture.ts";
+import {
+  bytes,
+  Fixture,
+  k,
+  query,
+  rangeAt,
+  show,
+  showOutcome,
+  testScheduler,
+  whole,
+} from "./fixture.ts";
 
 async function changesFrom(f: Fixture, from: number): Promise<string[]> {
   const { changes } = await f.store.readChanges(
@@ -194,7 +204,7 @@ describe("compaction", () => {
       3,
       "a position within a revision also needs what its later changes replaced",
     );
-    const rows = await f.store.rangeAt(query("a", ""), inside);
+    const rows = await rangeAt(f.store, query("a", ""), inside);
     assert.deepEqual(rows.rows.map(show), ["a=1 2/2/1", "b=1 3/3/1"]);
     inside.release();
     if (outcome.kind === "scheduled") await outcome.done;

@@ -10,10 +10,16 @@ import { type Key, toKey } from "../../../../src/base/bytes.ts";
 import type { Change, EventRecord } from "../../../../src/mvcc/change.ts";
 import type { CompactionObserver, CompactOutcome } from "../../../../src/mvcc/compaction.ts";
 import type { Scheduler } from "../../../../src/mvcc/scheduler.ts";
-import { plainQuery, type RangeOutcome, type RangeQuery } from "../../../../src/mvcc/range.ts";
+import {
+  plainQuery,
+  type RangeOutcome,
+  type RangeQuery,
+  type RangeRows,
+} from "../../../../src/mvcc/range.ts";
 import { keyOf, RecordReader, valueOf } from "../../../../src/mvcc/record.ts";
 import type { CheckpointSource } from "../../../../src/mvcc/load-checkpoint.ts";
-import type { RowFields } from "../../../../src/mvcc/row-fields.ts";
+import type { Position } from "../../../../src/mvcc/pins.ts";
+import { RowFields, splitFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
 import type { WriteTxn } from "../../../../src/mvcc/write-txn.ts";
 
@@ -167,6 +173,21 @@ export async function takeAll(rows: RowFields): Promise<Buffer> {
   }
   rows.release();
   return Buffer.concat(parts);
+}
+
+/** Reads a range at a position, as the reply of a transaction does. Also checks that the shortcut for few rows agrees. */
+export async function rangeAt(store: Store, range: RangeQuery, at: Position): Promise<RangeRows> {
+  const few = store.selectFew(range, at);
+  const fewRecords = few?.rows.map((row) => store.recordNow(row));
+  const fields = new RowFields();
+  const summary = await store.listAt(range, at, fields, at);
+  const rows = splitFields(await takeAll(fields));
+  if (few !== null) {
+    assert.deepEqual(few.summary, summary);
+    const shown = fewRecords?.map((record, row) => show(record ?? (rows[row] as Uint8Array)));
+    assert.deepEqual(shown, rows.map(show));
+  }
+  return { ...summary, rows };
 }
 
 /** A record as the text "key=value create/mod/version". */

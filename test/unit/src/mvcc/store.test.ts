@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import type { Key } from "../../../../src/base/bytes.ts";
 import { leaseOf } from "../../../../src/mvcc/record.ts";
-import { bytes, Fixture, k, query, show, showOutcome } from "./fixture.ts";
+import { bytes, Fixture, k, query, rangeAt, show, showOutcome } from "./fixture.ts";
 
 async function rowsOf(
   fixture: Fixture,
@@ -118,8 +118,8 @@ describe("Store", () => {
     const done = f.compact(4);
     assert.equal(done.kind, "scheduled");
     await f.buffer.drain();
-    const first = await f.store.rangeAt(query("a", ""), before);
-    const second = await f.store.rangeAt(query("a", ""), between);
+    const first = await rangeAt(f.store, query("a", ""), before);
+    const second = await rangeAt(f.store, query("a", ""), between);
     assert.deepEqual(first.rows.map(show), ["a=1 2/2/1"]);
     assert.deepEqual(second.rows.map(show), ["a=1 2/2/1", "b=2 3/3/1"]);
     before.release();

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { deletion, MachineFixture, op } from "./fixture.ts";
+import { rangeAt } from "../mvcc/fixture.ts";
 
 it("a delete of many keys keeps no object for each previous value, and omits what was deleted before it", async () => {
   const fixture = await MachineFixture.open();
@@ -12,6 +13,6 @@ it("a delete of many keys keeps no object for each previous value, and omits wha
   const deleted = reply.kind === "op" && reply.op.kind === "txn" ? reply.op.responses[1] : null;
   assert.ok(deleted?.kind === "deleteRange" && deleted.previousRange !== undefined);
   const { query, position } = deleted.previousRange;
-  const { rows } = await fixture.machine.store.rangeAt(query, position);
+  const { rows } = await rangeAt(fixture.machine.store, query, position);
   assert.deepEqual([deleted.deleted, rows.length, deleted.previous.length], [299, 299, 0]);
 });

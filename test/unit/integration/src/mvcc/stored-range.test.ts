@@ -13,7 +13,7 @@ import { RowFields } from "../../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../../../src/mvcc/tree-node.ts";
 import { failCachedReads } from "../../../../support/cached-reads.ts";
-import { bytes, k, show, takeAll, testScheduler } from "../../../src/mvcc/fixture.ts";
+import { bytes, k, rangeAt, show, takeAll, testScheduler } from "../../../src/mvcc/fixture.ts";
 
 const KEYS = 12_000;
 /** Has no common factor with `KEYS`, so that steps of this size visit all keys, each far from the last. */
@@ -156,8 +156,18 @@ describe("a long range on disk", () => {
       assert.ok(!(found instanceof Promise) && found.kind === "rows");
       assert.deepEqual(found.rows.map(showRecord), [`${keyOf(97)}=${model.get(keyOf(97))}`]);
     }
-    const { rows } = await store.rangeAt(plainQuery(k("k"), k(keyOf(100))), position);
+    const { rows } = await rangeAt(store, plainQuery(k("k"), k(keyOf(100))), position);
     assert.deepEqual(rows.map(showRecord), expected().slice(0, 100));
+  });
+
+  it("holds a part of the small values, and reads the others again", async () => {
+    const heldBytesMax = 1_600_000;
+    const rows = new RowFields(undefined, heldBytesMax);
+    await store.rangeInto(plainQuery(k("k"), OPEN_END), rows);
+    assert.ok(rows.bytes - FILED_BYTES_MAX > heldBytesMax, "they cannot all fit");
+    assert.ok(rows.heldBytes < heldBytesMax, `${rows.heldBytes} bytes`);
+    assert.deepEqual(shown(await takeAll(rows)), expected());
+    assert.equal(store.pinCount, 0);
   });
 
   it("leaves the reads to the thread pool if nothing is cached", async () => {

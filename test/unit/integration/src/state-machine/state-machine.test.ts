@@ -24,7 +24,7 @@ import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import { AssertionError } from "../../../../../src/base/assert.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import type { Reply } from "../../../../../src/state-machine/reply.ts";
-import { testScheduler } from "../../../src/mvcc/fixture.ts";
+import { rangeAt, testScheduler } from "../../../src/mvcc/fixture.ts";
 import {
   deletion,
   entryData,
@@ -284,7 +284,7 @@ describe("StateMachine: a long entry", () => {
     assert.equal(reply.op.deleted, KEYS);
     assert.ok(reply.op.previousRange);
     const { query, position } = reply.op.previousRange;
-    assert.equal((await machine.store.rangeAt(query, position)).rows.length, KEYS);
+    assert.equal((await rangeAt(machine.store, query, position)).rows.length, KEYS);
     assert.equal((await keysChangedAt(fixture, before + 1)).length, KEYS);
     assert.deepEqual(machine.lessor.keysOf(1n), []);
     assert.equal((await fixture.liveAt(before)).length, KEYS);
