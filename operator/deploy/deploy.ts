@@ -165,7 +165,7 @@ function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
   // With authentication, the shell pod's certificate belongs to no user. The plugin is used instead, since it logs in as root.
   const ctl = (...words: string[]): Command =>
     hasAuth
-      ? ["npx", "kubectl-quorate", "ctl", SAMPLE, ...targetFlags, "--", ...words]
+      ? ["node/bin/kubectl-quorate.js", "ctl", SAMPLE, ...targetFlags, "--", ...words]
       : kubectl.command(["exec", `deployment/${SHELL}`, "--", "quorate", "ctl", ...words]);
   const [put, get] = [ctl("put", "greeting", "hello"), ctl("get", "greeting")];
   const advice = `See \`${toShellText(kubectl.command(["describe", `quoratecluster/${SAMPLE}`]))}\`.`;

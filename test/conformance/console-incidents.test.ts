@@ -114,9 +114,9 @@ for (const product of ["quorate", "etcd"] as const) {
       await version.getByRole("button", { name: "Copy" }).click();
       await shows(version, "Copied");
       const line = await version.page().evaluate<string>("navigator.clipboard.readText()");
-      // The command begins with npx if the console runs from the sources, but not if it runs from a build.
+      // The command begins with a path if the console runs from the sources, but not if it runs from a build.
       const quorate = `quorate() { "\${program[@]}" "\${@:1:3}" --yes "\${@:4}"; }`;
-      const script = `${quorate}; npx() { "$@"; }; program=("$@"); ${line}`;
+      const script = `${quorate}; program=("$@"); ${line.replace(/^\S+/, "quorate")}`;
       const { code, stderr } = await run(["bash", "-c", script, "bash", ...commandOf("quorate")]);
       assert.equal(code, 0, `${line}\n${stderr}`);
     }

@@ -55,7 +55,7 @@ const SHOWN = new Set(["", "ini", "js", "json", "text", "ts", "yaml"]);
 
 const NEEDS_REGISTRY = /^npm install\b/;
 const PACKS = /^npm run pack:/;
-const SERVES = /^npm start|^(\w+=\S+ )*npx quorate --/;
+const SERVES = /^npm start|^(\w+=\S+ )*quorate --[^&]*$/;
 const UNTIL_CTRL_C = /Ctrl-C/;
 const READY = /ready\. Clients connect to/;
 const ANNOUNCED = /# (Error: .+|\{.+\})$/m;
@@ -64,6 +64,8 @@ const FAILED = /<exit [1-9]/;
 function read(page: string): string {
   return readFileSync(join(ROOT, page), "utf8");
 }
+
+const PATH_STEP = /^export PATH=.*/m.exec(read("README.md"))?.[0] ?? assert.fail("no PATH is set");
 
 function hasCommands(page: string): boolean {
   return codeBlocks(read(page)).some(({ language }) => language === "sh");
@@ -142,15 +144,14 @@ describe("the commands of the manual", () => {
       NODE_COMPILE_CACHE: join(home, "compiled"),
       // Without colors and moving cursors.
       TERM: "dumb",
-      // `quorate` without npx is the program that docs/running.md installs.
-      PATH: [join(home, "quorate-try/node_modules/.bin"), ...own, dirname(tool("etcdctl"))].join(
-        delimiter,
-      ),
+      PATH: [...own, dirname(tool("etcdctl"))].join(delimiter),
       npm_config_cache: join(homedir(), ".npm"),
       npm_config_prefer_offline: "true",
       npm_config_userconfig: join(homedir(), ".npmrc"),
     };
-    return await Shell.open(environment, isOnline ? "" : namespace.prefix);
+    const shell = await Shell.open(environment, isOnline ? "" : namespace.prefix);
+    await typeInto(shell, PATH_STEP);
+    return shell;
   }
 
   async function typeOnline(command: string): Promise<void> {

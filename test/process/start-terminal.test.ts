@@ -1,6 +1,6 @@
 /** A member and `npm start` on a terminal: how to connect, and how they stop. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,6 @@ import { Terminal } from "../support/terminal.ts";
 
 const CTRL_C = "\u0003";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-/** A member suggests `npx` only if it runs from a checkout. */
 const MAIN = join(ROOT, "node/main.ts");
 const START = join(ROOT, "node/dev/start.ts");
 
@@ -61,18 +60,9 @@ function startOne(port: number): Terminal {
   return open(START, "--members=1", `--port=${port}`, `--data-dir=${join(folder, `at-${port}`)}`);
 }
 
-/** npx runs the `prepare` script, which would rebuild src/client/dist while other tests use it. */
-function copyCheckout(): string {
-  const copy = join(folder, "checkout");
-  for (const name of ["package.json", "tsconfig.json", "LICENSE", "node", "src"])
-    cpSync(join(ROOT, name), join(copy, name), { recursive: true });
-  symlinkSync(join(ROOT, "node_modules"), join(copy, "node_modules"));
-  return copy;
-}
-
 /** The example command that the terminal shows. */
 async function exampleCommand(shown: Terminal): Promise<string> {
-  return (await shown.shows(/npx quorate ctl .*hello/)).trim();
+  return (await shown.shows(/\S*quorate ctl .*hello/)).trim();
 }
 
 describe("a member on a terminal", () => {
@@ -83,7 +73,7 @@ describe("a member on a terminal", () => {
     await shown.shows(`Member solo is ready. Clients connect to http://127.0.0.1:${port}\r\n`);
     const words = (await exampleCommand(shown)).split(" ");
     await shown.shows(/Ctrl-C stops the member, and so does: kill \d+/);
-    const put = await run([process.execPath, MAIN, ...words.slice(2)], { timeoutMs: 30_000 });
+    const put = await run([process.execPath, MAIN, ...words.slice(1)], { timeoutMs: 30_000 });
     assert.equal(put.stdout, "OK\n", put.stderr);
     shown.type(CTRL_C);
     await shown.shows(/info {3}stopped/);
@@ -105,7 +95,7 @@ describe("a member on a terminal", () => {
     const port = await freePair();
     const shown = member("full", port, "--log-outputs=stderr,/dev/full");
     const words = (await exampleCommand(shown)).split(" ");
-    const put = await run([process.execPath, MAIN, ...words.slice(2)], { timeoutMs: 30_000 });
+    const put = await run([process.execPath, MAIN, ...words.slice(1)], { timeoutMs: 30_000 });
     assert.equal(put.stdout, "OK\n", put.stderr);
     shown.type(CTRL_C);
     assert.equal((await shown.end()).code, 0);
@@ -117,11 +107,9 @@ describe("npm start", () => {
     const port = await freePair();
     const shown = startOne(port);
     const page = await fetch(await shown.shows(/http:\S+token=\w+/));
-    const [npx = "", ...words] = (await exampleCommand(shown)).split(" ");
+    const command = await exampleCommand(shown);
     assert.match(await page.text(), /<title>Quorate/);
-    // It must work without a network and with an empty npm cache.
-    const environment = { npm_config_cache: join(folder, "npm"), npm_config_offline: "true" };
-    const put = new Terminal(`cd "${copyCheckout()}" && ${[npx, ...words].join(" ")}`, environment);
+    const put = new Terminal(`cd "${folder}" && ${command}`);
     await put.shows("OK");
     assert.equal((await put.end()).code, 0);
     shown.type(CTRL_C);

@@ -3,7 +3,7 @@
  * prints one line for each candidate: the word, a tab, and its help text. A candidate that ends in `=` is a flag that still needs
  * its value, so the scripts for bash and zsh add no space after it.
  */
-import { needsNpx, shellWord } from "./greeting.ts";
+import { pathToType, shellWord } from "./greeting.ts";
 
 const BASH = `# Load it in ~/.bashrc: source <(quorate completion bash)
 _quorate() {
@@ -58,8 +58,8 @@ complete -c quorate -f -a '(__quorate_complete)'
 export const SCRIPTS: Readonly<Record<string, string>> = { bash: BASH, zsh: ZSH, fish: FISH };
 
 /**
- * Returns shell code that defines `quorate` as a function if it is missing. A program that runs through `npx` is not on the
- * user's PATH, and a shell completes only commands that it can run.
+ * Returns shell code that defines `quorate` as a function if it is missing, because a shell completes only commands that it
+ * can run.
  */
 function definitionFor(shell: string): string {
   const program = [process.execPath, process.argv[1] ?? ""].map(shellWord).join(" ");
@@ -72,5 +72,5 @@ function definitionFor(shell: string): string {
 export function scriptOf(shell: string): string | null {
   const script = Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined;
   if (script === undefined) return null;
-  return needsNpx() ? script + definitionFor(shell) : script;
+  return pathToType() === null ? script : script + definitionFor(shell);
 }

@@ -1,4 +1,5 @@
 /** Formats the text that a terminal shows after members have started: how to connect to them, and how to stop them. */
+import { delimiter, dirname, resolve } from "node:path";
 import { withoutScheme } from "../../../src/base/urls.ts";
 import { asCalled } from "../../runtime/program.ts";
 
@@ -26,22 +27,28 @@ function exampleText(url: string, flags: readonly string[]): string {
   const endpoint = url.startsWith("https:") ? url : withoutScheme(url);
   const endpoints = DEFAULT_ENDPOINTS.has(endpoint) ? [] : [`--endpoints=${endpoint}`];
   const command = commandLine(["ctl", ...endpoints, ...flags, "put", "greeting", "hello"]);
-  return `Try from another terminal${IN_CHECKOUT ? ", in this folder" : ""}:\n\n  ${command}\n\n`;
+  return `Try from another terminal:\n\n  ${command}\n\n`;
 }
 
-/** Whether the program runs from a checkout, where `npx quorate` works. Only there does it run as TypeScript sources. */
-const IN_CHECKOUT = import.meta.url.endsWith(".ts");
+/** The program of a checkout. Only there does it run as TypeScript sources. */
+const CHECKOUT_PROGRAM = import.meta.url.endsWith(".ts")
+  ? resolve(import.meta.dirname, "../../bin/quorate")
+  : null;
 
-/** Returns whether the user has to run the program with `npx`, because it is not on the user's PATH. */
-export function needsNpx(): boolean {
-  return IN_CHECKOUT || process.env["npm_command"] === "exec";
+/** Returns the path that the user must type to run this program, or null if the program is on the user's PATH. */
+export function pathToType(): string | null {
+  // npx changes the PATH only for the program that it runs.
+  if (CHECKOUT_PROGRAM === null)
+    return process.env["npm_command"] === "exec" ? (process.argv[1] ?? null) : null;
+  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  return folders.includes(dirname(CHECKOUT_PROGRAM)) ? null : CHECKOUT_PROGRAM;
 }
 
-/** A shell command that runs this program with these arguments. */
+/** A shell command that runs this program with these arguments, in any folder. */
 export function commandLine(args: readonly string[]): string {
   const line = asCalled(["quorate", ...args.map(shellWord)].join(" "));
-  // If the program was started under one of etcd's names, the line may begin with such a name instead, which gets no `npx`.
-  return needsNpx() && line.startsWith("quorate") ? `npx ${line}` : line;
+  // If the program was started under one of etcd's names, the line may begin with such a name instead.
+  return line.replace(/^quorate/, (name) => shellWord(pathToType() ?? name));
 }
 
 /** Quotes the text for a POSIX shell, unless all its characters are safe without quotes. */

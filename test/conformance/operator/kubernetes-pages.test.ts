@@ -30,7 +30,7 @@ git() { echo 0a1b2c3d; }
 ${BLOCKS.flatMap((block) => block.match(/^(REPOSITORY|TAG)=.*/gm) ?? []).join("\n")}
 docker() { :; }
 helm() { :; }
-npx() { :; }
+quorate() { :; }
 npm() { :; }
 `;
 }

@@ -89,6 +89,13 @@ describe("the documents", () => {
     );
   });
 
+  it("none runs npx, which would ask a registry for a name that the project does not own", () => {
+    assert.deepEqual(
+      PROSE.filter(({ text }) => /\bnpx (?:kubectl-)?quorate/.test(text)).map(({ path }) => path),
+      [],
+    );
+  });
+
   it("a chart's appVersion is the package's version", () => {
     for (const { path, text } of readTree(["charts"], /^Chart\.yaml$/)) {
       const version = /^appVersion:\s*["']?([^"'\s]+)/m.exec(text)?.[1];

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { commandLine } from "../../../../../../node/cli/base/greeting.ts";
 import { readProgress } from "../../../../../../node/boot/boot-disk.ts";
 import { ENDED_BY_SIGNAL } from "../../../../../../node/cli/base/command-io.ts";
 import { DataDir } from "../../../../../../node/storage/data-dir.ts";
@@ -311,7 +312,7 @@ describe("quorate snapshot restore reports", () => {
     const { code, stderr } = await restore(at, ...flags);
     assert.equal(code, 0, stderr);
     assert.deepEqual(stderr.split("\n").slice(-4), [
-      `  npx quorate --name=default --data-dir=${at.dataDir} --listen-peer-urls=${url} ` +
+      `  ${commandLine([])} --name=default --data-dir=${at.dataDir} --listen-peer-urls=${url} ` +
         "--listen-client-urls=https://10.0.0.1:2379 --advertise-client-urls=https://10.0.0.1:2379 " +
         "--cert-file=CERT --key-file=KEY --trusted-ca-file=CA " +
         "--peer-cert-file=CERT --peer-key-file=KEY --peer-trusted-ca-file=CA",
@@ -344,7 +345,7 @@ describe("quorate snapshot restore reports", () => {
       "Restore the same file for b, with the same --initial-cluster, if you have not already.",
       "Start this member:",
       "",
-      `  npx quorate --name=a --data-dir=${at.dataDir} --listen-peer-urls=http://10.0.0.1:2380 ` +
+      `  ${commandLine([])} --name=a --data-dir=${at.dataDir} --listen-peer-urls=http://10.0.0.1:2380 ` +
         "--listen-client-urls=http://10.0.0.1:2379 --advertise-client-urls=http://10.0.0.1:2379",
       "",
     ]);
