@@ -16,6 +16,7 @@ const COPIES: Readonly<Record<string, RegExp>> = {
   "docs/etcd-compatibility.md": /(?<="quorate":")[^"]+/g,
   "docs/kubernetes.md": /(?<=^TAG=)\S+(?=-\$)/gm,
   "docs/kubernetes-operations.md": /(?<=quorate-)\d\S+(?=\.tgz)/g,
+  "docs/three-machines.md": /(?<=quorate-)\d\S+(?=-linux)/g,
   "docs/running.md": /(?<=quorate-)\d\S+(?=\.tgz)/g,
 };
 

@@ -102,7 +102,7 @@ export function describeMemberUpgrades(
     if (skipsMinor(version, tag)) {
       const [major, minor] = majorMinorOf(version);
       explanations.push(
-        `\nThe cluster ${metadata.namespace}/${metadata.name} runs ${version}, and keeps running. Its members cannot skip a minor version, so upgrade them to ${major}.${minor + 1} first (see docs/upgrade.md).`,
+        `\nThe cluster ${metadata.namespace}/${metadata.name} runs ${version}, and keeps running. Its members cannot skip a minor version, so upgrade them to ${major}.${minor + 1} first (see docs/release-${major}.${minor}.0.md).`,
       );
       continue;
     }

@@ -1,7 +1,7 @@
 // @needs etcd, shells, oldest-node
 /**
  * Types the commands of README.md and of the pages in docs/, as a new user would: in a copy of the checkout, on terminals, page
- * after page in the order of README's table. The pages about Kubernetes and kubeadm have their own tests.
+ * after page in the order of README's table. The pages about Kubernetes, kubeadm, and three machines have their own tests.
  *
  * - Each command must succeed, also within loops and functions, unless its comment announces an `Error: …`. That text must
  *   appear, and so must the output that a comment shows as `{…}`.
@@ -10,7 +10,7 @@
  * - A page that continues with the three members of docs/running.md begins with the commands that start them.
  * - YAML that begins with the name of a file is saved there.
  *
- * install.test.ts runs the programs of docs/client-library.md.
+ * install.test.ts runs the programs of docs/client-library.md, and other-languages.test.ts those of its page.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -35,7 +35,7 @@ import { oldestNode } from "../conformance/support/installation.ts";
 import { Namespace } from "../conformance/support/namespace.ts";
 import { Shell, writeHome } from "../conformance/support/shell.ts";
 
-const KUBERNETES_PAGES = [...PAGES, KUBEADM_PAGE];
+const PAGES_WITH_OWN_TESTS = [...PAGES, KUBEADM_PAGE, "docs/three-machines.md"];
 
 /** How the commands begin that are not typed here, and why. */
 const LEFT_OUT: Readonly<Record<string, string>> = {
@@ -51,7 +51,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 };
 
 /** Blocks in other languages are not commands. Commands must not hide behind another name, such as `bash`. */
-const SHOWN = new Set(["", "ini", "js", "json", "text", "ts", "yaml"]);
+const SHOWN = new Set(["", "go", "java", "js", "python", "json", "text", "ts", "yaml"]);
 
 const NEEDS_REGISTRY = /^npm install\b/;
 const PACKS = /^npm run pack:/;
@@ -73,9 +73,9 @@ function hasCommands(page: string): boolean {
 
 /** The pages with commands, in the order of README's table. */
 function pagesToType(): string[] {
-  const rows = sectionOf(read("README.md"), "Manual").matchAll(/^\| \[[^\]]+\]\(([^)]+)\)/gm);
-  const listed = [...rows].map(([, page = ""]) => page);
-  const others = listed.filter((page) => !KUBERNETES_PAGES.includes(page));
+  const links = sectionOf(read("README.md"), "Manual").matchAll(/\]\((docs\/[^/)]+)\)/g);
+  const listed = [...links].map(([, page = ""]) => page);
+  const others = listed.filter((page) => !PAGES_WITH_OWN_TESTS.includes(page));
   return ["README.md", ...others].filter(hasCommands);
 }
 
@@ -195,10 +195,10 @@ describe("the commands of the manual", () => {
     }
   }
 
-  it("are all typed here or in the test of the pages about Kubernetes, or have a reason", () => {
+  it("are all typed here or in a test of their own, or have a reason", () => {
     const files = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" });
     const pages = files.filter((file) => file.endsWith(".md")).map((file) => `docs/${file}`);
-    const tested = new Set([...pagesToType(), ...KUBERNETES_PAGES]);
+    const tested = new Set([...pagesToType(), ...PAGES_WITH_OWN_TESTS]);
     assert.deepEqual(
       pages.filter((page) => hasCommands(page) && !tested.has(page)),
       [],

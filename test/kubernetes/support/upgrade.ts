@@ -24,10 +24,12 @@ const COMMITS: Readonly<Record<string, string>> = {
   "0.3.0": "f4ed14199b207d8abf7c3e88010bc54e896865d5",
 };
 
+const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0"]
+  .map((page) => readFileSync(join(ROOT, `docs/${page}.md`), "utf8"))
+  .join("\n");
+
 function blockIn(heading: string, index = 0): string {
-  const [, rest = ""] = readFileSync(join(ROOT, "docs/upgrade.md"), "utf8").split(
-    `\n### ${heading}\n`,
-  );
+  const [, rest = ""] = TEXT.split(`\n### ${heading}\n`);
   return (
     codeBlocks(rest.split("\n##", 1)[0] ?? "")[index]?.code ??
     assert.fail(`"${heading}" lacks a block of commands`)

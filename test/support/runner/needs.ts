@@ -38,6 +38,8 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   actionlint: ["actionlint"],
   shells: ["zsh", "fish"],
   browser: ["chromium"],
+  java: ["java-client"],
+  systemd: ["systemd-analyze"],
 };
 
 const HAS_ROOT = '[ "$(id -u)" = 0 ] && unshare --net --mount true';

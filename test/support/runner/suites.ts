@@ -58,6 +58,7 @@ export const RELEASE_PARTS: Readonly<Record<string, readonly string[]>> = {
     "packaging",
     "bench",
     "conformance/installers.test.ts",
+    "conformance/other-languages.test.ts",
     "conformance/operator/deploy.test.ts",
     "conformance/operator/kubernetes-pages.test.ts",
     "conformance/operator/newest-kubernetes.test.ts",
