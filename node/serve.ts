@@ -8,7 +8,6 @@
 import type { Registry } from "prom-client";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
-import { dropGatherBuffers } from "../src/grpc/receive/message-reader.ts";
 import { dropFreeBuffers } from "../src/base/buffer-pool.ts";
 import { dropFreeSegments } from "../src/grpc/send/output.ts";
 import type { HttpHandler, Limits, Router } from "../src/grpc/service.ts";
@@ -458,7 +457,6 @@ function reclaimMemory(member: Member): () => void {
     member.trimLogCache(IDLE_LOG_CACHE_BYTES);
     dropFreeSegments();
     dropFreeBuffers();
-    dropGatherBuffers();
   };
   const memory = processMemory(
     trimCaches,

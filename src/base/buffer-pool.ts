@@ -24,10 +24,13 @@ function powerOf(size: number): number {
 /** Returns at least `size` uninitialized bytes. A buffer that is never given back is collected like any other. */
 export function takeBuffer(size: number): Buffer {
   if (size > 1 << POWER_MAX) return Buffer.allocUnsafeSlow(size);
-  const power = powerOf(size);
-  const buffer = free[power - POWER_MIN]?.pop();
-  if (buffer === undefined) return Buffer.allocUnsafeSlow(1 << power);
-  freeBytes -= buffer.length;
+  return takeFreeBuffer(size) ?? Buffer.allocUnsafeSlow(1 << powerOf(size));
+}
+
+/** Like `takeBuffer`, but returns null instead of allocating. */
+export function takeFreeBuffer(size: number): Buffer | null {
+  const buffer = free[powerOf(size) - POWER_MIN]?.pop() ?? null;
+  freeBytes -= buffer?.length ?? 0;
   return buffer;
 }
 

@@ -40,6 +40,7 @@ import {
 } from "./limits.ts";
 import { readInPlace } from "./receive/in-place.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
+import { joinLargeWrites } from "./send/joined-writes.ts";
 import { OutputBuffer } from "./send/output.ts";
 import { PeerSettings } from "./peer-settings.ts";
 import { Stream, type StreamConsumer, type StreamHost } from "./stream.ts";
@@ -128,6 +129,7 @@ export class ClientStream
     const socket = inPlace ?? connected;
     this.#socket = socket;
     this.#lastReceivedAtMs = performance.now();
+    if (inPlace === null) joinLargeWrites(socket);
     if (inPlace === null) socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     socket.on("drain", () => {
       this.congested = false;

@@ -210,6 +210,7 @@ export class Store implements History {
   /**
    * Like `versionAt` for the keys [key, end) in order, until the visitor returns false. Each key is charged to `budget`, even a
    * deleted one. Returns the key at which to continue if the budget has run out, and otherwise null.
+   * Unless `withKeys` is set, the versions have empty keys.
    */
   forEachAt(
     key: Key,
@@ -217,7 +218,10 @@ export class Store implements History {
     at: Position,
     visitor: (version: Version) => boolean,
     budget?: { keysLeft: number },
+    withKeys: boolean = true,
   ): Key | null {
+    // Making the string of a key takes most of the time.
+    const label = withKeys ? null : ("" as Key);
     let next: Key | null = null;
     const visit: LeafVisitor = (leaf, from, to) => {
       for (let slot = from; slot < to; slot++) {
@@ -225,7 +229,7 @@ export class Store implements History {
           next = leaf.keyAt(slot);
           return false;
         }
-        const version = slotVersionAt(leaf, slot, at.main, at.sub);
+        const version = slotVersionAt(leaf, slot, at.main, at.sub, label);
         if (version !== null && !visitor(version)) return false;
       }
       return true;

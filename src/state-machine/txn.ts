@@ -359,7 +359,7 @@ export class Executor {
       return holds;
     };
     while (from !== null) {
-      from = this.#store.forEachAt(from, end, at, visit, slice);
+      from = this.#store.forEachAt(from, end, at, visit, slice, comparesRecords(compare));
       if (!holds) return false;
       if (from === null && toLoad.length === 0) break;
       const loaded: readonly Uint8Array[] = yield toLoad.splice(0);

@@ -3,47 +3,14 @@
  * and a length (4 bytes, big-endian), followed by the body.
  *
  * A message within one frame is passed on without a copy. A message that is split over frames is gathered in a buffer. That is
- * either a spare buffer, left over from an earlier message, or a new one. A new buffer grows with the bytes that have arrived, so
+ * a free buffer of the pool if one fits the whole message. Otherwise the buffer grows with the bytes that have arrived, so that
  * a client cannot cause a large allocation just by claiming a large length.
  */
+import { giveBuffer, takeBuffer, takeFreeBuffer } from "../../base/buffer-pool.ts";
 import { MESSAGE_PREFIX_BYTES, readUint32 } from "../frame.ts";
 
 /** The first size of the buffer for a split message, unless the whole message is smaller. */
 const GATHER_BYTES_MIN = 4_096;
-/** Spare buffers have a power of two as size, from here to SPARE_BYTES_MAX. */
-const SPARE_BYTES_MIN = 2 * GATHER_BYTES_MIN;
-const SPARE_BYTES_MAX = 512 * 1024;
-
-/**
- * At most one spare buffer of each size: `spares[13]` has 2 ** 13 bytes. All readers share them. The connections between members
- * carry a split message in every turn of the event loop, and would otherwise allocate a buffer each time.
- */
-const spares: (Buffer | null)[] = [];
-
-/** Drops the spare buffers, to give memory back while the process is idle. */
-export function dropGatherBuffers(): void {
-  spares.length = 0;
-}
-
-/** Takes the spare buffer of the smallest size that holds `bytes`. Returns null if there is none of that size. */
-function takeSpare(bytes: number): Buffer | null {
-  if (bytes > SPARE_BYTES_MAX) return null;
-  const exponent = log2RoundedUp(Math.max(bytes, SPARE_BYTES_MIN));
-  const spare = spares[exponent] ?? null;
-  spares[exponent] = null;
-  return spare;
-}
-
-function maybeKeepAsSpare(buffer: Buffer): void {
-  const { length } = buffer;
-  const isPowerOfTwo = (length & (length - 1)) === 0;
-  if (!isPowerOfTwo || length < SPARE_BYTES_MIN || length > SPARE_BYTES_MAX) return;
-  spares[log2RoundedUp(length)] = buffer;
-}
-
-function log2RoundedUp(value: number): number {
-  return 32 - Math.clz32(value - 1);
-}
 
 export interface MessageSink {
   /** `body` is valid until this returns. Returns false to stop, because the call has ended. */
@@ -108,7 +75,7 @@ export class MessageReader {
     this.#stopped = true;
     if (this.#buffer !== null) {
       sink.onMessageMemoryChange(-this.#buffer.length);
-      maybeKeepAsSpare(this.#buffer);
+      giveBack(this.#buffer);
     }
     this.#buffer = null;
     this.#gathered = 0;
@@ -143,7 +110,7 @@ export class MessageReader {
     sink.onMessageMemoryChange(-whole.length);
     if (!sink.onMessage(whole[0] !== 0, whole.subarray(MESSAGE_PREFIX_BYTES, total)))
       this.#stopped = true;
-    maybeKeepAsSpare(whole);
+    giveBack(whole);
     return at;
   }
 
@@ -169,35 +136,29 @@ export class MessageReader {
   #ensureCapacity(needed: number, total: number, sink: MessageSink): boolean {
     const oldSize = this.#buffer?.length ?? 0;
     if (needed <= oldSize) return true;
-    const spare = total > GATHER_BYTES_MIN ? takeSpare(total) : null;
-    const size = spare === null ? grownSize(needed, total, oldSize) : spare.length;
-    if (!sink.onMessageMemoryChange(size - oldSize)) {
+    const free = total > GATHER_BYTES_MIN ? takeFreeBuffer(total) : null;
+    // The size at least doubles, up to `total`, so that copying stays cheap.
+    const sizeMin = Math.max(needed, Math.min(total, Math.max(2 * oldSize, GATHER_BYTES_MIN)));
+    const grown = free ?? allocate(sizeMin);
+    if (!sink.onMessageMemoryChange(grown.length - oldSize)) {
       this.#stopped = true;
+      giveBack(grown);
       return false;
     }
-    const grown = spare ?? allocate(size);
     if (this.#buffer !== null) {
       this.#buffer.copy(grown, 0, 0, this.#gathered);
-      maybeKeepAsSpare(this.#buffer);
+      giveBack(this.#buffer);
     }
     this.#buffer = grown;
     return true;
   }
 }
 
-/**
- * Returns the size to which a buffer grows, to hold the first `needed` bytes of a message of `total` bytes. The size at least
- * doubles, up to `total`, so that copying stays cheap. If the buffer can later become a spare, the size is rounded up to a power
- * of two. For example, a message of 20 KiB that arrives in small parts gets buffers of 4, 8, 16, and 32 KiB.
- */
-function grownSize(needed: number, total: number, oldSize: number): number {
-  const doubled = Math.max(oldSize * 2, GATHER_BYTES_MIN);
-  const sizeMin = Math.max(needed, Math.min(total, doubled));
-  if (total <= GATHER_BYTES_MIN || sizeMin > SPARE_BYTES_MAX) return sizeMin;
-  return 2 ** log2RoundedUp(sizeMin);
+function allocate(size: number): Buffer {
+  return size <= GATHER_BYTES_MIN ? Buffer.allocUnsafe(size) : takeBuffer(size);
 }
 
-/** Only small buffers may come from Node's shared pool. Larger ones may be kept as spares, and get their own memory. */
-function allocate(size: number): Buffer {
-  return size <= GATHER_BYTES_MIN ? Buffer.allocUnsafe(size) : Buffer.allocUnsafeSlow(size);
+/** A small buffer is part of Node's shared memory, and must not enter the pool. */
+function giveBack(buffer: Buffer): void {
+  if (buffer.length > GATHER_BYTES_MIN) giveBuffer(buffer);
 }

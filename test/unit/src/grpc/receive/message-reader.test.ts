@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Prng } from "../../../../../src/base/prng.ts";
-import {
-  dropGatherBuffers,
-  MessageReader,
-  type MessageSink,
-} from "../../../../../src/grpc/receive/message-reader.ts";
+import { dropFreeBuffers } from "../../../../../src/base/buffer-pool.ts";
+import { MessageReader, type MessageSink } from "../../../../../src/grpc/receive/message-reader.ts";
 import { SEED as seed } from "../../../../support/seed.ts";
 
 /** Copies the messages, and counts the memory that the reader uses. */
@@ -74,7 +71,7 @@ describe("MessageReader", () => {
   });
 
   it("reuses the buffer of an earlier message of the same size", () => {
-    dropGatherBuffers();
+    dropFreeBuffers();
     const reader = new MessageReader(1 << 24);
     const sink = new Sink();
     const bytes = framed(Buffer.alloc(100_000, 7));
@@ -89,7 +86,7 @@ describe("MessageReader", () => {
   });
 
   it("returns the memory of an unfinished message, and reuses its buffer", () => {
-    dropGatherBuffers();
+    dropFreeBuffers();
     const sink = new Sink();
     const bytes = framed(Buffer.alloc(60_000, 7));
     const broken = new MessageReader(1 << 24);
