@@ -37,6 +37,7 @@ import { RECLAIMER_TICK_MS, MemoryReclaimer, processMemory } from "./runtime/mem
 import { MemberStats } from "./stats/stats.ts";
 import { DataDir } from "./storage/data-dir.ts";
 import { deleteCanceledRestores } from "./storage/canceled-restores.ts";
+import { systemScheduler } from "./runtime/scheduler.ts";
 import { notifyReady } from "./runtime/systemd-notify.ts";
 import { openMember } from "./boot/open-member.ts";
 import { type PeerConnector, peerConnector, type PeerDialer, peerDialer } from "./peer/dialer.ts";
@@ -398,6 +399,7 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
     observer,
     onError,
     roomBytes: () => (member.states.standIn === null ? member.loop : member.forwarder).roomBytes,
+    onTurn: (connection, step) => systemScheduler.onTurn(connection, step),
     networkThreads: config.networkThreads,
     manyClients: true,
     onDisconnected,

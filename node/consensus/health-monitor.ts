@@ -252,6 +252,7 @@ export class HealthMonitor {
     const own = this.#measure(nowMs, lateMs, otherVoters, peersNeeded);
     this.#rememberDelays(own, nowMs);
     this.#noteSlowLeader(own, nowMs);
+    this.#context.loop.proposals.window.onRoundTrip(Math.max(own.network, own.leaderLink));
 
     const verdictBefore = this.#healthJudge.impairment;
     let isAnyDiskSlow = false;

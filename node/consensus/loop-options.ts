@@ -63,8 +63,8 @@ export interface LoopOptions {
   readonly applied: Index;
   readonly hardState: HardState;
   readonly proposalBudgetBytes: number;
-  /** Returns whether the store has too much left to write. Clients' proposals wait while it does. */
-  readonly isStoreFull: () => boolean;
+  /** Returns what the store has left to write, as a share of its limit. Clients' proposals wait from 1 on. */
+  readonly storeFill: () => number;
   /** Limit for a proposal or a read: etcd's 5 s plus two election timeouts. */
   readonly requestTimeoutMs: number;
   /** An apply that takes longer is counted and logged (`--warning-apply-duration`). */

@@ -10,16 +10,20 @@
  * proposal is then submitted again, once it is certain that the old leader has dropped it.
  *
  * All proposals stay held while there is no leader. Clients' proposals also stay held while the member is behind in applying or
- * storing entries, and they are subject to a budget (--proposal-budget-bytes). With a budget of 64 MiB:
+ * storing entries, or while the `WriteWindow` is full. Clients then take turns, and a light client, which has only a few small
+ * proposals held, passes the window. There is also a budget (--proposal-budget-bytes). With a budget of 64 MiB:
  *
  * - At most 8 MiB of clients' proposals are in flight, so that the member's own proposals never queue behind all of them.
  * - Once all proposals, held or in flight, take 32 MiB, the server accepts no more large requests.
- * - A client's proposal that would raise this total above 256 MiB is rejected.
+ * - If a client's proposal would raise this total above 256 MiB, the newest proposals of the heaviest client are rejected.
  */
+import { type Caller, FairQueue, type Share, UPKEEP } from "../../src/base/fair-queue.ts";
 import { NumberMap } from "../../src/base/number-map.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import type { StepOutcome } from "../../src/raft/raft.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
+import { ENTRY_COST } from "./write-cost.ts";
+import { WriteWindow } from "./write-window.ts";
 
 /** Why a proposal failed. Only after `tooMany` and `membershipPending` is it certain that it was not applied. */
 export type ProposalFailure =
@@ -47,6 +51,10 @@ export interface Proposal {
    * never do.
    */
   readonly mayWait?: boolean;
+  /** The call of a client's proposal. */
+  readonly caller?: Caller;
+  /** The cost of the keys that the entry visits: see `keysCostOf`. */
+  readonly keysCost?: number;
   /** True once the caller has gone, or no longer wants it. The proposal is then dropped, unless it was already submitted. */
   readonly isAbandoned?: boolean;
   /** True if it does no harm to apply the command twice, so that its client can repeat it after an unknown outcome. */
@@ -63,6 +71,9 @@ interface Waiting {
   deadline: number;
   /** The term in which it was submitted last. */
   term: number;
+  readonly cost: number;
+  /** Whether it is in flight outside the window, because its client is light. */
+  isLight: boolean;
 }
 
 /** Share of the budget that clients' proposals may use in flight. */
@@ -71,8 +82,18 @@ export const IN_FLIGHT_SHARE: number = 1 / 8;
 const ROOM_SHARE = 1 / 2;
 /** A client's proposal is rejected if all proposals together, including held ones, would exceed this multiple of the budget. */
 const BUDGETS_MAX = 4;
+/** A client is light if its held proposals cost at most this together, as 25 small puts do. */
+const LIGHT_COST = 64 * 1024;
+/** The most that all light clients together may have in flight outside the window. */
+const LIGHT_IN_FLIGHT_COST = 256 * 1024;
+/** The queue of held proposals counts as moving for this long after one was submitted. */
+const MOVING_MS = 1_000;
+
+/** Whose proposals may be submitted besides the member's own. */
+export type Admitted = "allClients" | "lightClients" | "noClients";
 
 export class Proposals {
+  readonly window: WriteWindow = new WriteWindow();
   /**
    * All proposals by sequence number, in order of arrival. Their deadlines are not in order, because a proposal that was held for
    * lack of budget gets a new deadline when it is submitted.
@@ -80,13 +101,22 @@ export class Proposals {
   readonly #waiting = new NumberMap<Waiting>();
   readonly #budgetBytes: number;
   readonly #timeoutMs: number;
-  /** The held proposals of the member itself. This queue and the next may still list proposals that have timed out. */
+  /** The held proposals of the member itself. This list and the next two may still list proposals that have timed out. */
   #heldOwn: Waiting[] = [];
-  /** The held proposals of clients, in the order in which they will be submitted. */
-  #heldOfClients: Waiting[] = [];
+  /** Clients' proposals that Raft has rejected or dropped. They have had their turn, and are submitted first. */
+  #heldAgain: Waiting[] = [];
+  /** Clients' proposals since the last `takeUnsent`. Most are submitted from here, and never enter `#turns`. */
+  readonly #arrived: Waiting[] = [];
+  /** Clients' proposals that could not be submitted at once. */
+  readonly #turns = new FairQueue<Waiting>();
   /** Size of all proposals, held or in flight. */
   #bytes = 0;
   #clientBytesInFlight = 0;
+  /** The cost of clients' proposals in flight, within the window and outside it. */
+  #windowCost = 0;
+  #lightCost = 0;
+  /** Whether the window has held back a proposal since the last call of `expire`. */
+  #wasWindowFull = false;
   /** When clients' proposals were last submitted. */
   #clientsSubmittedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether a proposal was applied, or the store has written data, since the last call of `expire`. */
@@ -119,42 +149,66 @@ export class Proposals {
   }
 
   /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a turn. */
-  get isDue(): boolean {
-    const [next] = this.#heldOfClients;
-    return next !== undefined && !this.#wasRejected && this.#fitsInFlight(next.proposal);
+  isDue(admitted: Admitted): boolean {
+    if (admitted === "noClients" || this.#wasRejected) return false;
+    const [again] = this.#heldAgain;
+    if (again !== undefined) return admitted === "allClients" && this.#fitsBudget(again);
+    if (this.#arrived.length > 0) return true;
+    if (this.#turns.size === 0) return false;
+    const isNextDue = admitted === "allClients" && this.#fitsWindow(this.#turns.peek());
+    return isNextDue || this.#fitsAsLight(this.#turns.peekLight(LIGHT_COST));
+  }
+
+  /** Returns null if no client has had a turn lately, because the member then waits for something other than a client. */
+  heaviest(now: number): Share | null {
+    return now - this.#clientsSubmittedAtMs < MOVING_MS ? this.#turns.heaviest() : null;
   }
 
   /** Queues a proposal. Returns false if the proposal was rejected; its `onFailure` has been called then. */
   add(proposal: Proposal, now: number): boolean {
-    const isFull =
-      proposal.mayWait === true &&
-      this.#bytes + proposal.data.length > BUDGETS_MAX * this.#budgetBytes;
-    if (this.#stopped || isFull) {
+    const cost = ENTRY_COST + proposal.data.length + (proposal.keysCost ?? 0);
+    if (this.#stopped || (proposal.mayWait === true && !this.#makeRoom(proposal, cost))) {
       this.failedCount++;
       proposal.onFailure(this.#stopped ? "stopped" : "tooMany");
       return false;
     }
-    const waiting: Waiting = { proposal, addedAtMs: now, deadline: now + this.#timeoutMs, term: 0 };
+    const deadline = now + this.#timeoutMs;
+    const waiting: Waiting = { proposal, addedAtMs: now, deadline, term: 0, cost, isLight: false };
     this.#waiting.set(proposal.sequence, waiting);
-    if (proposal.mayWait === true) this.#heldOfClients.push(waiting);
+    if (proposal.mayWait === true) this.#arrived.push(waiting);
     else this.#heldOwn.push(waiting);
     this.#bytes += proposal.data.length;
     return true;
   }
 
+  /** Rejects held proposals of heavier clients until this one is within the bound. Returns false if that is not possible. */
+  #makeRoom({ caller = UPKEEP, data }: Proposal, cost: number): boolean {
+    while (this.#bytes + data.length > BUDGETS_MAX * this.#budgetBytes) {
+      this.#queueArrived(0);
+      const evicted = this.#turns.evictFor(caller, cost);
+      if (evicted === undefined) return false;
+      if (this.#isStillWaiting(evicted)) this.#fail(evicted, "tooMany");
+    }
+    return true;
+  }
+
   /**
-   * Returns the proposals to submit now, and marks them as submitted: all of the member's own and, if `withClients`, as many of
-   * the clients' as the budget allows. `withClients` is false while the member is behind in applying or storing entries.
+   * Returns the proposals to submit now, and marks them as submitted: all of the member's own, and as many of the `admitted`
+   * clients' as fit in flight.
    *
    * An abandoned proposal fails instead of being submitted. `ProposalFailure` has no value for that, so the member's own proposal
    * gets "leaderChanged", and a client's gets "timedOut".
    */
-  takeUnsent(now: number, withClients: boolean, term: number): readonly Proposal[] {
+  takeUnsent(now: number, admitted: Admitted, term: number): readonly Proposal[] {
     const taken: Proposal[] = [];
     this.#term = term;
     this.#wasRejected = false;
     this.#takeOwn(now, taken);
-    if (withClients && this.#heldOfClients.length > 0) this.#takeOfClients(now, taken);
+    const ownCount = taken.length;
+    if (admitted === "allClients" && this.#heldAgain.length > 0) this.#takeHeldAgain(now, taken);
+    if (admitted === "noClients" || this.#heldAgain.length > 0) this.#queueArrived(0);
+    else this.#takeInTurn(now, admitted, taken);
+    if (taken.length > ownCount) this.#clientsSubmittedAtMs = now;
     return taken;
   }
 
@@ -168,25 +222,54 @@ export class Proposals {
     if (this.#heldOwn.length > 0) this.#heldOwn = [];
   }
 
-  /** Moves the held proposals of clients to `taken`, in order, and stops at the first one that does not fit in flight. */
-  #takeOfClients(now: number, taken: Proposal[]): void {
-    let dequeued = 0;
-    for (const waiting of this.#heldOfClients) {
-      const { proposal } = waiting;
-      if (this.#isStillWaiting(waiting)) {
-        if (!this.#fitsInFlight(proposal)) break;
-        // If other clients' proposals were submitted after this one arrived, it had to wait for its turn. That time does not
-        // count toward its timeout, which starts again now.
-        const wasHeldForBudget = waiting.addedAtMs < this.#clientsSubmittedAtMs;
-        if (wasHeldForBudget) waiting.deadline = now + this.#timeoutMs;
-        if (proposal.isAbandoned === true) this.#fail(waiting, "timedOut");
-        else this.#markSent(waiting, now, taken);
-      }
-      dequeued++;
+  #takeHeldAgain(now: number, taken: Proposal[]): void {
+    let count = 0;
+    for (const waiting of this.#heldAgain) {
+      if (!this.#fitsBudget(waiting)) break;
+      this.#takeOfClient(waiting, now, taken);
+      count++;
     }
-    if (dequeued > 0) this.#clientsSubmittedAtMs = now;
-    this.#heldOfClients =
-      dequeued === this.#heldOfClients.length ? [] : this.#heldOfClients.slice(dequeued);
+    this.#heldAgain = this.#heldAgain.slice(count);
+  }
+
+  #takeInTurn(now: number, admitted: Admitted, taken: Proposal[]): void {
+    const [arrived, turns] = [this.#arrived, this.#turns];
+    let count = 0;
+    if (admitted === "allClients" && turns.size === 0)
+      while (this.#fitsWindow(arrived[count]))
+        this.#takeOfClient(arrived[count++] as Waiting, now, taken);
+    this.#queueArrived(count);
+    if (turns.size === 0) return;
+    if (admitted === "allClients") {
+      while (this.#fitsWindow(turns.peek()))
+        this.#takeOfClient(turns.shift() as Waiting, now, taken);
+      const next = turns.peek();
+      if (next !== undefined && this.#fitsBudget(next)) this.#wasWindowFull = true;
+    }
+    while (this.#fitsAsLight(turns.peekLight(LIGHT_COST))) {
+      const waiting = turns.shiftLight(LIGHT_COST) as Waiting;
+      waiting.isLight = true;
+      this.#takeOfClient(waiting, now, taken);
+    }
+  }
+
+  /** Empties `#arrived`, and moves its proposals from position `from` on to `#turns`. */
+  #queueArrived(from: number): void {
+    for (let at = from; at < this.#arrived.length; at++) {
+      const waiting = this.#arrived[at] as Waiting;
+      if (this.#isStillWaiting(waiting))
+        this.#turns.push(waiting.proposal.caller ?? UPKEEP, waiting, waiting.cost);
+    }
+    this.#arrived.length = 0;
+  }
+
+  #takeOfClient(waiting: Waiting, now: number, taken: Proposal[]): void {
+    if (!this.#isStillWaiting(waiting)) return;
+    // If other clients' proposals were submitted after this one arrived, it had to wait for its turn. That time does not count
+    // toward its timeout, which starts again now.
+    if (waiting.addedAtMs < this.#clientsSubmittedAtMs) waiting.deadline = now + this.#timeoutMs;
+    if (waiting.proposal.isAbandoned === true) this.#fail(waiting, "timedOut");
+    else this.#markSent(waiting, now, taken);
   }
 
   /** Returns whether a queued proposal is still waiting. It is not if it has timed out while it was held. */
@@ -194,20 +277,38 @@ export class Proposals {
     return this.#waiting.get(waiting.proposal.sequence) === waiting;
   }
 
-  #fitsInFlight({ data }: Proposal): boolean {
+  #fitsBudget({ proposal }: Waiting): boolean {
     // With nothing in flight, any proposal fits. Otherwise a proposal that is larger than the limit would never be submitted.
     return (
       this.#clientBytesInFlight === 0 ||
-      this.#clientBytesInFlight + data.length <= this.#budgetBytes * IN_FLIGHT_SHARE
+      this.#clientBytesInFlight + proposal.data.length <= this.#budgetBytes * IN_FLIGHT_SHARE
     );
+  }
+
+  #fitsWindow(waiting: Waiting | undefined): boolean {
+    if (waiting === undefined || !this.#fitsBudget(waiting)) return false;
+    return this.#windowCost === 0 || this.#windowCost + waiting.cost <= this.window.cost;
+  }
+
+  #fitsAsLight(waiting: Waiting | undefined): boolean {
+    if (waiting === undefined || !this.#fitsBudget(waiting)) return false;
+    return this.#lightCost + waiting.cost <= LIGHT_IN_FLIGHT_COST;
   }
 
   #markSent(waiting: Waiting, now: number, taken: Proposal[]): void {
     const { proposal } = waiting;
     waiting.term = this.#term;
     proposal.sentAtMs = now;
-    if (proposal.mayWait === true) this.#clientBytesInFlight += proposal.data.length;
+    this.#countInFlight(waiting, 1);
     taken.push(proposal);
+  }
+
+  /** Adds a proposal to what clients have in flight, or subtracts it. Does nothing for one that is held, or the member's own. */
+  #countInFlight({ proposal, cost, isLight }: Waiting, sign: 1 | -1): void {
+    if (proposal.mayWait !== true || proposal.sentAtMs < 0) return;
+    this.#clientBytesInFlight += sign * proposal.data.length;
+    if (isLight) this.#lightCost += sign * cost;
+    else this.#windowCost += sign * cost;
   }
 
   /**
@@ -219,33 +320,32 @@ export class Proposals {
     for (const proposal of taken) {
       const waiting = this.#waiting.get(proposal.sequence);
       if (waiting === undefined) continue;
-      this.#markUnsent(proposal);
+      this.#markUnsent(waiting);
       if (outcome === "membershipPending" && proposal.kind === EntryKind.membership)
         this.#fail(waiting, "membershipPending");
       else if (proposal.mayWait === true) held.push(waiting);
       else this.#heldOwn.push(waiting);
     }
-    if (held.length > 0) this.#heldOfClients = [...held, ...this.#heldOfClients];
+    if (held.length > 0) this.#heldAgain = [...held, ...this.#heldAgain];
     this.#wasRejected = true;
   }
 
-  #markUnsent(proposal: Proposal): void {
-    if (proposal.sentAtMs >= 0 && proposal.mayWait === true) {
-      this.#clientBytesInFlight -= proposal.data.length;
-    }
-    proposal.sentAtMs = -1;
+  #markUnsent(waiting: Waiting): void {
+    this.#countInFlight(waiting, -1);
+    waiting.proposal.sentAtMs = -1;
   }
 
   isWaiting(sequence: number): boolean {
     return this.#waiting.has(sequence);
   }
 
-  /** Passes the reply to the proposal whose entry was applied at `index`. */
-  settle(sequence: number, reply: Reply, index: number): void {
+  /** Passes the reply to the proposal whose entry was applied at `index`, in the turn that began at `now`. */
+  settle(sequence: number, reply: Reply, index: number, now: number): void {
     const waiting = this.#waiting.get(sequence);
     if (waiting === undefined) return;
     this.#forget(waiting);
     this.#hasProgress = true;
+    if (waiting.proposal.mayWait === true) this.window.onApplied(now - waiting.proposal.sentAtMs);
     waiting.proposal.index = index;
     waiting.proposal.onReply(reply);
   }
@@ -289,8 +389,8 @@ export class Proposals {
       ({ proposal, term: sentInTerm }) =>
         proposal.mayWait === true && proposal.sentAtMs >= 0 && sentInTerm < term,
     );
-    for (const { proposal } of dropped) this.#markUnsent(proposal);
-    this.#heldOfClients = [...dropped, ...this.#heldOfClients];
+    for (const waiting of dropped) this.#markUnsent(waiting);
+    this.#heldAgain = [...dropped, ...this.#heldAgain];
   }
 
   /**
@@ -304,18 +404,25 @@ export class Proposals {
   /**
    * Fails the proposals whose deadlines have passed. A held proposal is spared if there is a leader, and if the member has
    * applied a proposal or stored data within the last timeout. The member is then busy, not stuck, and the proposal only waits
-   * for its turn.
+   * for its turn, unless its caller has left. Called at each heartbeat.
    */
   expire(now: number, noLeader: boolean): void {
     if (this.#hasProgress) this.#progressAtMs = now;
     this.#hasProgress = false;
+    this.window.adjust(this.#wasWindowFull);
+    this.#wasWindowFull = false;
+    const hasRecentProgress = !noLeader && this.#progressAtMs + this.#timeoutMs > now;
+    const failedBefore = this.failedCount;
     for (const waiting of this.#waiting.values()) {
-      if (waiting.deadline > now) continue;
-      const hasRecentProgress = !noLeader && this.#progressAtMs + this.#timeoutMs > now;
-      const isHeld = waiting.proposal.sentAtMs < 0;
-      if (isHeld && hasRecentProgress) continue;
-      this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");
+      const { proposal } = waiting;
+      const isHeld = proposal.sentAtMs < 0;
+      const isLate = waiting.deadline <= now && !(isHeld && hasRecentProgress);
+      const isDropped = isHeld && proposal.mayWait === true && proposal.isAbandoned === true;
+      if (isLate || isDropped) this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");
     }
+    if (this.failedCount === failedBefore) return;
+    this.#queueArrived(0);
+    this.#turns.remove((waiting) => !this.#isStillWaiting(waiting));
   }
 
   stop(): void {
@@ -331,8 +438,7 @@ export class Proposals {
 
   #forget(waiting: Waiting): void {
     this.#waiting.delete(waiting.proposal.sequence);
-    const { data, mayWait, sentAtMs } = waiting.proposal;
-    this.#bytes -= data.length;
-    if (mayWait === true && sentAtMs >= 0) this.#clientBytesInFlight -= data.length;
+    this.#bytes -= waiting.proposal.data.length;
+    this.#countInFlight(waiting, -1);
   }
 }

@@ -14,6 +14,7 @@ import {
   INTERNAL_ORIGIN,
   type Origin,
 } from "../../src/state-machine/command.ts";
+import type { Write } from "../../src/state-machine/portable-write.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import type { MemberStats } from "../stats/stats.ts";
@@ -24,6 +25,7 @@ import { writePhases, type Phases, type Trace } from "../stats/request-trace.ts"
 import { describeCommand } from "./describe-request.ts";
 import { fail, failWith } from "./fail.ts";
 import type { Replica } from "./replica.ts";
+import { keysCostOf, releasesLock } from "./write-cost.ts";
 
 const STALLED: ApiError = {
   code: "unavailable",
@@ -89,8 +91,11 @@ export class ProposalCall<Context> implements Proposal, Trace {
   index = 0;
   /** Unlike the member's own proposals, a client's may be held back while too many bytes of proposals are in flight. */
   readonly mayWait = true;
+  keysCost = 0;
+  /** Whether it releases a lock or a lease. Others wait for that, so it is proposed even if its caller has left. */
+  isRelease = false;
+  readonly caller: UnaryCall;
   readonly #context: Context;
-  readonly #call: UnaryCall;
   readonly #answer: Answer<Context>;
 
   constructor(
@@ -101,7 +106,7 @@ export class ProposalCall<Context> implements Proposal, Trace {
     answer: Answer<Context>,
   ) {
     this.#context = context;
-    this.#call = call;
+    this.caller = call;
     this.#answer = answer;
     this.sequence = sequence;
     this.kind = entry.kind;
@@ -110,16 +115,16 @@ export class ProposalCall<Context> implements Proposal, Trace {
   }
 
   get isAbandoned(): boolean {
-    return this.#call.ended;
+    return this.caller.ended && !this.isRelease;
   }
 
   onReply(reply: Reply): void {
-    if (reply.kind === "error") fail(this.#call, reply.error);
-    else this.#answer(this.#context, this.#call, reply);
+    if (reply.kind === "error") fail(this.caller, reply.error);
+    else this.#answer(this.#context, this.caller, reply);
   }
 
   onFailure(failure: ProposalFailure): void {
-    fail(this.#call, PROPOSAL_ERRORS[failure]);
+    fail(this.caller, PROPOSAL_ERRORS[failure]);
   }
 
   describe(): object {
@@ -133,7 +138,8 @@ export class ProposalCall<Context> implements Proposal, Trace {
 
 /**
  * Proposes the encoded request `body`, and ends the call once the request is applied. The permissions of `user` are checked when
- * it is applied. `user` is null if authentication was off when the request arrived.
+ * it is applied. `user` is null if authentication was off when the request arrived. For a write of keys, `write` is the decoded
+ * request.
  */
 export function proposeCall<Context extends Replica>(
   context: Context,
@@ -142,11 +148,12 @@ export function proposeCall<Context extends Replica>(
   body: Uint8Array,
   answer: Answer<Context>,
   user: Origin | null,
+  write: Write | null = null,
 ): void {
   const { following } = context.machine;
   const isAllowed = !following.isActive || following.errorFor(commandName(field)) === null;
   if (isAllowed) {
-    propose(context, call, field, body, answer, user);
+    propose(context, call, field, body, answer, user, write);
     return;
   }
   // A cluster that follows another one rejects this write. But this member may lag, and its cluster may have stopped following.
@@ -155,7 +162,7 @@ export function proposeCall<Context extends Replica>(
   linearize(context).then(
     () => {
       const error = context.machine.following.errorFor(commandName(field));
-      if (error === null) propose(context, call, field, copy, answer, user);
+      if (error === null) propose(context, call, field, copy, answer, user, null);
       else fail(call, error);
     },
     (error: unknown) => failWith(call, error),
@@ -169,6 +176,7 @@ function propose<Context extends Replica>(
   body: Uint8Array,
   answer: Answer<Context>,
   user: Origin | null,
+  write: Write | null,
 ): void {
   const sequence = context.requestIds.next();
   const data = encodeCommand(context.requestIds.prefix, sequence, field, body, user);
@@ -184,7 +192,10 @@ function propose<Context extends Replica>(
     return;
   }
   const entry = { kind: EntryKind.normal, data };
-  context.loop.propose(new ProposalCall(context, call, sequence, entry, answer));
+  const proposal = new ProposalCall(context, call, sequence, entry, answer);
+  proposal.keysCost = keysCostOf(context.machine, write);
+  proposal.isRelease = field === CommandField.leaseRevoke || releasesLock(context.machine, write);
+  context.loop.propose(proposal);
 }
 
 /** Returns true for the frequent writes. Their handlers have already decoded them, so they need no second check. */

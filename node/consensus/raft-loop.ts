@@ -23,9 +23,10 @@ import type {
   SnapshotMark,
   Term,
 } from "../../src/raft/types.ts";
+import type { Reply } from "../../src/state-machine/reply.ts";
 import { ApplyTimer } from "./apply-timer.ts";
 import type { LoopStateMachine, LoopOptions } from "./loop-options.ts";
-import { Proposals, type Proposal } from "./proposals.ts";
+import { type Admitted, Proposals, type Proposal } from "./proposals.ts";
 import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
 import { RenewalBlockers } from "./renewal-blockers.ts";
 import { Timeline } from "../stats/log-timeline.ts";
@@ -34,6 +35,8 @@ import { Timeline } from "../stats/log-timeline.ts";
 const TURN_APPLY_MS = 8;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
+/** Light clients may write until the store's buffer has this multiple of its limit, so that they do not wait for an import. */
+const LIGHT_STORE_FILL = 1.5;
 /**
  * A turn also ends after it has applied this many bytes of entries. Clients then get their replies, and prepare their next large
  * writes while the remaining entries are applied. Flushing the replies within the turn would not work, because a TLS socket takes
@@ -73,6 +76,7 @@ export class RaftLoop {
   /** Counts the received messages that only a leader sends: appends and heartbeats. */
   leaderMessages = 0;
 
+  #turnBeganMs = 0;
   #turnDue = false;
   #inTurn = false;
   #tickDue = false;
@@ -150,7 +154,12 @@ export class RaftLoop {
 
   /** Bytes of clients' writes that can be accepted now; not positive if they have to wait. */
   get roomBytes(): number {
-    return this.#isApplyOrStoreBehind() ? 0 : this.proposals.roomBytes;
+    return this.#admitted() === "allClients" ? this.proposals.roomBytes : 0;
+  }
+
+  /** Passes the reply to the proposal whose entry is being applied. */
+  settle(sequence: number, reply: Reply): void {
+    this.proposals.settle(sequence, reply, this.#applied + 1, this.#turnBeganMs);
   }
 
   /** The store has written data, so held proposals may continue. */
@@ -162,7 +171,7 @@ export class RaftLoop {
   /** Schedules a turn if a client's proposal that was held back, for lack of a leader or of room, can be submitted now. */
   #maybeScheduleHeld(): void {
     if (this.#softState.leader === NO_MEMBER) return;
-    if (this.proposals.isDue && !this.#isApplyOrStoreBehind()) this.schedule();
+    if (this.proposals.isDue(this.#admitted())) this.schedule();
   }
 
   /**
@@ -284,6 +293,7 @@ export class RaftLoop {
     this.#inTurn = true;
     this.turns++;
     const now = this.#options.clock.now();
+    this.#turnBeganMs = now;
     if (this.#tickDue) {
       this.#tickDue = false;
       this.#raft.step({ kind: "tick" });
@@ -301,7 +311,7 @@ export class RaftLoop {
   /** Submits all waiting proposals in one step, and all waiting reads as one read request. */
   #submit(now: number): void {
     if (this.#softState.leader === NO_MEMBER) return; // held until there is a leader
-    const entries = this.proposals.takeUnsent(now, !this.#isApplyOrStoreBehind(), this.#raft.term);
+    const entries = this.proposals.takeUnsent(now, this.#admitted(), this.#raft.term);
     if (entries.length > 0) {
       this.#options.stats.proposalsPerTurn.observe(entries.length);
       const outcome = this.#raft.step({ kind: "propose", entries });
@@ -312,9 +322,12 @@ export class RaftLoop {
       this.reads.hold(request);
   }
 
-  /** Whether clients' proposals have to wait because applying or storing committed entries takes too long. */
-  #isApplyOrStoreBehind(): boolean {
-    return this.applyBacklog > APPLY_BACKLOG_MAX || this.#options.isStoreFull();
+  /** Clients' proposals have to wait while applying or storing committed entries takes too long. */
+  #admitted(): Admitted {
+    const { storeFill } = this.#options;
+    if (this.applyBacklog > APPLY_BACKLOG_MAX || storeFill() >= LIGHT_STORE_FILL)
+      return "noClients";
+    return storeFill() >= 1 ? "lightClients" : "allClients";
   }
 
   /** Handles Raft's output and applies committed entries, until nothing is left to do or this turn has applied enough. */
@@ -384,7 +397,9 @@ export class RaftLoop {
     this.#options.log.append(append, hardState, () => {
       if (this.#stopped) return;
       if (last !== undefined) {
-        this.timeline.durable.add(last.index, this.#options.clock.now());
+        const durableAtMs = this.#options.clock.now();
+        this.timeline.durable.add(last.index, durableAtMs);
+        this.proposals.window.onSynced(durableAtMs - now);
         this.#raft.step({ kind: "persisted", index: last.index, term: last.term });
       }
       if (hardState !== null) this.#durableCommit = hardState.commit;

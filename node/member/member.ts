@@ -464,7 +464,7 @@ export class Member implements Replica {
       applied: this.#machine.appliedIndex as Index,
       hardState: this.#options.opened.hardState,
       proposalBudgetBytes: this.config.proposalBudgetBytes,
-      isStoreFull: () => this.#machine.buffer.memoryBytes >= this.config.storeBufferBytes,
+      storeFill: () => this.#machine.buffer.memoryBytes / this.config.storeBufferBytes,
       requestTimeoutMs: requestTimeoutMs(this.config),
       warnApplyMs: this.config.warnApplyMs,
       stats: this.stats,
@@ -476,8 +476,7 @@ export class Member implements Replica {
     machine.buffer.onCommitted(() => this.loop.onStored());
     machine.connect({
       isWaiting: (sequence) => this.loop.proposals.isWaiting(sequence),
-      onReply: (sequence, reply) =>
-        this.loop.proposals.settle(sequence, reply, this.loop.applied + 1),
+      onReply: (sequence, reply) => this.loop.settle(sequence, reply),
       onChanges: (revision, changes, command, unlisted) => {
         this.authors.note(revision, authorOf(command));
         this.watch.onChanges(revision, changes, unlisted);

@@ -48,7 +48,7 @@ const OTHER_CALLERS = { address: "", user: "" };
 export interface Listeners {
   readonly clients: Pick<
     GrpcServer,
-    "counters" | "takeTraffic" | "remoteAddresses" | "fullConnection"
+    "counters" | "takeTraffic" | "remoteAddresses" | "fullConnection" | "heaviestInHandshakes"
   >;
   readonly calls: CallStats;
   readonly slow: SlowRequests;
@@ -343,6 +343,6 @@ function total<Item>(items: readonly Item[], figureOf: (item: Item) => number): 
 }
 
 /** "KV/Range" for "/etcdserverpb.KV/Range". */
-function methodOf(path: string): string {
+export function methodOf(path: string): string {
   return path.slice(path.lastIndexOf(".") + 1);
 }

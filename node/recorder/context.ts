@@ -1,4 +1,5 @@
 /** The parts of a member that the recorder observes, and the record to which it adds its events. */
+import type { Share } from "../../src/base/fair-queue.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -10,13 +11,19 @@ import type { LogTimes } from "./log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { EventRecord } from "./event-record.ts";
 
+interface Queue {
+  heaviest(): Share | null;
+}
+
 export interface RecorderContext extends Replica {
   readonly events: EventRecord;
   readonly dataDir: DataDir;
   readonly integrity: { readonly scrub: { readonly hasDamage: boolean } };
   readonly links: Links;
   readonly logTimes: LogTimes;
-  readonly responses: { readonly bytes: number };
+  readonly responses: { readonly bytes: number } & Queue;
+  readonly diskReads: Queue;
+  readonly authenticator: { readonly passwords: Queue };
   readonly sourceReader: SourceReader;
   readonly successor: SuccessorWatch;
   readonly space: StoreSpace;

@@ -7,6 +7,7 @@ import type { ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
 import { readSoftLimit, countOpenFiles } from "../runtime/process-limits.ts";
+import { systemScheduler } from "../runtime/scheduler.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
 import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
@@ -18,6 +19,7 @@ import { endOf } from "./event-record.ts";
 import { ProcessEvents } from "./process-events.ts";
 import { SpaceEvents } from "./space-events.ts";
 import { StandingEvents } from "./standing-events.ts";
+import { type Shares, TurnEvents } from "./turn-events.ts";
 
 /** How the member's previous run ended. */
 export interface LastEnd {
@@ -56,6 +58,7 @@ export class Recorder {
   readonly #space: SpaceEvents;
   /** Records states that need an administrator if they last, such as a backlog or an invalid certificate. */
   readonly #standing: StandingEvents;
+  readonly #turns: TurnEvents;
   /** Both are null until `attach`. */
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
@@ -70,6 +73,7 @@ export class Recorder {
     this.#process = new ProcessEvents(context.events, cgroup);
     this.#space = new SpaceEvents(context);
     this.#standing = new StandingEvents(context);
+    this.#turns = new TurnEvents(context.events);
   }
 
   attach(serving: Serving): void {
@@ -107,7 +111,20 @@ export class Recorder {
     this.#space.tick();
     this.#standing.tick(this.#serving);
     this.#calls?.tick();
+    this.#turns.tick(this.#heaviestShares());
     this.#context.events.tick();
+  }
+
+  #heaviestShares(): Shares {
+    const { authenticator, diskReads, loop, responses } = this.#context;
+    return {
+      mainThread: systemScheduler.heaviest(),
+      log: loop.proposals.heaviest(performance.now()),
+      disk: diskReads.heaviest(),
+      memory: responses.heaviest(),
+      logins: authenticator.passwords.heaviest(),
+      handshakes: this.#serving?.clients.heaviestInHandshakes() ?? null,
+    };
   }
 
   onSoftState(next: SoftState, before: SoftState): void {

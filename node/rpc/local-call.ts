@@ -20,6 +20,7 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
+import { systemScheduler } from "../runtime/scheduler.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
 export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect">;
@@ -131,6 +132,7 @@ export function toCallError(status: Status, text: string): QuorateError {
  */
 class LocalCall implements UnaryCall, StreamCall, LocalStream {
   context: unknown = null;
+  user = "";
   messages: MessageCounts | null = null;
   ended = false;
   readonly copiesParts = true;
@@ -246,7 +248,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     for (let at = 0, yieldAt = TURN_BYTES; at < size;) {
       if (at >= yieldAt) {
         yieldAt = at + TURN_BYTES;
-        await new Promise((resolve) => setImmediate(resolve));
+        await systemScheduler.turn(this);
       }
       const next = this.ended ? null : source.next();
       const part = next instanceof Promise ? await next : next;

@@ -78,6 +78,11 @@ export interface EventCauses {
    * of the load of all clients. `method` is that of the client's busiest connection.
    */
   readonly heavyCaller: "";
+  /**
+   * An episode in which clients waited for their turns in one queue, for `totalMs` in all. `user` at `address` had most waiting: up
+   * to `count` items, such as calls of `method`, and up to `percent` of the waiting work.
+   */
+  readonly clientsWait: "mainThread" | "log" | "disk" | "memory" | "logins" | "handshakes";
   /** An alarm of the member `peer`. */
   readonly alarmRaised: AlarmCause;
   readonly alarmCleared: AlarmCause;

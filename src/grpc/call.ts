@@ -32,6 +32,7 @@ export interface CallHost {
   readonly engine: Engine;
   readonly remoteAddress: string;
   readonly certificate: PeerCertificate | null;
+  user: string;
   /**
    * Counts `bytes` more memory for this stream, or fewer if negative. Returns false, and counts nothing, if that is too much.
    */
@@ -108,6 +109,14 @@ export class Call
 
   get certificate(): PeerCertificate | null {
     return this.#host.certificate;
+  }
+
+  get user(): string {
+    return this.#host.user;
+  }
+
+  set user(user: string) {
+    this.#host.user = user;
   }
 
   get queuedBytes(): number {

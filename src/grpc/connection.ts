@@ -121,6 +121,15 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     return this.#certificate;
   }
 
+  get user(): string {
+    return this.#streams.user;
+  }
+
+  /** The method that the connection calls most. */
+  get path(): string {
+    return this.#streams.usualHead?.path ?? "";
+  }
+
   /** Returns the traffic since this method was last called, or null if there was none. */
   takeTraffic(): ConnectionTraffic | null {
     const calls = this.#streams.openedCount - this.#reportedCalls;
@@ -132,7 +141,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     return {
       calls,
       bytes,
-      path: head?.path ?? "",
+      path: this.path,
       header: (name) => (head === null ? undefined : valueIn(head, name)),
       remoteAddress: this.remoteAddress,
       certificate: this.certificate,

@@ -3,6 +3,7 @@
  * batches their output. Connections collect it during a turn of the event loop, and the engine flushes them at the end of that
  * turn.
  */
+import type { Caller } from "../base/fair-queue.ts";
 import { TurnClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
 import { Intake } from "./receive/intake.ts";
@@ -35,6 +36,8 @@ export interface EngineOptions {
   readonly observer: CallObserver | null;
   /** Returns how many bytes of large requests the services can accept now. If it is absent, clients may send them at any time. */
   readonly roomBytes?: () => number;
+  /** Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every turn. */
+  readonly onTurn?: (connection: Caller, step: () => void) => void;
   /**
    * Called with errors that handlers throw, and with errors of listeners. `where` is the path of the call, or the part that
    * failed.

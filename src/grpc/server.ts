@@ -15,6 +15,7 @@
  */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import { type SecureContextOptions, type Server as TlsServer, TLSSocket } from "node:tls";
+import type { Share } from "../base/fair-queue.ts";
 import { type ListenAddress, listenOn, listenShared, type TcpAddress } from "./accept.ts";
 import { Connection, type ConnectionTraffic } from "./connection.ts";
 import { Crowding } from "./crowding.ts";
@@ -78,6 +79,7 @@ export class GrpcServer {
   readonly #sockets: Map<ServerSocket, (() => void) | null> = new Map();
   readonly #listeners: (TcpServer | TlsServer)[] = [];
   readonly #tlsListeners: TlsServer[] = [];
+  readonly #handshakeQueues: HandshakeQueue[] = [];
   readonly #threadCount: number;
   readonly #manyListeners: boolean;
   readonly #onDisconnected: GrpcServerOptions["onDisconnected"];
@@ -141,6 +143,12 @@ export class GrpcServer {
     for (const { isAtStreamLimit, remoteAddress } of this.#connections)
       if (isAtStreamLimit) return { remoteAddress, streams: streamsMaxOf(this.#engine.limits) };
     return null;
+  }
+
+  /** Returns the host with the most handshakes that wait for the event loop; null if none waits. */
+  heaviestInHandshakes(): Share | null {
+    const shares = this.#handshakeQueues.flatMap((queue) => queue.heaviest() ?? []);
+    return shares.toSorted((a, b) => b.items - a.items)[0] ?? null;
   }
 
   /** Returns the client's address for each open connection. */
@@ -232,6 +240,7 @@ export class GrpcServer {
     this.#tlsListeners.push(secure);
     const { tlsHandshakeTimeoutMs } = this.#engine.limits;
     const queue = new HandshakeQueue(secure, this.#crowding, tlsHandshakeTimeoutMs);
+    this.#handshakeQueues.push(queue);
     return () =>
       createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
         if (!this.#acceptSocket(socket)) return;

@@ -45,6 +45,8 @@ export interface ServerCall {
   readonly remoteAddress: string;
   /** The client's verified certificate; null if it showed none. */
   readonly certificate: PeerCertificate | null;
+  /** The authenticated user, which the service sets. A connection takes its turns as the user of its latest call. */
+  user?: string;
   /** For the service's own use. The server does not read it. */
   context: unknown;
   /** Timings that the service records for the `CallObserver`. */

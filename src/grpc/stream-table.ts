@@ -8,6 +8,7 @@
  * A client usually sends the same headers again and again. So the last head is kept, and requests that repeat it share it.
  */
 import type { PeerCertificate } from "node:tls";
+import type { Caller } from "../base/fair-queue.ts";
 import { NumberMap } from "../base/number-map.ts";
 import { Abuse, type AbuseMeter } from "./abuse.ts";
 import { Call, type CallHost, rejectCall } from "./call.ts";
@@ -39,8 +40,7 @@ import { Stream, type StreamConsumer } from "./stream.ts";
 import { ConnectionIntake } from "./receive/connection-intake.ts";
 
 /** What the streams need from their connection. */
-export interface StreamTableHost {
-  readonly remoteAddress: string;
+export interface StreamTableHost extends Caller {
   readonly certificate: PeerCertificate | null;
   readonly secure: boolean;
   onAllClosed(): void;
@@ -56,6 +56,8 @@ const HEADERS_TOO_LARGE = encodeFields([[":status", "431"]]);
 
 export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   readonly engine: Engine;
+  /** See `ServerCall.user`. */
+  user = "";
   readonly bodyBytesMax: number;
   /** Joins HEADERS and CONTINUATION frames. */
   readonly block: HeaderBlockReader;
@@ -102,7 +104,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#decoder = new HpackDecoder(limits.headerListBytesMax);
     this.#host = host;
     this.#writer = writer;
-    this.intake = new ConnectionIntake(engine, writer, this.#streams);
+    this.intake = new ConnectionIntake(engine, writer, this.#streams, host);
     this.#abuse = abuse;
   }
 

@@ -16,6 +16,7 @@ import {
   type TlsOptions,
   type TLSSocket,
 } from "node:tls";
+import { FairQueue, type Share } from "../base/fair-queue.ts";
 import { findRejection, keepAccepted, parseCertificates } from "../x509/chain.ts";
 import type { Crowding } from "./crowding.ts";
 import { addressOf } from "./peer.ts";
@@ -46,14 +47,18 @@ export interface TlsListenerOptions {
  */
 const SECURE_OPTIONS = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET;
 
-/** A handshake takes one or two milliseconds of the event loop. */
-const HANDSHAKES_PER_TURN = 4;
+/**
+ * A handshake takes a few milliseconds of the event loop, so a turn begins only one. After a turn that was long for other reasons,
+ * it begins one more for each `LONG_TURN_MS`, so that handshakes keep their share of the time.
+ */
+const HANDSHAKES_PER_TURN_MAX = 4;
+const LONG_TURN_MS = 25;
 /** The handshake's timeout is counted in this many timer steps. A pause of the event loop, however long, counts as one step. */
 const DEADLINE_STEPS = 10;
 
 /**
- * Starts a few handshakes in each event-loop turn, so that a thousand clients that reconnect do not delay the calls of others.
- * Closes a connection whose handshake takes longer than `timeoutMs`.
+ * Starts few handshakes in each event-loop turn, so that a thousand clients that reconnect do not delay the calls of others.
+ * Hosts take turns. Closes a connection whose handshake takes longer than `timeoutMs`.
  */
 export class HandshakeQueue {
   readonly #listener: Server;
@@ -63,7 +68,7 @@ export class HandshakeQueue {
   readonly #onSecure: WeakMap<Socket, () => void> = new WeakMap();
   /** The sockets that have left the queue. */
   readonly #startedSockets: WeakSet<Socket> = new WeakSet();
-  #waiting: Socket[] = [];
+  readonly #waiting = new FairQueue<Socket>();
   #isNextTurnScheduled = false;
   /**
    * Whether the queue can tell which handshake has ended. It needs Node's private field `_parent`, which leads from a TLS socket
@@ -93,8 +98,12 @@ export class HandshakeQueue {
       stopWatching();
       clearDeadline();
     });
-    this.#waiting.push(socket);
-    if (!this.#isNextTurnScheduled) this.#startHandshakes();
+    this.#waiting.push({ remoteAddress: addressOf(socket) }, socket);
+    if (!this.#isNextTurnScheduled) this.#startHandshakes(1);
+  }
+
+  heaviest(): Share | null {
+    return this.#waiting.heaviest();
   }
 
   /**
@@ -116,16 +125,23 @@ export class HandshakeQueue {
     return clear;
   }
 
-  #startHandshakes(): void {
-    for (const socket of this.#waiting.splice(0, HANDSHAKES_PER_TURN)) {
+  #startHandshakes(count: number): void {
+    const beganMs = performance.now();
+    for (let left = count; left > 0;) {
+      const socket = this.#waiting.shift();
+      if (socket === undefined) break;
+      if (socket.destroyed) continue;
       this.#startedSockets.add(socket);
-      if (!socket.destroyed) this.#listener.emit("connection", socket);
+      this.#listener.emit("connection", socket);
+      left--;
     }
     // Sockets that are added in this turn wait for the next one.
     this.#isNextTurnScheduled = true;
     setImmediate(() => {
       this.#isNextTurnScheduled = false;
-      if (this.#waiting.length > 0) this.#startHandshakes();
+      const more = Math.floor((performance.now() - beganMs) / LONG_TURN_MS);
+      if (this.#waiting.size > 0)
+        this.#startHandshakes(Math.min(1 + more, HANDSHAKES_PER_TURN_MAX));
     });
   }
 }

@@ -121,7 +121,7 @@ export class RowCollector implements RowTarget {
 
   /** Yields to the event loop. Rejects if the rows were released meanwhile, or their caller has left. */
   readonly turn = async (): Promise<void> => {
-    await this.#core.scheduler.turn();
+    await this.#core.scheduler.turn(this.#rows.caller);
     this.#rows.throwIfAbandoned();
   };
 

@@ -14,6 +14,7 @@
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
 import { QuorateError } from "../base/errors.ts";
+import type { Caller } from "../base/fair-queue.ts";
 import { varintSize, writeVarint } from "../base/varint.ts";
 import type { FiledRows } from "./filed-rows.ts";
 
@@ -66,7 +67,8 @@ export class RowFields {
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
   readonly #heldBytesMax: number;
-  readonly #caller: { readonly ended: boolean } | null;
+  /** The call in whose turns the rows are read; undefined for upkeep. */
+  readonly caller: (Caller & { readonly ended?: boolean }) | undefined;
   #sortBytes = 0;
   /** The tag of each row, or 0 if it keeps its first byte. Null unless `setTag` has changed one. */
   #tags: Uint8Array | null = null;
@@ -75,9 +77,9 @@ export class RowFields {
   constructor(
     onHeld: (bytes: number) => void = () => {},
     heldBytesMax: number = Infinity,
-    caller: { readonly ended: boolean } | null = null,
+    caller?: Caller & { readonly ended?: boolean },
   ) {
-    this.#caller = caller;
+    this.caller = caller;
     this.#onHeld = onHeld;
     this.#heldBytesMax = heldBytesMax;
   }
@@ -98,7 +100,7 @@ export class RowFields {
 
   /** Like `throwIfReleased`, but also throws if the caller has left. Only for use while rows are added. */
   throwIfAbandoned(): void {
-    if (this.#isReleased || this.#caller?.ended === true) throw new RowsReleased();
+    if (this.#isReleased || this.caller?.ended === true) throw new RowsReleased();
   }
 
   /** Ends a read that needs much more memory than a plain list of its keys would. Throws "resourceExhausted". */

@@ -30,6 +30,15 @@ const PHASES: Readonly<Record<string, string>> = {
   handle: "doing the requested work",
 };
 
+const QUEUES: Readonly<Record<EventCauses["clientsWait"], string>> = {
+  mainThread: "their turns at the main thread",
+  log: "their turns to write",
+  disk: "their turns to read from disk",
+  memory: "memory for large responses",
+  logins: "their turns to log in",
+  handshakes: "their TLS handshakes",
+};
+
 /**
  * A write to the store must take this many times as long as a write to the WAL to be as severe, because no call waits for a
  * single commit of the store.
@@ -183,6 +192,14 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     },
     severity: info,
   },
+  clientsWait: {
+    text: (event) => {
+      const who = event.address === "" ? "one caller" : callerText(event);
+      const method = event.method && `, with ${event.method}`;
+      return `Clients waited for ${queueText(event.cause)}${lasted(event)}, and ${who} took most${method}`;
+    },
+    severity: info,
+  },
   alarmRaised: {
     text: (event) => `${alarmText(event)} was raised`,
     severity: ({ cause }) => (cause === "freeze" ? "info" : "problem"),
@@ -237,6 +254,11 @@ export function severityOf(event: EventFacts, electionMs: number): EventSeverity
 /** Returns the words that complete "… took 2 s, mostly". */
 export function phaseText(phase: string): string {
   return (Object.hasOwn(PHASES, phase) ? PHASES[phase] : undefined) ?? `in the phase ${phase}`;
+}
+
+/** Returns the words that complete "Clients waited for". */
+export function queueText(queue: string): string {
+  return new Map(Object.entries(QUEUES)).get(queue) ?? `their turns (${queue})`;
 }
 
 /** Returns the text of an error, in quotes and as clients see it. */

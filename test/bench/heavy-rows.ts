@@ -7,6 +7,9 @@ export const LOADS: Readonly<Record<string, string>> = {
   "txn-list": "32 callers list 40 MB in a transaction with a put",
   oldest: "100 callers ask for the oldest of 100,000 keys",
   compare: "32 callers put if none of 100,000 keys has changed",
+  pages: "1,000 callers list 200 KB",
+  "spread-lists": "200 callers list 4 MB, each on its own connection",
+  gets: "5,000 callers get 100 bytes",
   import: "256 callers import values of 500 KB",
   puts: "5,000 callers put 100 bytes",
   watchers: "10,000 watchers follow a key of 1 KB that changes 100 times a second",
@@ -20,7 +23,7 @@ export const LOADS: Readonly<Record<string, string>> = {
 };
 
 /** All later writes wait for these single entries, so they have floors of their own. */
-const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]);
+export const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]);
 
 /** `a` is judged, beside etcd as `b`, and beside a release. A side is absent if it was not measured. */
 export type Outcomes = Partial<Record<"a" | "b" | "release", Outcome>>;

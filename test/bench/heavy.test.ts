@@ -7,7 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { run } from "../support/tools.ts";
-import { missedFloors, type Outcomes } from "./heavy-rows.ts";
+import { withHeavyFigures } from "./heavy-pages.ts";
+import { LOADS, missedFloors, type Outcomes } from "./heavy-rows.ts";
+import { PAGES } from "./pages.ts";
 
 it("a trial counts the heavy tenant's work, and each floor can be missed", async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "heavy-test-"));
@@ -44,4 +46,12 @@ it("a trial counts the heavy tenant's work, and each floor can be missed", async
     missedFloors("delete", { a: { ...good, badPercent: 100 }, b: good }).join("\n"),
     /^time .*\nextra memory .*$/,
   );
+
+  const all = Object.fromEntries(
+    Object.keys(LOADS).map((load) => [load, { a: good, b: { ...slow, badPercent: 77 } }]),
+  );
+  const pages = PAGES.map((path) => withHeavyFigures(readFileSync(path, "utf8"), all)).join("");
+  assert.match(pages, /at most 5% of .* up to 77% do/);
+  assert.match(pages, /\| 5,000 callers put 100 bytes \| 5 \/ 77 \|.* 2\.0 \|/);
+  assert.throws(() => withHeavyFigures("", { ...all, puts: { a: good } }), /for the load puts/);
 });

@@ -3,8 +3,10 @@
  * or if a trial fails.
  *
  *   npm run bench -- heavy [LOAD…] [--list] [--seconds 12] [--scale 1] [--json FILE] [--a quorate] [--b etcd] [--release 0.3.0]
+ *   npm run bench -- heavy --write [--release none]
  *
  * A server is `quorate`, `etcd`, `0.3.0`, the folder of a checkout, or `none`. `--scale` multiplies keys, callers, and watchers.
+ * `--write` puts the figures of all loads into docs/performance.md and the README.
  */
 import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,6 +15,7 @@ import { parseArgs } from "node:util";
 import { Pki } from "../support/tls.ts";
 import { builtRelease } from "./built-release.ts";
 import { toHead, toLine } from "./figures.ts";
+import { writeHeavyPages } from "./heavy-pages.ts";
 import { LOADS, missedFloors, type Outcomes } from "./heavy-rows.ts";
 import { type Outcome, runTrial } from "./heavy-trial.ts";
 
@@ -28,6 +31,7 @@ const COLUMNS: readonly (readonly [string, keyof Outcome])[] = [
   ["failed", "failed"],
   ["time, s", "seconds"],
   ["extra MiB", "extraMiB"],
+  ["CPU, s", "cpuSeconds"],
 ];
 
 const { values: options, positionals } = parseArgs({
@@ -39,6 +43,7 @@ const { values: options, positionals } = parseArgs({
     seconds: { type: "string", default: "12" },
     scale: { type: "string", default: "1" },
     json: { type: "string" },
+    write: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
   },
 });
@@ -59,6 +64,9 @@ async function measure(loads: readonly string[]): Promise<string[]> {
   const unknown = loads.find((load) => !Object.hasOwn(LOADS, load));
   if (unknown !== undefined) return [`there is no load ${unknown}: \`heavy --list\` prints all`];
   if (!(seconds > 0 && scale > 0)) return ["--seconds and --scale must be positive numbers"];
+  const isWhole = positionals.length === 0 && scale === 1;
+  if (options.write && !(isWhole && options.a === "quorate" && options.b === "etcd"))
+    return ["--write needs all loads at their full scale, with Quorate and etcd"];
   const interruption = new AbortController();
   process.on("SIGINT", () => interruption.abort());
   using folder = mkdtempDisposableSync(join(tmpdir(), "heavy-"));
@@ -83,6 +91,11 @@ async function measure(loads: readonly string[]): Promise<string[]> {
     complaints.push(...missed.map((what) => `floor missed in ${load}: ${what}`));
     console.log(lineOf(`${LOADS[load]}${missed.length > 0 ? " **MISSED**" : ""}`, outcomes));
     if (options.json !== undefined) writeFileSync(options.json, JSON.stringify(all, null, 1));
+  }
+  try {
+    if (options.write) writeHeavyPages(all);
+  } catch (error) {
+    complaints.push(String(error));
   }
   return complaints;
 }

@@ -163,6 +163,7 @@ export class Guard<Request> {
       const isAnonymous = caller.error === API_ERRORS.userEmpty;
       return isPublic && isAnonymous ? { kind: "allowed", principal: null } : caller;
     }
+    call.user = caller.principal.user;
     if (typeof this.#check === "function") request ??= this.#decode(message);
     const error = isPublic ? null : this.permissionError(caller.principal, request);
     return error === null
@@ -182,6 +183,7 @@ export class Guard<Request> {
         return IGNORE_ALL;
       }
       if (caller.kind === "known") ({ principal } = caller);
+      call.user = principal?.user ?? "";
     }
     return new GuardedStream(this.#context, call, this, principal, open());
   }

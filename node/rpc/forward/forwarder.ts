@@ -66,7 +66,7 @@ export class Forwarder {
       }
     };
     if (call.hasBackpressure) call.onConnectionDrained(reroute);
-    else if (facts.isBulky && responses.freeBytes <= 0) responses.onRoom(reroute);
+    else if (facts.isBulky && responses.freeBytes <= 0) responses.onRoom(call, reroute);
     else this.#send(facts, kept, facts.isRead ? reroute : null);
   }
 

@@ -242,7 +242,7 @@ async function checkPassword(
     throw toError(API_ERRORS.noPasswordUser);
   }
   const hash = user === null ? null : Buffer.from(user.password).toString("latin1");
-  if (await context.authenticator.passwords.matches(password, hash, call)) return;
+  if (await context.authenticator.passwords.matches(password, hash, call, name)) return;
   context.logger.warn({ user: name }, "login failed: wrong password");
   throw toError(API_ERRORS.authFailed);
 }

@@ -125,7 +125,7 @@ function proposeWrite(
   }
   const mayExceedLimit = context.prefixLimits.mayReject(write);
   if (!mayExceedLimit && isPortable(context.machine, write, principal)) {
-    proposeCall(context, call, CommandField[kind], message, answer, principal);
+    proposeCall(context, call, CommandField[kind], message, answer, principal, write);
     return;
   }
   const messageCopy = copyBytes(message);
@@ -147,7 +147,15 @@ function proposeWrite(
       const body =
         converted.write.kind === "txn" ? encodeForLog(converted.write.value) : messageCopy;
       // `origin` is the user in whose name the entry is applied, which the conversion may have changed.
-      proposeCall(context, call, CommandField[kind], body, answer, converted.origin);
+      proposeCall(
+        context,
+        call,
+        CommandField[kind],
+        body,
+        answer,
+        converted.origin,
+        converted.write,
+      );
     })
     .catch((thrown: unknown) => failWith(call, thrown));
 }

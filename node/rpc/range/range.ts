@@ -30,6 +30,7 @@ import {
   type RevisionError,
 } from "../../../src/mvcc/range.ts";
 import { PART_BYTES, RowsReleased } from "../../../src/mvcc/row-fields.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { MemberStats } from "../../stats/stats.ts";
 import type { Timeline } from "../../stats/log-timeline.ts";
 import type { Phases, Trace } from "../../stats/request-trace.ts";
@@ -125,10 +126,43 @@ class SerializableRangeTrace implements Trace {
 }
 
 /**
- * Answers a range from the state that is applied here. If the range must wait for its connection, for memory, or for the disk,
- * this function runs again afterward. `knownBytes` is the size of the rows if an earlier attempt has found it, and otherwise 0.
+ * Answers a range from the state that is applied here. A range of several keys waits for its turn if such ranges have used up
+ * their time.
  */
 export function serveRange(
+  context: KvContext,
+  call: UnaryCall,
+  query: RangeQuery,
+  principal: Principal | null,
+): void {
+  if (query.end === null) readRange(context, call, query, principal);
+  else if (systemScheduler.hasTimeLeft) {
+    const beganMs = performance.now();
+    readRange(context, call, query, principal);
+    systemScheduler.spend(performance.now() - beganMs);
+  } else systemScheduler.onTurn(call, nextAttempt(context, call, query, principal, 0));
+}
+
+/** Returns the function that continues a range after a wait. */
+function nextAttempt(
+  context: KvContext,
+  call: UnaryCall,
+  query: RangeQuery,
+  principal: Principal | null,
+  knownBytes: number,
+): () => void {
+  call.trace ??= new SerializableRangeTrace(query);
+  return () => {
+    if (!failIfAuthChanged(context, call, principal))
+      readRange(context, call, query, principal, knownBytes);
+  };
+}
+
+/**
+ * If the range must wait for its connection, for memory, or for the disk, this function runs again afterward. `knownBytes` is the
+ * size of the rows if an earlier attempt has found it, and otherwise 0.
+ */
+function readRange(
   context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
@@ -144,11 +178,7 @@ export function serveRange(
   const isLarge = expectedBytes > PART_BYTES;
   const whenReady = waitBeforeRead(context, call, query, isLarge);
   if (whenReady !== null) {
-    call.trace ??= new SerializableRangeTrace(query);
-    whenReady(() => {
-      if (!failIfAuthChanged(context, call, principal))
-        serveRange(context, call, query, principal, knownBytes);
-    });
+    whenReady(nextAttempt(context, call, query, principal, knownBytes));
     return;
   }
 
@@ -173,7 +203,7 @@ export function serveRange(
   if (isLarge) return;
   // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
   call.expectReply(context.diskReads.expectedBytes);
-  const endRead = context.diskReads.beginRead(call.remoteAddress);
+  const endRead = context.diskReads.beginRead(call);
   void readEnded.finally(endRead);
 }
 
@@ -187,9 +217,9 @@ function waitBeforeRead(
   const { responses, diskReads } = context;
   // Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
   if (call.hasBackpressure) return call.onConnectionDrained.bind(call);
-  if (isLarge) return responses.freeBytes > 0 ? null : responses.onRoom.bind(responses);
-  if (diskReads.mayRead(call.remoteAddress) || isInMemory(context, query)) return null;
-  return diskReads.onMayRead.bind(diskReads, call.remoteAddress);
+  if (isLarge) return responses.freeBytes > 0 ? null : responses.onRoom.bind(responses, call);
+  if (diskReads.mayRead(call) || isInMemory(context, query)) return null;
+  return diskReads.onMayRead.bind(diskReads, call);
 }
 
 /**
@@ -265,7 +295,7 @@ function serveList(
     if (budgetHadRoom || bytes <= PART_BYTES) return reply.send(outcome);
     // The range was expected to be short, but is large. It starts over with its real size, so that it waits for the budget.
     reply.abort();
-    serveRange(context, call, query, principal, bytes);
+    readRange(context, call, query, principal, bytes);
     return null;
   };
   const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {

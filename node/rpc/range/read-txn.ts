@@ -53,7 +53,14 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
   serve(): void {
     const { call } = this;
     if (call.hasBackpressure) call.onConnectionDrained(() => this.serve());
-    else void this.#compareAndReply();
+    else if (systemScheduler.hasTimeLeft) this.#begin();
+    else systemScheduler.onTurn(call, () => this.#begin());
+  }
+
+  #begin(): void {
+    const beganMs = performance.now();
+    void this.#compareAndReply();
+    systemScheduler.spend(performance.now() - beganMs);
   }
 
   /**
@@ -72,7 +79,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       // Count the reply as queued already, so that backpressure limits how many such reads begin.
       if (step.done !== true) call.expectReply(context.diskReads.expectedBytes);
       while (step.done !== true && !call.ended && context.machine === machine) {
-        if (step.value.length === 0) await systemScheduler.turn();
+        if (step.value.length === 0) await systemScheduler.turn(call);
         step = comparisons.next(await machine.store.records(step.value));
       }
       // `context.machine` changes if a snapshot from the leader is installed while the disk is read.

@@ -6,6 +6,7 @@
  * - A range stream (KV.RangeStream) has many messages, and never waits for memory. As memory gets scarce, it sends smaller
  *   messages, and reads fewer rows (key-value pairs) ahead of its client.
  */
+import { type Caller, FairQueue, type Share } from "../../../src/base/fair-queue.ts";
 
 /** The lowest result of `messageBytes`. */
 const MESSAGE_BYTES_MIN = 16 * 1024;
@@ -35,7 +36,7 @@ export class ResponseBudget {
   readonly #bytesMax: number;
   readonly #stallMs: number;
   #bytes = 0;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new FairQueue<() => void>();
   /** Looks for stalled replies, and runs only while ranges wait. */
   #stallTimer: NodeJS.Timeout | null = null;
   #isWakeQueued = false;
@@ -79,12 +80,16 @@ export class ResponseBudget {
   }
 
   /**
-   * Calls back once when a reply may start, in the order of the calls. The callback must `take` its bytes at once, or else all
+   * Calls back once when a reply may start, and it is the turn of `caller`. The callback must `take` its bytes at once, or else all
    * waiting replies would start.
    */
-  onRoom(callback: () => void): void {
-    this.#waiting.push(callback);
+  onRoom(caller: Caller, callback: () => void): void {
+    this.#waiting.push(caller, callback);
     this.#stallTimer ??= setInterval(() => this.#abortStalled(), this.#stallMs / 4);
+  }
+
+  heaviest(): Share | null {
+    return this.#waiting.heaviest();
   }
 
   /** Counts memory that a reply now uses, even beyond the limit. */
@@ -95,16 +100,16 @@ export class ResponseBudget {
   /** Gives back memory that was taken, and lets waiting ranges start if that makes room. */
   give(bytes: number): void {
     this.#bytes -= bytes;
-    if (this.#isWakeQueued || this.#waiting.length === 0 || this.freeBytes <= 0) return;
+    if (this.#isWakeQueued || this.#waiting.size === 0 || this.freeBytes <= 0) return;
     // Deferred, because the caller is in the middle of another reply.
     this.#isWakeQueued = true;
     queueMicrotask(() => this.#wake());
   }
 
   #wake(): void {
-    while (this.freeBytes > 0 && this.#waiting.length > 0) this.#waiting.shift()?.();
+    while (this.freeBytes > 0 && this.#waiting.size > 0) this.#waiting.shift()?.();
     this.#isWakeQueued = false;
-    if (this.#waiting.length > 0 || this.#stallTimer === null) return;
+    if (this.#waiting.size > 0 || this.#stallTimer === null) return;
     clearInterval(this.#stallTimer);
     this.#stallTimer = null;
   }

@@ -77,7 +77,7 @@ function replyLikeList(
     failWith(call, toError(API_ERRORS.timeout));
     result.pin?.release();
   };
-  if (expectedBytes > PART_BYTES && responses.freeBytes <= 0) responses.onRoom(begin);
+  if (expectedBytes > PART_BYTES && responses.freeBytes <= 0) responses.onRoom(call, begin);
   else begin();
 }
 

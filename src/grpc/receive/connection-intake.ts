@@ -14,6 +14,7 @@
  * current message that the client has yet to send. `engine.intake` is the server's one `Intake`, which lets the connections take
  * turns. Frames are written to `writer.output`, and `writer.scheduleFlush` schedules the flush that sends them.
  */
+import type { Caller } from "../../base/fair-queue.ts";
 import type { NumberMap } from "../../base/number-map.ts";
 import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
 import type { Engine } from "../engine.ts";
@@ -56,6 +57,7 @@ interface AdmittedMessage {
 
 /** The receive windows of one connection. */
 export class ConnectionIntake {
+  readonly caller: Caller;
   readonly #engine: Engine;
   readonly #writer: ConnectionWriter;
   readonly #streams: Pick<NumberMap<Stream>, "values">;
@@ -82,7 +84,9 @@ export class ConnectionIntake {
     engine: Engine,
     writer: ConnectionWriter,
     streams: Pick<NumberMap<Stream>, "values">,
+    caller: Caller,
   ) {
+    this.caller = caller;
     this.#engine = engine;
     this.#writer = writer;
     this.#streams = streams;
@@ -173,8 +177,7 @@ export class ConnectionIntake {
     if (this.#hasFullWindows() && this.#admitted.size === 0) return;
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) this.#endAdmission(stream, admitted);
-    if (this.#waiting.delete(stream) && this.#waiting.size === 0)
-      this.#engine.intake.removeWaiting(this);
+    this.#waiting.delete(stream);
   }
 
   /**

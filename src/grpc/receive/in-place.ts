@@ -17,15 +17,33 @@ const READ_BYTES = 64 * 1024;
  */
 const SLICE_MS = 4;
 const sharedBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
-/** The time of the first read in this turn that filled the buffer, which is the sign of a large request; 0 if there was none. */
-let fullSinceMs = 0;
+/** Node decrypts one TLS record at a time, which has at most 16 KiB. From this size on, a record counts as a large read. */
+const LARGE_RECORD_BYTES = 4 * 1024;
+/** The time of the first large read in this turn; 0 if there was none. Without TLS, a large read is one that fills the buffer. */
+let largeSinceMs = 0;
 /** The version of Node whose private symbols `decryptInPlace` was tested with. A later version may give them another meaning. */
 const KNOWN_NODE = "24.";
 
-function noteFullRead(): void {
-  if (fullSinceMs !== 0) return;
-  fullSinceMs = performance.now();
-  setImmediate(() => (fullSinceMs = 0));
+/**
+ * Passes on a read of `size` bytes. Returns false, which makes Node stop reading `socket`, if large reads have used up this
+ * turn's slice. The socket then resumes in the next turn.
+ */
+function deliver(
+  socket: Socket,
+  size: number,
+  isLarge: boolean,
+  onBytes: (chunk: Buffer) => void,
+): boolean {
+  if (isLarge && largeSinceMs === 0) {
+    largeSinceMs = performance.now();
+    setImmediate(() => (largeSinceMs = 0));
+  }
+  onBytes(sharedBuffer.subarray(0, size));
+  if (!isLarge || performance.now() - largeSinceMs < SLICE_MS) return true;
+  // A network thread, which reads sockets for the main thread, pauses all its sockets until it has passed on its backlog. If this
+  // socket kept reading, it could keep that backlog from ending, and the others would stay paused.
+  setImmediate(() => socket.isPaused() || socket.resume());
+  return false;
 }
 
 /** Private fields of node:net's sockets. */
@@ -57,20 +75,10 @@ export function readInPlace(
     allowHalfOpen,
     onread: {
       buffer: sharedBuffer,
-      callback: (size: number, buffer: Uint8Array): boolean => {
-        const isFull = size === READ_BYTES;
-        if (isFull) noteFullRead();
-        onBytes((buffer as Buffer).subarray(0, size));
-        if (!isFull || performance.now() - fullSinceMs < SLICE_MS) return true;
-        // Resume in the next turn, unless the socket was paused meanwhile. A network thread, which reads sockets for the main
-        // thread, pauses all its sockets until it has passed on its backlog. If this socket kept reading, it could keep that
-        // backlog from ending, and the others would stay paused.
-        setImmediate(() => replacement.isPaused() || replacement.resume());
-        return false; // Stops reading.
-      },
+      callback: (size: number): boolean => deliver(replacement, size, size === READ_BYTES, onBytes),
     },
   };
-  const replacement = new PlainSocket(options);
+  const replacement: Socket = new PlainSocket(options);
   (replacement as unknown as Accepted)._server = old._server;
   old._server = null;
   return replacement;
@@ -92,6 +100,8 @@ export function decryptInPlace(socket: TLSSocket, onBytes: (chunk: Buffer) => vo
   if (bufferKey === undefined || callbackKey === undefined || handle?.useUserBuffer === undefined)
     return;
   Reflect.set(socket, bufferKey, sharedBuffer);
-  Reflect.set(socket, callbackKey, (size: number) => onBytes(sharedBuffer.subarray(0, size)));
+  Reflect.set(socket, callbackKey, (size: number) =>
+    deliver(socket, size, size >= LARGE_RECORD_BYTES, onBytes),
+  );
   handle.useUserBuffer(sharedBuffer);
 }

@@ -1,8 +1,9 @@
 /**
  * Decides which connection may send its next large message while memory is short. Streams then have small HTTP/2 flow-control
  * windows, so a large message waits until it is "admitted": it gets enough window for all of its bytes. The server has one
- * `Intake`, which lets the connections take turns. `connection-intake.ts` manages the windows of each connection.
+ * `Intake`, which lets clients take turns. `connection-intake.ts` manages the windows of each connection.
  */
+import { type Caller, FairQueue } from "../../base/fair-queue.ts";
 import { LARGE_MESSAGES_BYTES } from "../limits.ts";
 
 /** Memory is short once the unfinished messages and headers of all connections use this share of `heldBytesMax`. */
@@ -20,6 +21,7 @@ interface IntakeHost {
 
 /** The part of `ConnectionIntake` that is used here. */
 interface Sender {
+  readonly caller: Caller;
   readonly isWaiting: boolean;
   shrinkWindows(): void;
   admitNext(roomBytes: number): boolean;
@@ -28,8 +30,10 @@ interface Sender {
 export class Intake {
   readonly #engine: IntakeHost;
   readonly #connections: Set<Sender> = new Set();
-  /** Connections with large messages that wait, in the order of their turns. */
-  readonly #waiting: Set<Sender> = new Set();
+  /** Connections with large messages that wait. One whose messages have ended stays until its next turn. */
+  readonly #waiting = new FairQueue<Sender>();
+  /** The connections in `#waiting`, which has each only once. */
+  readonly #queued: Set<Sender> = new Set();
   /** Total size of the admitted messages, which clients are sending now. */
   #admittedBytes = 0;
 
@@ -54,7 +58,6 @@ export class Intake {
 
   close(connection: Sender): void {
     this.#connections.delete(connection);
-    this.#waiting.delete(connection);
   }
 
   /**
@@ -74,13 +77,9 @@ export class Intake {
 
   /** Adds a connection to those that wait for the admission of a message. */
   addWaiting(connection: Sender): void {
-    this.#waiting.add(connection);
+    if (!this.#queued.has(connection)) this.#waiting.push(connection.caller, connection);
+    this.#queued.add(connection);
     this.#engine.wake();
-  }
-
-  /** Called when a connection no longer has a message that waits. */
-  removeWaiting(connection: Sender): void {
-    this.#waiting.delete(connection);
   }
 
   /** Counts `bytes` more as admitted, or fewer if negative. */
@@ -96,13 +95,15 @@ export class Intake {
   admitWaiting(): void {
     let hasAdmitted = this.#waiting.size > 0;
     while (hasAdmitted) {
-      hasAdmitted = false;
-      for (const connection of this.#waiting) {
-        if (!connection.admitNext(this.roomBytes)) continue;
-        hasAdmitted = true;
-        // The connection moves to the back, behind those whose message was too large for now.
-        this.#waiting.delete(connection);
-        if (connection.isWaiting) this.#waiting.add(connection);
+      const admitted: Sender[] = [];
+      const passed: Sender[] = [];
+      for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
+        (next.admitNext(this.roomBytes) ? admitted : passed).push(next);
+      hasAdmitted = admitted.length > 0;
+      // Those whose message was too large for now come first in the next round.
+      for (const connection of [...passed, ...admitted]) {
+        if (connection.isWaiting) this.#waiting.push(connection.caller, connection);
+        else this.#queued.delete(connection);
       }
     }
   }

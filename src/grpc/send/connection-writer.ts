@@ -9,9 +9,10 @@
  *
  * Three limits keep a busy stream or connection from delaying the others:
  * - `QUANTUM_BYTES`: after one blocked stream has written this much, `pump` moves on to the next stream.
- * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for the next turn.
+ * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for a later turn (`EngineOptions.onTurn`).
  * - `TURN_BYTES`: after the connection has pushed this much in one turn, all its streams wait for the next turn.
  */
+import type { Caller } from "../../base/fair-queue.ts";
 import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
 import { ByteMarks } from "./byte-marks.ts";
@@ -29,7 +30,7 @@ import { OutputBuffer } from "./output.ts";
 import type { ServerSocket } from "../peer.ts";
 import type { Stream, StreamHost } from "../stream.ts";
 
-export interface ConnectionWriterOwner {
+export interface ConnectionWriterOwner extends Caller {
   onFinished(stream: Stream, reset: ErrorCode | null): void;
   /** The client does not read what is queued for it: see `ConnectionWriter.sweep`. */
   onSlowReader(): void;
@@ -108,7 +109,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #turnMs = 0;
   /** Whether the callback is scheduled that ends a pause in the next turn. The pause itself is `congested`: see `#maybePause`. */
   #isResumeScheduled = false;
-  /** What is left of `PUMP_BYTES`. Once it is used up, `#pumpAgain` refills it in the next turn. */
+  /** What is left of `PUMP_BYTES`. Once it is used up, `#pumpAgain` refills it in a later turn. */
   #pumpBytesLeft = PUMP_BYTES;
   #closed = false;
   #endAfterFlush = false;
@@ -223,8 +224,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     while (canContinue && this.#blocked.size > 0 && !this.congested) {
       canContinue = this.#pumpRound();
       if (this.#pumpBytesLeft <= 0) {
-        // The rest waits for the next turn.
-        setImmediate(this.#pumpAgain);
+        const { onTurn } = this.#engine.options;
+        if (onTurn === undefined) setImmediate(this.#pumpAgain);
+        else onTurn(this.#owner, this.#pumpAgain);
         return;
       }
     }
@@ -258,7 +260,12 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   readonly #pumpAgain = (): void => {
     this.#pumpBytesLeft = PUMP_BYTES;
-    if (this.#blocked.size > 0) this.scheduleFlush();
+    if (this.#blocked.size === 0 || this.#closed) return;
+    // The work is done here, so that it counts toward the time of this step.
+    this.#engine.clock.expire();
+    this.pump();
+    this.#writePong();
+    this.#push();
   };
 
   /** Counts what a large reply has sent, and gives it the lead if it had none. Returns false when that lead is over. */

@@ -28,6 +28,7 @@ import { spaceFaults } from "./space-rules.ts";
 import { standingFaults } from "./standing-rules.ts";
 import { stateFaults } from "./state-rules.ts";
 import { counted, list } from "./words.ts";
+import { turnFaults } from "./turn-rules.ts";
 
 /** Repetitions of a fault are one series, and so one finding, if at most this much time lies between them. */
 const REPETITION_MS = 600_000;
@@ -104,7 +105,15 @@ function foundKinds(incidents: readonly Incident[]): FaultKind[] {
 }
 
 function findFaults(evidence: Evidence): readonly Fault[] {
-  const rules = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults, lockFaults];
+  const rules = [
+    stateFaults,
+    spaceFaults,
+    eventFaults,
+    standingFaults,
+    clientFaults,
+    lockFaults,
+    turnFaults,
+  ];
   const memberFaults = rules.flatMap((faultsOf) => faultsOf(evidence));
   return withImpairments(evidence, [...memberFaults, ...linkFaults(evidence, memberFaults)]);
 }

@@ -59,6 +59,21 @@ var heavyLoads = map[string]func() heavyLoad{
 		unchanged := clientv3.Compare(clientv3.Version(heavyPrefix), "=", 1).WithPrefix()
 		return repeatOp(32, clientv3.OpTxn([]clientv3.Cmp{unchanged}, []clientv3.Op{clientv3.OpPut(heavyOtherKey, "")}, nil))
 	},
+	"pages": func() heavyLoad {
+		fillHeavy(200, 1_000)
+		return repeatOp(1_000, clientv3.OpGet(heavyPrefix, underPrefix))
+	},
+	"spread-lists": func() heavyLoad {
+		fillHeavy(1_000, 4_000)
+		for i := len(heavyClients); i < scaled(200); i++ {
+			heavyClients = append(heavyClients, must(connectHeavy(i)))
+		}
+		return repeatOp(200, clientv3.OpGet(heavyPrefix, underPrefix))
+	},
+	"gets": func() heavyLoad {
+		fillHeavy(1, 100)
+		return repeatOp(5_000, clientv3.OpGet(heavyKey(0)))
+	},
 	"import": func() heavyLoad { return repeatPuts(256, 1_000_000, 500_000) },
 	"puts":   func() heavyLoad { return repeatPuts(5_000, 100_000, 100) },
 	"one-lease": func() heavyLoad {

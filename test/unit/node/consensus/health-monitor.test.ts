@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { HealthMonitor } from "../../../../node/consensus/health-monitor.ts";
+import { Proposals } from "../../../../node/consensus/proposals.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";
 import { decodePeerMessages, type HealthReport } from "../../../../src/api/gen/peer.ts";
 import type { MemberId } from "../../../../src/raft/types.ts";
@@ -31,6 +32,7 @@ function follower(t: TestContext) {
       alarms: { isCorrupt: () => false },
     },
     stats: new MemberStats(),
+    loop: { proposals: new Proposals(1, 1) },
     wal: { writeBeganMs: null },
     leader: () => LEADER,
     isLeader: () => false,

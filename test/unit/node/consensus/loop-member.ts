@@ -228,15 +228,14 @@ export class Member {
       applied: 1 as Index,
       hardState: cluster.initial,
       proposalBudgetBytes: 10_000,
-      isStoreFull: () => cluster.isStoreFull,
+      storeFill: () => (cluster.isStoreFull ? 2 : 0),
       requestTimeoutMs: TIMEOUT_MS,
       warnApplyMs: 100,
       stats: this.stats,
     });
     machine.connect({
       isWaiting: (sequence) => this.loop.proposals.isWaiting(sequence),
-      onReply: (sequence, reply) =>
-        this.loop.proposals.settle(sequence, reply, this.loop.applied + 1),
+      onReply: (sequence, reply) => this.loop.settle(sequence, reply),
       onChanges: () => {},
       onMembers: () => {},
       onApplied: (kind, succeeded) => {

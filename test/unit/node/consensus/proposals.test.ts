@@ -1,7 +1,8 @@
-/** Timeouts of waiting proposals. */
+/** Timeouts of waiting proposals, and the turns that clients take at the log. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Proposals } from "../../../../node/consensus/proposals.ts";
+import { type Admitted, type Proposal, Proposals } from "../../../../node/consensus/proposals.ts";
+import { WINDOW_COST_MIN, WriteWindow } from "../../../../node/consensus/write-window.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { EntryKind } from "../../../../src/raft/types.ts";
 
@@ -24,10 +25,150 @@ it("a proposal times out although an earlier one, which was held for lack of bud
     );
   add(1, 0, true);
   add(2, 0, true);
-  proposals.takeUnsent(1, true);
+  proposals.takeUnsent(1, "allClients", 1);
   add(3, 5, false);
-  proposals.settle(1, { kind: "done", revision: 1 as Revision }, 1);
-  proposals.takeUnsent(60, true);
+  proposals.settle(1, { kind: "done", revision: 1 as Revision }, 1, 5);
+  proposals.takeUnsent(60, "allClients", 1);
   proposals.expire(120, false);
   assert.deepEqual(failed, [3]);
+});
+
+const MIB = 1024 * 1024;
+
+/** Proposals are named `user/number`, with the numbers of each user counting up from 0. */
+class Writers {
+  readonly proposals: Proposals;
+  readonly failures: string[] = [];
+  readonly #names: string[] = [];
+  #inFlight: Proposal[] = [];
+
+  constructor(budgetBytes: number = 64 * MIB) {
+    this.proposals = new Proposals(budgetBytes, 7_000);
+  }
+
+  add(user: string, count: number, bytes: number, more: Partial<Proposal> = {}): void {
+    const data = new Uint8Array(bytes);
+    const first = this.#names.filter((name) => name.startsWith(`${user}/`)).length;
+    for (let at = first; at < first + count; at++) {
+      const name = `${user}/${at}`;
+      const sequence = this.#names.push(name);
+      const caller = { remoteAddress: `${user}:1`, user };
+      const onFailure = (failure: string): number => this.failures.push(`${name} ${failure}`);
+      const fields = {
+        sequence,
+        kind: EntryKind.normal,
+        data,
+        sentAtMs: -1,
+        index: 0,
+        mayWait: true,
+      };
+      this.proposals.add({ ...fields, caller, onReply: () => {}, onFailure, ...more }, 0);
+    }
+  }
+
+  submit(admitted: Admitted = "allClients"): string[] {
+    const taken = this.proposals.takeUnsent(0, admitted, 1);
+    this.#inFlight.push(...taken);
+    return taken.map(({ sequence }) => this.#names[sequence - 1] ?? "");
+  }
+
+  applyAll(): void {
+    for (const { sequence } of this.#inFlight.splice(0))
+      this.proposals.settle(sequence, { kind: "done", revision: 1 as Revision }, 1, 0);
+  }
+
+  rejectAll(): void {
+    this.proposals.requeue(this.#inFlight.splice(0), "noLeader");
+  }
+}
+
+it("a small write passes an import, many small writes, and costly compares, which wait before the log", () => {
+  for (const [count, bytes, keysCost] of [
+    [100, 500_000, 0],
+    [5_000, 100, 0],
+    [32, 100, 3 * MIB],
+  ] as const) {
+    const writers = new Writers();
+    writers.add("heavy", count, bytes, { keysCost });
+    assert.ok(writers.submit().length <= count / 20);
+    assert.equal(writers.proposals.isDue("allClients"), false);
+    writers.add("light", 1, 100);
+    assert.deepEqual(writers.submit(), ["light/0"]);
+    assert.equal(writers.proposals.heaviest(0)?.caller.user, "heavy");
+    assert.equal(
+      writers.proposals.heaviest(5_000),
+      null,
+      "a queue that stands still blames no client",
+    );
+  }
+});
+
+it("only light clients write while the store is full, and only so much", () => {
+  const writers = new Writers();
+  writers.add("heavy", 100, 100);
+  const submitted: string[] = [];
+  for (let turn = 0; turn < 200; turn++) {
+    writers.add("light", 1, 0);
+    submitted.push(...writers.submit("lightClients"));
+  }
+  assert.equal(submitted.length, 128);
+  assert.ok(submitted.every((name) => name.startsWith("light/")));
+});
+
+it("a connection's writes keep their order when they are held, are rejected by Raft, or change their user", () => {
+  const writers = new Writers();
+  const on = (user: string): Partial<Proposal> => ({ caller: { remoteAddress: "a:1", user } });
+  writers.add("a", 6, 200_000, on("first"));
+  writers.submit();
+  writers.add("a", 2, 10, on("second"));
+  writers.rejectAll();
+  const order: string[] = [];
+  while (writers.proposals.count > 0) {
+    order.push(...writers.submit());
+    writers.applyAll();
+  }
+  assert.deepEqual(
+    order,
+    Array.from({ length: 8 }, (_, at) => `a/${at}`),
+  );
+});
+
+it("a full queue rejects the newest writes of the heaviest client", () => {
+  const writers = new Writers(1_000);
+  writers.add("heavy", 5, 1_000);
+  writers.add("light", 1, 500);
+  assert.deepEqual(writers.failures, ["heavy/4 tooMany", "heavy/3 tooMany"]);
+});
+
+it("a held write is dropped at the next heartbeat once its caller has left", () => {
+  const writers = new Writers();
+  writers.add("gone", 2, MIB, { isAbandoned: true });
+  writers.submit("noClients");
+  writers.proposals.expire(0, false);
+  assert.deepEqual([writers.proposals.bytes, writers.proposals.isDue("allClients")], [0, false]);
+});
+
+it("the window keeps the queue in the log short, and a slow disk or a distant quorum busy", () => {
+  const costPerMs = 50_000;
+  for (const [syncMs, roundTripMs] of [
+    [1, 1],
+    [100, 1],
+    [1, 150],
+  ] as const) {
+    const window = new WriteWindow();
+    const idleMs = 2 * syncMs + 2 * roundTripMs;
+    for (let heartbeat = 0; heartbeat < 50; heartbeat++) {
+      window.onSynced(syncMs);
+      window.onRoundTrip(roundTripMs);
+      window.onApplied(Math.max(idleMs, window.cost / costPerMs));
+      window.adjust(true);
+    }
+    const inFlightMs = window.cost / costPerMs;
+    assert.ok(inFlightMs >= idleMs && inFlightMs <= 90 + 1.5 * idleMs, `${inFlightMs} ms of work`);
+    for (let heartbeat = 0; heartbeat < 10; heartbeat++) {
+      window.onApplied(10_000);
+      window.adjust(true);
+    }
+    assert.equal(window.cost, WINDOW_COST_MIN);
+  }
 });

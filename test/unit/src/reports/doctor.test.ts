@@ -153,6 +153,25 @@ describe("load", () => {
     assert.deepEqual(found([heavy, slow("read", 500)]), ["warning heavyCaller a"]);
   });
 
+  it("names the client that takes most while clients wait for turns, unless that was a burst", () => {
+    const waits = (totalMs: number) =>
+      event("a", 0, "clientsWait log", {
+        address: "10.0.0.7",
+        user: "importer",
+        method: "KV/Put",
+        count: 85,
+        percent: 99,
+        totalMs,
+        durationMs: totalMs,
+      });
+    assert.deepEqual(found([waits(4_000)]), []);
+    assert.deepEqual(found([waits(9_000)]), ["warning heavyCaller a"]);
+    assert.match(
+      judge(evidence([heavy, waits(9_000)])).findings[0]?.cause ?? "",
+      /turns to write .* 10\.0\.0\.7 \(user importer\) took most, with KV\/Put/,
+    );
+  });
+
   it("is not blamed for the slow calls of a throttled member", () => {
     const throttled = event("a", 0, "cpuThrottled", { percent: 90, ...wait(60_000) });
     assert.deepEqual(found([heavy, throttled, slow("read", 500)]), ["warning throttled a"]);

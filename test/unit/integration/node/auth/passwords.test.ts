@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
+import { Worker } from "node:worker_threads";
 import { Passwords } from "../../../../../node/auth/passwords.ts";
 
 const passwords = new Passwords(4);
@@ -54,7 +55,7 @@ describe("Passwords", () => {
   it("drops the waiting requests of callers that have left, which makes room for others", async () => {
     const hash = await passwords.hash("secret");
     for (const count of [10, 1_002]) {
-      const caller = { ended: false };
+      const caller = { remoteAddress: "a:1", ended: false };
       const left = Array.from({ length: count }, () => passwords.matches("secret", hash, caller));
       const outcomes = Promise.allSettled(left);
       caller.ended = true;
@@ -62,6 +63,39 @@ describe("Passwords", () => {
       const checked = (await outcomes).filter(({ status }) => status === "fulfilled");
       assert.equal(checked.length, 2, "only those that had a thread already");
     }
+  });
+
+  it("a login overtakes a storm from another host, or of another user, even if the queue is full", async () => {
+    for (const [remoteAddress, user] of [
+      ["other:1", "storm"],
+      ["storm:1", "other"],
+    ] as const) {
+      const own = new Passwords(4);
+      const hash = await own.hash("secret");
+      const caller = { remoteAddress: "storm:1", ended: false };
+      let [checked, rejected] = [0, 0];
+      for (let at = 0; at < 1_002; at++)
+        own.matches(`guess ${at}`, hash, caller, "storm").then(
+          () => checked++,
+          () => rejected++,
+        );
+      assert.equal(await own.matches("secret", hash, { remoteAddress, ended: false }, user), true);
+      assert.ok(checked < 500, `${checked} came first`);
+      assert.equal(rejected, 1);
+      own.close();
+    }
+  });
+
+  it("one comparison answers the waiting logins with the same user, password, and hash, and no others", async (t) => {
+    const [hash, changed] = await Promise.all([passwords.hash("secret"), passwords.hash("new")]);
+    const posted = t.mock.method(Worker.prototype, "postMessage");
+    const logIn = (password: string, against: string | null): Promise<boolean> =>
+      passwords.matches(password, against, { remoteAddress: "a:1", ended: false }, "user");
+    const repeats = Array.from({ length: 50 }, () => logIn("secret", hash));
+    const others = [logIn("wrong", hash), logIn("secret", changed), logIn("secret", null)];
+    assert.deepEqual(new Set(await Promise.all(repeats)), new Set([true]));
+    assert.deepEqual(await Promise.all(others), [false, false, false]);
+    assert.equal(posted.mock.callCount(), 2 + others.length);
   });
 
   it("waiting requests fail when it is closed, and too many are rejected", async () => {

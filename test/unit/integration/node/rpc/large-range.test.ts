@@ -92,7 +92,7 @@ describe("ResponseBudget", () => {
     };
     leave("reads", Number.POSITIVE_INFINITY);
     leave("does not", performance.now());
-    await new Promise<void>((resolve) => budget.onRoom(resolve));
+    await new Promise<void>((resolve) => budget.onRoom({ remoteAddress: "a:1" }, resolve));
     assert.deepEqual(given, ["does not"]);
     assert.equal(budget.bytes, 60);
   });

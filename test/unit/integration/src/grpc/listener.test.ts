@@ -366,7 +366,9 @@ describe("TLS", () => {
 });
 
 describe("HandshakeQueue", () => {
-  it("begins a few handshakes in each event-loop turn, in order, and none for closed sockets (grpc-11)", async () => {
+  it("begins one handshake in a short turn and four after a long one, in order, and none for closed sockets (grpc-11)", async (t) => {
+    let nowMs = 0;
+    t.mock.method(performance, "now", () => nowMs);
     const begun: Socket[] = [];
     const listener = createTlsServer();
     listener.removeAllListeners("connection");
@@ -376,12 +378,31 @@ describe("HandshakeQueue", () => {
     for (const socket of sockets) queue.push(socket);
     sockets[5]?.destroy();
     const counts: number[] = [];
-    while (counts.length < 4) {
+    for (const turnMs of [1, 1_000, 30, 1, 1]) {
+      nowMs += turnMs;
       counts.push(begun.length);
       await new Promise((resolve) => setImmediate(resolve));
     }
-    assert.deepEqual(counts, [1, 5, 8, 9]);
+    assert.deepEqual(counts, [1, 2, 6, 8, 9]);
     assert.deepEqual(begun, sockets.toSpliced(5, 1));
+  });
+
+  it("lets hosts take turns", async () => {
+    const begun: (string | undefined)[] = [];
+    const listener = createTlsServer();
+    listener.removeAllListeners("connection");
+    listener.on("connection", (socket: Socket) => void begun.push(socket.remoteAddress));
+    const queue = new HandshakeQueue(listener, new Crowding(defaultLimits, () => 0), 10_000);
+    for (const [port, host] of [...Array.from({ length: 50 }, () => "storm"), "other"].entries())
+      queue.push(
+        Object.defineProperties(new Socket(), {
+          remoteAddress: { value: host },
+          remotePort: { value: port },
+        }),
+      );
+    assert.equal(queue.heaviest()?.items, 49);
+    while (begun.length < 51) await new Promise((resolve) => setImmediate(resolve));
+    assert.equal(begun.indexOf("other"), 2);
   });
 });
 

@@ -1,0 +1,51 @@
+/**
+ * Estimates what a client's write costs the cluster, before it enters the log. The unit is the time that a member spends on one
+ * byte of a large value.
+ */
+import { toKey } from "../../src/base/bytes.ts";
+import type { RequestOp } from "../../src/api/gen/kv.ts";
+import { NO_LEASE } from "../../src/lease/lessor.ts";
+import type { Write } from "../../src/state-machine/portable-write.ts";
+import { toRangeEnd } from "../../src/state-machine/range-end.ts";
+import type { StateMachine } from "../../src/state-machine/state-machine.ts";
+
+/** The cost of an entry, apart from its bytes. */
+export const ENTRY_COST = 2_048;
+/** The costs of each key that is written or deleted, and of each key that is compared. */
+const CHANGED_KEY_COST = 512;
+const COMPARED_KEY_COST = 32;
+
+/** Returns the cost of the keys that applying the write visits. A transaction counts with its costlier branch. */
+export function keysCostOf(machine: StateMachine, op: Write | RequestOp["request"]): number {
+  if (op?.kind === "put" || op?.kind === "requestPut") return CHANGED_KEY_COST;
+  if (op?.kind === "deleteRange" || op?.kind === "requestDeleteRange")
+    return CHANGED_KEY_COST * keyCountOf(machine, op.value);
+  if (op?.kind !== "txn" && op?.kind !== "requestTxn") return 0;
+  const { compare, success, failure } = op.value;
+  let cost = Math.max(branchCostOf(machine, success), branchCostOf(machine, failure));
+  for (const each of compare) cost += COMPARED_KEY_COST * keyCountOf(machine, each);
+  return cost;
+}
+
+function branchCostOf(machine: StateMachine, ops: readonly RequestOp[]): number {
+  let cost = 0;
+  for (const { request } of ops) cost += keysCostOf(machine, request);
+  return cost;
+}
+
+function keyCountOf(
+  { store }: StateMachine,
+  { key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
+): number {
+  return rangeEnd.length === 0 ? 1 : store.count(toKey(key), toRangeEnd(rangeEnd));
+}
+
+/** Whether the write deletes a single key that has a lease, perhaps under a condition. That is how a lock is released. */
+export function releasesLock(machine: StateMachine, op: Write | RequestOp["request"]): boolean {
+  if (op?.kind === "txn")
+    return (
+      op.value.success.length === 1 && releasesLock(machine, op.value.success[0]?.request ?? null)
+    );
+  if (op?.kind !== "deleteRange" && op?.kind !== "requestDeleteRange") return false;
+  return op.value.rangeEnd.length === 0 && machine.lessor.leaseOf(toKey(op.value.key)) !== NO_LEASE;
+}

@@ -1,0 +1,64 @@
+/**
+ * Decides how much of its clients' writes a member may have in flight, in the unit of `write-cost.ts`. Nothing can overtake an
+ * entry in the log. So writes wait before the log, where clients take turns, and the log gets only enough to stay busy.
+ *
+ * The window shrinks while writes in flight take longer than the target, and grows while they are faster and the window holds
+ * others back. The target allows for the disk and the network, so that slow disks and distant members keep their throughput.
+ */
+
+/** The smallest window holds 100 small puts. A costlier write is sent when nothing else is in flight. */
+export const WINDOW_COST_MIN: number = 256 * 1024;
+/** How long a write may queue behind other entries. */
+const QUEUED_MS = 80;
+/** A write may wait for the end of one sync before its own begins, and a follower's write makes two round trips. */
+const TRIPS_PER_WRITE = 3;
+/** One adjustment changes the window by at most this factor. */
+const STEP_MAX = 2;
+/** The fastest disk and network of this many heartbeats count. Slower samples include waits that the window itself causes. */
+const SAMPLES = 30;
+
+export class WriteWindow {
+  cost: number = WINDOW_COST_MIN;
+  readonly #diskMs: number[] = [];
+  readonly #networkMs: number[] = [];
+  /** The writes that were applied since the last `adjust`, and their total time in flight. */
+  #writes = 0;
+  #totalMs = 0;
+  /** The fastest sync since the last `adjust`. */
+  #syncMs = Infinity;
+
+  /** Called at each heartbeat with the round trip to a quorum, or to the leader. It is 0 if it could not be measured. */
+  onRoundTrip(milliseconds: number): void {
+    if (milliseconds > 0) addSample(this.#networkMs, milliseconds);
+  }
+
+  onSynced(milliseconds: number): void {
+    this.#syncMs = Math.min(this.#syncMs, milliseconds);
+  }
+
+  onApplied(inFlightMs: number): void {
+    this.#writes++;
+    this.#totalMs += inFlightMs;
+  }
+
+  /** Called at each heartbeat. `wasFull` tells whether the window has held back a write since the last call. */
+  adjust(wasFull: boolean): void {
+    if (this.#syncMs < Infinity) addSample(this.#diskMs, this.#syncMs);
+    this.#syncMs = Infinity;
+    if (this.#writes === 0) return;
+    const tripMs = fastestOf(this.#diskMs) + fastestOf(this.#networkMs);
+    const ratio = (QUEUED_MS + TRIPS_PER_WRITE * tripMs) / (this.#totalMs / this.#writes);
+    this.#writes = 0;
+    this.#totalMs = 0;
+    const factor = Math.max(1 / STEP_MAX, Math.min(ratio, wasFull ? STEP_MAX : 1));
+    this.cost = Math.max(WINDOW_COST_MIN, this.cost * factor);
+  }
+}
+
+function addSample(samples: number[], milliseconds: number): void {
+  if (samples.push(milliseconds) > SAMPLES) samples.shift();
+}
+
+function fastestOf(samples: readonly number[]): number {
+  return samples.length === 0 ? 0 : Math.min(...samples);
+}

@@ -1,0 +1,75 @@
+/** Writes the figures of `npm run bench -- heavy --write` into docs/performance.md and the README. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { assertDefined } from "../../src/base/assert.ts";
+import { toTable } from "./figures.ts";
+import { DELETES, LOADS, type Outcomes } from "./heavy-rows.ts";
+import type { Outcome } from "./heavy-trial.ts";
+import { PAGES } from "./pages.ts";
+
+/** The text between the two comments is replaced. */
+const BLOCK = /(?<=<!-- heavy: (\w+) -->\n)[^]*?(?=^ *<!-- \/heavy -->)/gm;
+
+interface Row {
+  readonly load: string;
+  readonly a: Outcome;
+  readonly b: Outcome;
+}
+
+export function writeHeavyPages(all: Readonly<Record<string, Outcomes>>): void {
+  for (const path of PAGES) writeFileSync(path, withHeavyFigures(readFileSync(path, "utf8"), all));
+}
+
+/** Throws unless `all` has both products for every load. */
+export function withHeavyFigures(page: string, all: Readonly<Record<string, Outcomes>>): string {
+  const rows = Object.keys(LOADS).map((load): Row => {
+    const { a, b } = all[load] ?? {};
+    if (a === undefined || b === undefined)
+      throw new Error(`the pages need the figures of Quorate and etcd for the load ${load}`);
+    return { load, a, b };
+  });
+  return page.replaceAll(
+    BLOCK,
+    (_, name) => `${name === "table" ? table(rows) : headline(rows)}\n`,
+  );
+}
+
+function table(rows: readonly Row[]): string {
+  const heads = [
+    "the heavy tenant",
+    "bad requests, %",
+    "p99, ms",
+    "new instance, s",
+    "leases lost",
+    "heavy tenant's rate, ratio",
+  ];
+  return toTable(
+    heads,
+    rows.map(({ load, a, b }) => {
+      const both = (figure: keyof Outcome, digits: number = 0): string =>
+        `${a[figure].toFixed(digits)} / ${b[figure].toFixed(digits)}`;
+      const ratio =
+        b.perSecond > 0 ? (a.perSecond / b.perSecond).toFixed(1) : "etcd completes none";
+      const cells = [
+        both("badPercent"),
+        both("p99Ms"),
+        both("newcomerSeconds", 1),
+        both("leasesLost"),
+      ];
+      return [LOADS[load] ?? load, ...cells, ratio];
+    }),
+  );
+}
+
+function headline(rows: readonly Row[]): string {
+  const steady = rows.filter(({ load }) => !DELETES.has(load));
+  const badMax = (side: "a" | "b"): number =>
+    Math.ceil(Math.max(...steady.map((row) => row[side].badPercent)));
+  const lost = (side: "a" | "b"): number =>
+    rows.reduce((sum, row) => sum + row[side].leasesLost, 0);
+  const { load, a } = assertDefined(
+    rows.toSorted((x, y) => y.a.p99Ms - x.a.p99Ms)[0],
+    "there are loads",
+  );
+  return `  Beside each of ${steady.length} heavy loads, at most ${badMax("a")}% of another tenant's requests fail or take over 250 ms. With etcd, up to ${badMax("b")}% do.
+  That tenant lost ${lost("a")} leases in all, and ${lost("b")} with etcd. The worst case is "${LOADS[load]}", which delays its requests by ${(a.p99Ms / 1000).toFixed(1)} s.`;
+}

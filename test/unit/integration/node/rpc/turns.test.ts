@@ -1,0 +1,133 @@
+/** Calls reach the member's queues with their users, their methods, and their costs. */
+import assert from "node:assert/strict";
+import { after, before, it, type TestContext } from "node:test";
+import { TurnEvents } from "../../../../../node/recorder/turn-events.ts";
+import { systemScheduler } from "../../../../../node/runtime/scheduler.ts";
+import {
+  compare,
+  deleteRangeRequest,
+  putRequest,
+  rangeRequest,
+  txnRequest,
+} from "../../../../../src/api/gen/kv.ts";
+import { KV, Lease } from "../../../../../src/api/gen/methods.ts";
+import { toKey } from "../../../../../src/base/bytes.ts";
+import { until } from "../../../../support/tools.ts";
+import { AuthMember, certified } from "../../../node/auth/auth-member.ts";
+
+const RITA = certified("rita");
+const WALT = { ...certified("walt"), remoteAddress: "192.0.2.1:6" };
+const MANY = { key: Buffer.from("right/many/"), rangeEnd: Buffer.from("right/many0") };
+
+let member: AuthMember;
+
+const put = (key: string, lease = 0n) => putRequest({ key: Buffer.from(key), lease });
+
+before(async () => {
+  member = await AuthMember.start();
+  await member.enableWithUsers();
+  await Promise.all(
+    Array.from({ length: 1_000 }, (_, at) => member.ask(RITA, KV.put, put(`right/many/${at}`))),
+  );
+});
+after(() => member.stop());
+
+/** Holds all clients' writes until the returned function is called. */
+function fillStore({ mock }: TestContext): () => void {
+  const { machine, loop } = member.running.member;
+  const full = mock.getter(machine.buffer, "memoryBytes", () => Infinity);
+  return () => {
+    full.mock.restore();
+    loop.onStored();
+  };
+}
+
+it("a put overtakes another user's deletes and compares of many keys", async (t) => {
+  const compares = txnRequest({
+    compare: [compare(MANY)],
+    failure: [{ request: { kind: "requestPut", value: put("right/a") } }],
+  });
+  const deletes = txnRequest({
+    failure: [{ request: { kind: "requestDeleteRange", value: deleteRangeRequest(MANY) } }],
+  });
+  for (const request of [compares, deletes]) {
+    const release = fillStore(t);
+    let answered = 0;
+    const heavy = Array.from({ length: 100 }, () =>
+      member.ask(RITA, KV.txn, request).then(() => answered++),
+    );
+    const light = member.ask(WALT, KV.put, put("wrong/a")).then(() => answered);
+    release();
+    assert.ok((await light) <= 16, `${await light} came first`);
+    await Promise.all(heavy);
+  }
+});
+
+it("releases a lock or a lease after its caller has left, but drops other writes", async (t) => {
+  const { loop, machine } = member.running.member;
+  for (const id of [1n, 2n]) {
+    await member.ask(RITA, Lease.leaseGrant, { id, ttl: 3_600 });
+    await member.ask(RITA, KV.put, put(`right/lock/${id}`, id));
+  }
+  await member.ask(RITA, KV.put, put("right/plain"));
+  const release = fillStore(t);
+  const leaving = new AbortController();
+  const remove = (key: string) =>
+    member.local.unary(
+      RITA,
+      KV.deleteRange,
+      deleteRangeRequest({ key: Buffer.from(key) }),
+      leaving.signal,
+    );
+  const calls = [
+    remove("right/plain"),
+    remove("right/lock/1"),
+    member.local.unary(RITA, Lease.leaseRevoke, { id: 2n }, leaving.signal),
+  ];
+  leaving.abort();
+  await Promise.allSettled(calls);
+  release();
+  await until("no write waits", 60_000, () => loop.proposals.count === 0);
+  const exists = (key: string): boolean => machine.store.current(toKey(Buffer.from(key))) !== null;
+  assert.deepEqual(["right/plain", "right/lock/1", "right/lock/2"].map(exists), [
+    true,
+    false,
+    false,
+  ]);
+});
+
+it("lists take turns once their time is used up, and the recorder names the user with most", async () => {
+  const { events } = member.running.member;
+  systemScheduler.spend(1_000);
+  let answered = 0;
+  const heavy = Array.from({ length: 50 }, () =>
+    member
+      .ask(RITA, KV.range, rangeRequest({ ...MANY, serializable: true }))
+      .then(() => answered++),
+  );
+  const own = rangeRequest({
+    key: Buffer.from("wrong/"),
+    rangeEnd: Buffer.from("wrong0"),
+    serializable: true,
+  });
+  const light = member.ask(WALT, KV.range, own).then(() => answered);
+  const shares = {
+    mainThread: systemScheduler.heaviest(),
+    log: null,
+    disk: null,
+    memory: null,
+    logins: null,
+    handshakes: null,
+  };
+  const recorded = () =>
+    events.list({ kinds: ["clientsWait"] }).filter(({ cause }) => cause === "mainThread");
+  const turns = new TurnEvents(events);
+  turns.tick(shares);
+  assert.deepEqual(recorded(), [], "a burst is not recorded");
+  turns.tick(shares);
+  assert.partialDeepStrictEqual(recorded(), [
+    { user: "rita", address: "192.0.2.1", method: "KV/Range", count: 50, percent: 98 },
+  ]);
+  assert.ok((await light) <= 1, `${await light} came first`);
+  await Promise.all(heavy);
+});
