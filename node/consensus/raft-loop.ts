@@ -33,6 +33,8 @@ import { Timeline } from "../stats/log-timeline.ts";
 
 /** A turn stops applying entries after this much time. It checks after each entry, because even a small one may take long. */
 const TURN_APPLY_MS = 8;
+/** The same while the member lags (`APPLY_LAG_MS`), because all its writes and linearizable reads then wait for applying. */
+const LAGGING_TURN_APPLY_MS = 24;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
 /** Light clients may write until the store's buffer has this multiple of its limit, so that they do not wait for an import. */
@@ -332,7 +334,8 @@ export class RaftLoop {
 
   /** Handles Raft's output and applies committed entries, until nothing is left to do or this turn has applied enough. */
   #drive(now: number): void {
-    const deadlineMs = now + TURN_APPLY_MS;
+    const deadlineMs =
+      now + (this.applyBacklog > 0 && this.#isLagging(now) ? LAGGING_TURN_APPLY_MS : TURN_APPLY_MS);
     for (;;) {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const appliedBefore = this.#applied;

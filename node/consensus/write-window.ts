@@ -9,7 +9,7 @@
 /** The smallest window holds 100 small puts. A costlier write is sent when nothing else is in flight. */
 export const WINDOW_COST_MIN: number = 256 * 1024;
 /** How long a write may queue behind other entries. */
-const QUEUED_MS = 80;
+const QUEUED_MS = 60;
 /** A write may wait for the end of one sync before its own begins, and a follower's write makes two round trips. */
 const TRIPS_PER_WRITE = 3;
 /** One adjustment changes the window by at most this factor. */

@@ -83,6 +83,8 @@ export class Engine {
   };
   /** Decides which connection may send a large request while memory is short. */
   readonly intake: Intake = new Intake(this);
+  /** What the connections have sent of their blocked streams in the current flush. */
+  pumpedBytes = 0;
   /** The connections that have output to flush. */
   #dirty: Flushable[] = [];
   /** An empty array that takes the place of `#dirty` during a flush, so that a flush allocates none. */
@@ -135,6 +137,7 @@ export class Engine {
     this.#immediate = null;
     // Lets waiting large requests proceed first, so that their WINDOW_UPDATE frames are part of this flush.
     this.intake.admitWaiting();
+    this.pumpedBytes = 0;
     for (let round = 0; round < FLUSH_ROUNDS_MAX; round++) {
       if (this.#turnEndListeners.length > 0) this.#callTurnEndListeners();
       const dirty = this.#dirty;

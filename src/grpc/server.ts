@@ -58,7 +58,7 @@ const LISTENERS_PER_ADDRESS = 8;
 export interface GrpcServerOptions extends EngineOptions {
   /** How many threads accept TCP connections and read and write their sockets. With 0, the event loop does that itself. */
   readonly networkThreads?: number;
-  /** Whether many clients may connect at once. The event loop then has several listeners for each TCP address. */
+  /** Whether many clients may connect at once. The event loop then has several listeners for each TCP address, and reads TLS in slices. */
   readonly manyClients?: boolean;
   /** Called with the client's address when its connection has closed, unless the server is shutting down. */
   readonly onDisconnected?: (remoteAddress: string) => void;
@@ -81,7 +81,7 @@ export class GrpcServer {
   readonly #tlsListeners: TlsServer[] = [];
   readonly #handshakeQueues: HandshakeQueue[] = [];
   readonly #threadCount: number;
-  readonly #manyListeners: boolean;
+  readonly #hasManyClients: boolean;
   readonly #onDisconnected: GrpcServerOptions["onDisconnected"];
   #threads: NetworkThreads | null = null;
   #sweeper: NodeJS.Timeout | null = null;
@@ -95,7 +95,7 @@ export class GrpcServer {
   constructor(options: GrpcServerOptions) {
     this.#engine = new Engine(options);
     this.#threadCount = options.networkThreads ?? 0;
-    this.#manyListeners = options.manyClients === true;
+    this.#hasManyClients = options.manyClients === true;
     this.#onDisconnected = options.onDisconnected;
     this.counters = this.#engine.counters;
     this.#crowding = new Crowding(options.limits, () => this.counters.connections);
@@ -221,7 +221,7 @@ export class GrpcServer {
     };
     // `listenShared` opens several listeners on one port. It returns null if the system does not allow that.
     const sharedPort =
-      this.#manyListeners && "port" in wanted ? await listenShared(wanted, addAll) : null;
+      this.#hasManyClients && "port" in wanted ? await listenShared(wanted, addAll) : null;
     return sharedPort ?? (await add(wanted, false));
   }
 
@@ -399,7 +399,9 @@ export class GrpcServer {
       this.#track(replacement, onSocketClosed);
     }
     connection = this.#openConnection(replacement ?? socket, first);
-    if (socket instanceof TLSSocket) decryptInPlace(socket, (chunk) => connection.receive(chunk));
+    // Peers never wait for the reads of clients.
+    if (socket instanceof TLSSocket)
+      decryptInPlace(socket, (chunk) => connection.receive(chunk), this.#hasManyClients);
   }
 
   #openConnection(socket: ServerSocket, first: Buffer | null): Connection {

@@ -48,11 +48,11 @@ export interface TlsListenerOptions {
 const SECURE_OPTIONS = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET;
 
 /**
- * A handshake takes a few milliseconds of the event loop, so a turn begins only one. After a turn that was long for other reasons,
- * it begins one more for each `LONG_TURN_MS`, so that handshakes keep their share of the time.
+ * A handshake takes a few milliseconds of the event loop, so a turn begins only one. It begins one more for each `LONG_QUEUE` that
+ * wait, so that thousands of clients can reconnect before they time out.
  */
 const HANDSHAKES_PER_TURN_MAX = 4;
-const LONG_TURN_MS = 25;
+const LONG_QUEUE = 200;
 /** The handshake's timeout is counted in this many timer steps. A pause of the event loop, however long, counts as one step. */
 const DEADLINE_STEPS = 10;
 
@@ -99,7 +99,7 @@ export class HandshakeQueue {
       clearDeadline();
     });
     this.#waiting.push({ remoteAddress: addressOf(socket) }, socket);
-    if (!this.#isNextTurnScheduled) this.#startHandshakes(1);
+    if (!this.#isNextTurnScheduled) this.#startHandshakes();
   }
 
   heaviest(): Share | null {
@@ -125,8 +125,11 @@ export class HandshakeQueue {
     return clear;
   }
 
-  #startHandshakes(count: number): void {
-    const beganMs = performance.now();
+  #startHandshakes(): void {
+    const count = Math.min(
+      1 + Math.floor(this.#waiting.size / LONG_QUEUE),
+      HANDSHAKES_PER_TURN_MAX,
+    );
     for (let left = count; left > 0;) {
       const socket = this.#waiting.shift();
       if (socket === undefined) break;
@@ -139,9 +142,7 @@ export class HandshakeQueue {
     this.#isNextTurnScheduled = true;
     setImmediate(() => {
       this.#isNextTurnScheduled = false;
-      const more = Math.floor((performance.now() - beganMs) / LONG_TURN_MS);
-      if (this.#waiting.size > 0)
-        this.#startHandshakes(Math.min(1 + more, HANDSHAKES_PER_TURN_MAX));
+      if (this.#waiting.size > 0) this.#startHandshakes();
     });
   }
 }

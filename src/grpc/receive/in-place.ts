@@ -86,9 +86,14 @@ export function readInPlace(
 
 /**
  * Like `readInPlace`, but for a TLS socket, which is not replaced. The caller must also listen for "data". Bytes that the socket
- * has already buffered arrive that way, and so do all bytes if this version of Node is not supported.
+ * has already buffered arrive that way, and so do all bytes if this version of Node is not supported. Without
+ * `mayPause`, the socket never waits for the next turn.
  */
-export function decryptInPlace(socket: TLSSocket, onBytes: (chunk: Buffer) => void): void {
+export function decryptInPlace(
+  socket: TLSSocket,
+  onBytes: (chunk: Buffer) => void,
+  mayPause: boolean,
+): void {
   if (!process.versions.node.startsWith(KNOWN_NODE)) return;
   // Emits the buffered bytes, which would otherwise arrive after later ones.
   while (socket.read() !== null);
@@ -101,7 +106,7 @@ export function decryptInPlace(socket: TLSSocket, onBytes: (chunk: Buffer) => vo
     return;
   Reflect.set(socket, bufferKey, sharedBuffer);
   Reflect.set(socket, callbackKey, (size: number) =>
-    deliver(socket, size, size >= LARGE_RECORD_BYTES, onBytes),
+    deliver(socket, size, mayPause && size >= LARGE_RECORD_BYTES, onBytes),
   );
   handle.useUserBuffer(sharedBuffer);
 }

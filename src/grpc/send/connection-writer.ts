@@ -56,6 +56,7 @@ const TURN_BYTES = 1_835_008;
  * makes turns long. That would delay other requests: a put, for example, needs several turns, and would wait in each of them.
  */
 const PUMP_BYTES = 262_144;
+const FLUSH_PUMP_BYTES = 2 * PUMP_BYTES;
 /** Output beyond this size is pushed before the turn ends. Each push wakes the client, so this is more than `PUMP_BYTES`. */
 const PUSH_BYTES = 393_216;
 /** The payload of the PINGs by which grpc-go sizes its windows (`bdpPing` in its bdp_estimator.go). */
@@ -177,7 +178,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#isFlushScheduled = false;
     if (this.#closed) return;
     if (this.#blocked.size > 0) {
-      this.pump();
+      this.#pumpInFlush();
       this.#writePong();
     }
     this.#push();
@@ -224,12 +225,27 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     while (canContinue && this.#blocked.size > 0 && !this.congested) {
       canContinue = this.#pumpRound();
       if (this.#pumpBytesLeft <= 0) {
-        const { onTurn } = this.#engine.options;
-        if (onTurn === undefined) setImmediate(this.#pumpAgain);
-        else onTurn(this.#owner, this.#pumpAgain);
+        this.#awaitTurn();
         return;
       }
     }
+  }
+
+  /** All connections of a flush share `FLUSH_PUMP_BYTES`, so that a flush does not grow with their number. */
+  #pumpInFlush(): void {
+    const engine = this.#engine;
+    const leftBefore = this.#pumpBytesLeft;
+    if (leftBefore <= 0) return;
+    if (engine.pumpedBytes >= FLUSH_PUMP_BYTES) return this.#awaitTurn();
+    this.pump();
+    engine.pumpedBytes += leftBefore - this.#pumpBytesLeft;
+  }
+
+  #awaitTurn(): void {
+    this.#pumpBytesLeft = Math.min(this.#pumpBytesLeft, 0);
+    const { onTurn } = this.#engine.options;
+    if (onTurn === undefined) setImmediate(this.#pumpAgain);
+    else onTurn(this.#owner, this.#pumpAgain);
   }
 
   /** Offers the blocked streams one quantum each. Returns whether any of them has sent something or is done. */

@@ -164,7 +164,7 @@ it("the window keeps the queue in the log short, and a slow disk or a distant qu
       window.adjust(true);
     }
     const inFlightMs = window.cost / costPerMs;
-    assert.ok(inFlightMs >= idleMs && inFlightMs <= 90 + 1.5 * idleMs, `${inFlightMs} ms of work`);
+    assert.ok(inFlightMs >= idleMs && inFlightMs <= 70 + 1.5 * idleMs, `${inFlightMs} ms of work`);
     for (let heartbeat = 0; heartbeat < 10; heartbeat++) {
       window.onApplied(10_000);
       window.adjust(true);

@@ -366,24 +366,22 @@ describe("TLS", () => {
 });
 
 describe("HandshakeQueue", () => {
-  it("begins one handshake in a short turn and four after a long one, in order, and none for closed sockets (grpc-11)", async (t) => {
-    let nowMs = 0;
-    t.mock.method(performance, "now", () => nowMs);
+  it("begins one handshake in a turn, or up to four if many wait, in order, and none for closed sockets (grpc-11)", async () => {
     const begun: Socket[] = [];
     const listener = createTlsServer();
     listener.removeAllListeners("connection");
     listener.on("connection", (socket: Socket) => void begun.push(socket));
     const queue = new HandshakeQueue(listener, new Crowding(defaultLimits, () => 0), 10_000);
-    const sockets = Array.from({ length: 10 }, () => new Socket());
+    const sockets = Array.from({ length: 1_000 }, () => new Socket());
     for (const socket of sockets) queue.push(socket);
     sockets[5]?.destroy();
     const counts: number[] = [];
-    for (const turnMs of [1, 1_000, 30, 1, 1]) {
-      nowMs += turnMs;
-      counts.push(begun.length);
+    while (begun.length < 999) {
+      const before = begun.length;
       await new Promise((resolve) => setImmediate(resolve));
+      counts.push(begun.length - before);
     }
-    assert.deepEqual(counts, [1, 2, 6, 8, 9]);
+    assert.deepEqual([...new Set(counts)], [4, 3, 2, 1]);
     assert.deepEqual(begun, sockets.toSpliced(5, 1));
   });
 

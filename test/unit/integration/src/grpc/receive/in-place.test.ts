@@ -43,7 +43,7 @@ it("a socket that is paused in the middle of a large request reads nothing until
 });
 
 /** Sends data over TLS, checks that all of it arrives in order, and returns how many buffers `decryptInPlace` has used. */
-async function buffersOfDecrypted(t: TestContext): Promise<number> {
+async function buffersOfDecrypted(t: TestContext, onRead = (): void => {}): Promise<number> {
   const authority = newAuthority("root");
   const order = { commonName: "server", names: ["127.0.0.1"], uses: ["server"] } as const;
   const { certificate: cert, key } = issue(authority, order);
@@ -63,10 +63,15 @@ async function buffersOfDecrypted(t: TestContext): Promise<number> {
   const received: Buffer[] = [];
   const memories = new Set<ArrayBufferLike>();
   accepted.on("data", (chunk: Buffer) => received.push(chunk));
-  decryptInPlace(accepted, (chunk) => {
-    memories.add(chunk.buffer);
-    received.push(Buffer.from(chunk));
-  });
+  decryptInPlace(
+    accepted,
+    (chunk) => {
+      memories.add(chunk.buffer);
+      received.push(Buffer.from(chunk));
+      onRead();
+    },
+    true,
+  );
   await until("the end", 20_000, () => accepted.readableEnded);
   assert.ok(Buffer.concat(received).equals(sent));
   return memories.size;
@@ -74,6 +79,17 @@ async function buffersOfDecrypted(t: TestContext): Promise<number> {
 
 it("a TLS socket delivers its buffered bytes first, and the rest in one reused buffer", async (t) => {
   assert.equal(await buffersOfDecrypted(t), 1);
+});
+
+it("a TLS socket that has used up the slice waits for the next turn, and loses nothing", async (t) => {
+  let [nowMs, reads, readsMax] = [1, 0, 0];
+  t.mock.method(performance, "now", () => nowMs);
+  await buffersOfDecrypted(t, () => {
+    nowMs += 10;
+    if (reads === 0) setImmediate(() => (reads = 0));
+    readsMax = Math.max(readsMax, ++reads);
+  });
+  assert.ok(readsMax <= 8, `${readsMax} records in one turn`);
 });
 
 it("a TLS socket delivers everything as events in another version of Node", async (t) => {
