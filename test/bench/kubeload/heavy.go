@@ -19,6 +19,7 @@ const (
 	heavyPrefix          = "/heavy/keys/"
 	heavyOtherKey        = "/heavy/other"
 	connectionsPerMember = 2
+	lastCallsTimeout     = 30 * time.Second
 )
 
 var (
@@ -43,12 +44,12 @@ type heavyLoad func(during context.Context)
 var heavyLoads = map[string]func() heavyLoad{
 	"list": func() heavyLoad {
 		fillHeavy(10_000, 4_000)
-		return repeatOp(32, clientv3.OpGet(heavyPrefix, underPrefix))
+		return repeatToEnd(32, clientv3.OpGet(heavyPrefix, underPrefix))
 	},
 	"txn-list": func() heavyLoad {
 		fillHeavy(10_000, 4_000)
 		ops := []clientv3.Op{clientv3.OpPut(heavyOtherKey, ""), clientv3.OpGet(heavyPrefix, underPrefix)}
-		return repeatOp(32, clientv3.OpTxn(nil, ops, nil))
+		return repeatToEnd(32, clientv3.OpTxn(nil, ops, nil))
 	},
 	"oldest": func() heavyLoad {
 		fillHeavy(100_000, 20)
@@ -68,7 +69,7 @@ var heavyLoads = map[string]func() heavyLoad{
 		for i := len(heavyClients); i < scaled(200); i++ {
 			heavyClients = append(heavyClients, must(connectHeavy(i)))
 		}
-		return repeatOp(200, clientv3.OpGet(heavyPrefix, underPrefix))
+		return repeatToEnd(200, clientv3.OpGet(heavyPrefix, underPrefix))
 	},
 	"gets": func() heavyLoad {
 		fillHeavy(1, 100)
@@ -159,6 +160,29 @@ func repeatOp(callers int, op clientv3.Op) heavyLoad {
 		_, err := heavyClient(i).Do(ctx, op)
 		return err
 	})
+}
+
+// repeatToEnd also waits for the calls in progress. A member sends large responses side by side, so they all end at about the same
+// time, and the count at a fixed time would be a matter of luck.
+func repeatToEnd(callers int, op clientv3.Op) heavyLoad {
+	return func(during context.Context) {
+		ctx, cancel := context.WithTimeout(background, *interval+lastCallsTimeout)
+		defer cancel()
+		var running sync.WaitGroup
+		for caller := range scaled(callers) {
+			running.Go(func() {
+				for during.Err() == nil {
+					if _, err := heavyClient(caller).Do(ctx, op); err == nil {
+						heavyDone.Add(1)
+					} else {
+						heavyFailed.Add(1)
+						time.Sleep(100 * time.Millisecond)
+					}
+				}
+			})
+		}
+		running.Wait()
+	}
 }
 
 func repeatPuts(callers, keys, valueBytes int, options ...clientv3.OpOption) heavyLoad {
