@@ -20,7 +20,9 @@ export interface Caller {
 }
 
 /** The member itself, which takes turns like one more client. */
-export const UPKEEP: Caller = { remoteAddress: "" };
+export const UPKEEP: Caller = { remoteAddress: "upkeep:0" };
+/** For requests that a peer may have sent for any client. They share the turns of upkeep, like a second connection. */
+export const UNKNOWN_CALLER: Caller = { remoteAddress: "upkeep:1" };
 
 /** What one client has waiting in a queue. */
 export interface Share {
@@ -151,7 +153,7 @@ export class FairQueue<Item> {
   /** Returns the share of the client that has most waiting; null if no client waits. `UPKEEP` is left out. */
   heaviest(): Share | null {
     if (this.#size === 0) return null;
-    const upkeep = this.#lanesByKey.get(UPKEEP.remoteAddress)?.client;
+    const upkeep = this.#clientsByKey.get(clientOf(UPKEEP));
     const clients = [...this.#clients].filter((client) => client !== upkeep);
     const client = costliestOf(clients);
     const entry = costliestOf(client?.lanes ?? [])?.entries[0];

@@ -27,6 +27,7 @@ import type { StreamPosition } from "../../../src/api/gen/peer.ts";
 import { checkLeaseGrant } from "../../../src/api/validate.ts";
 import { copyBytes, EMPTY, fromKey, type Key, successor, toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
+import { UNKNOWN_CALLER } from "../../../src/base/fair-queue.ts";
 import { sortInSlices } from "../../../src/base/sliced-sort.ts";
 import { Status, type StreamCall, type UnaryCall } from "../../../src/grpc/service.ts";
 import {
@@ -403,9 +404,12 @@ async function withinBudget<Response>(
 ): Promise<Response> {
   if (bytes <= PART_BYTES) return await build();
   if (responses.freeBytes > 0) responses.take(bytes);
-  else await new Promise((resolve) => responses.onRoom(() => resolve(responses.take(bytes))));
+  else
+    await new Promise((resolve) =>
+      responses.onRoom(UNKNOWN_CALLER, () => resolve(responses.take(bytes))),
+    );
   try {
-    await systemScheduler.turn();
+    await systemScheduler.turn(UNKNOWN_CALLER);
     return await build();
   } finally {
     // By then, the caller has encoded the response.
@@ -497,10 +501,11 @@ async function describeLease(
 async function encodeSorted(keys: readonly Key[]): Promise<Uint8Array[]> {
   const sorting = sortInSlices(keys, compareKeys);
   let step = sorting.next();
-  for (; step.done !== true; step = sorting.next()) await systemScheduler.turn();
+  for (; step.done !== true; step = sorting.next()) await systemScheduler.turn(UNKNOWN_CALLER);
   const encoded: Uint8Array[] = [];
   for (const key of step.value)
-    if (encoded.push(fromKey(key)) % KEYS_PER_TURN === 0) await systemScheduler.turn();
+    if (encoded.push(fromKey(key)) % KEYS_PER_TURN === 0)
+      await systemScheduler.turn(UNKNOWN_CALLER);
   return encoded;
 }
 

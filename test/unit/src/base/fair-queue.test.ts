@@ -58,7 +58,8 @@ it("names the heaviest client, which is never upkeep", () => {
   const queue = new FairQueue<string>();
   fill(queue, UPKEEP, "uuuuuu");
   assert.equal(queue.heaviest(), null);
-  const caller = { remoteAddress: "a:1" };
+  // This is the address of a client on a Unix socket.
+  const caller = { remoteAddress: ":0" };
   fill(queue, { remoteAddress: "b:1" }, "b");
   fill(queue, caller, "aaa");
   assert.deepEqual(queue.heaviest(), { caller, items: 3, part: 0.75 });
