@@ -26,7 +26,7 @@ import { type Diagnostics, openDiagnostics } from "./diagnostics.ts";
 import { findDamageIn } from "./integrity/damage.ts";
 import { Access } from "./http/gateway/access.ts";
 import { Gateway } from "./http/gateway/gateway.ts";
-import { buildHttp, buildHttpStreams } from "./http/http-routes.ts";
+import { buildHttp, buildHttpStreams, reportingRejections } from "./http/http-routes.ts";
 import { listenAll } from "./http/listen.ts";
 import type { MemberLogger } from "./runtime/logger.ts";
 import { Authenticator } from "./auth/authenticator.ts";
@@ -50,6 +50,7 @@ import { nameOfCaller } from "./rpc/access/principal.ts";
 import { buildRouter } from "./rpc/router.ts";
 import { StreamWatchdog } from "./rpc/routing/stream-watchdog.ts";
 import { clientOfWatcher } from "./rpc/handlers/watch.ts";
+import { ignoredPeers } from "./config/initial-cluster.ts";
 import { toPlainUrl } from "./config/urls.ts";
 import { SlowRequests } from "./stats/slow-requests.ts";
 import { type MemberTls, openTls, requirePeerCertificates } from "./tls/open.ts";
@@ -117,6 +118,12 @@ export async function serve(options: ServeOptions): Promise<Running> {
       : prepare());
     const running = await openAndServe(options, prepared);
     for (const warning of adoptionWarnings(running.member.machine)) logger.warn({}, warning);
+    const peers = ignoredPeers(config, running.member.machine.members);
+    if (peers.length > 0)
+      logger.warn(
+        { peers },
+        "--initial-cluster has no effect, because the data directory has a cluster of one member: nothing is replicated until you add the others with 'member add'",
+      );
     // If the member's data was migrated from an etcd directory that still exists, keeps etcd from serving that older data.
     await fenceMigrated(config, logger);
     return running;
@@ -322,6 +329,12 @@ function buildPeerServer(options: ServeOptions, member: Member, clientRouter: Ro
     },
     observer: null,
     onError: errorHandler(options),
+    // A client may have the wrong port. A peer with a newer release may call a method that this one lacks.
+    onTurnedAway: (caller) => {
+      if (!caller.path.startsWith("/quorate.Peer/") && caller.path !== "")
+        member.recorder.onTurnedAway(caller, "it uses the port for peers");
+    },
+    onDisconnected: (address) => member.recorder.onDisconnected(address),
   });
 }
 
@@ -372,7 +385,9 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
   const authenticatesByCertificate = (): boolean =>
     config.clientCertAuth && config.gateway && member.machine.auth.enabled;
   const access = new Access(config, authenticatesByCertificate);
+  const { onTurnedAway } = member.recorder;
   const gateway = new Gateway({
+    onTurnedAway,
     local: new LocalCalls({ router, observer, onError }),
     messageBytesMax: limits.messageBytesMax,
     heldBytesMax: limits.heldBytesMax,
@@ -388,31 +403,30 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
   let registry: Promise<Registry> | null = null;
   const scrape = (): Promise<Registry> => (registry ??= loadMetrics());
   const http = buildHttp(member, status, stalls, access, scrape);
-  const httpWithProfiles = diagnostics.profiles?.around(http, access) ?? http;
+  const reportingHttp = reportingRejections(http, onTurnedAway);
+  const httpWithProfiles = diagnostics.profiles?.around(reportingHttp, access) ?? reportingHttp;
   const clientUrlsServeHttp = config.listenClientHttpUrls.length === 0;
-  const onDisconnected = (address: string): void => member.holders.onDisconnected(address);
+  const onDisconnected = (address: string): void => {
+    member.holders.onDisconnected(address);
+    member.recorder.onDisconnected(address);
+  };
+  const shared = { limits, onError, onDisconnected, onTurnedAway, manyClients: true };
   const clients = new GrpcServer({
     router,
     http: clientUrlsServeHttp ? httpWithProfiles : null,
     streams: clientUrlsServeHttp ? gatewayStreams : null,
-    limits,
+    ...shared,
     observer,
-    onError,
     roomBytes: () => (member.states.standIn === null ? member.loop : member.forwarder).roomBytes,
     onTurn: (connection, step) => systemScheduler.onTurn(connection, step),
     networkThreads: config.networkThreads,
-    manyClients: true,
-    onDisconnected,
   });
   const httpOnly = new GrpcServer({
     router: new Map(),
     http: httpWithProfiles,
-    limits,
+    ...shared,
     observer: null,
-    onError,
-    onDisconnected,
     streams: gatewayStreams,
-    manyClients: true,
   });
   return { clients, httpOnly, probeRoutes: http, calls, router };
 }

@@ -2,6 +2,7 @@
  * Parses the list of a cluster's members, which flags and boot tickets write as `name=peer-url,name=peer-url`. A member with
  * several peer URLs is listed once for each.
  */
+import type { Members } from "../../src/state-machine/members.ts";
 import { throwConfigError } from "./flag.ts";
 import { DEFAULT_PEER_URL, type MemberFlags } from "./flags.ts";
 import { parsePeerUrl, toPlainUrl } from "./urls.ts";
@@ -36,6 +37,19 @@ export function parseInitialCluster(where: string, text: string): Map<string, st
     throwConfigError(`${where} lists the same peer URL twice: give each member its own`);
   }
   return members;
+}
+
+/**
+ * Returns the names of the other members in --initial-cluster if this member has never had a peer. Its data directory was then
+ * created with other settings, and the flag has no effect.
+ */
+export function ignoredPeers(
+  config: { readonly name: string; readonly initialCluster: ReadonlyMap<string, unknown> },
+  members: Pick<Members, "list" | "removed">,
+): string[] {
+  const wasAlwaysAlone = members.list().length === 1 && members.removed.size === 0;
+  if (!wasAlwaysAlone || config.initialCluster.size < 2) return [];
+  return [...config.initialCluster.keys()].filter((name) => name !== config.name);
 }
 
 function splitOnce(text: string, separator: string): readonly [string, string | null] {

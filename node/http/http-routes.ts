@@ -5,6 +5,7 @@ import type {
   HttpRequest,
   HttpResponse,
   HttpStreams,
+  OnTurnedAway,
 } from "../../src/grpc/service.ts";
 import { NOT_FOUND } from "../../src/grpc/http-exchange.ts";
 import type { BootStatus } from "./boot-status.ts";
@@ -52,6 +53,22 @@ export function buildHttp(
       },
     );
   };
+}
+
+/** Reports the requests that `handler` rejects as the client's fault. A request for `/` is a health check, and does not count. */
+export function reportingRejections(handler: HttpHandler, onTurnedAway: OnTurnedAway): HttpHandler {
+  return (request, respond) =>
+    handler(request, (response) => {
+      const { status } = response;
+      // The rest of a path may be a key, as in etcd's v2 API.
+      const [start = "/"] = /^\/[\w.-]{0,20}/.exec(request.target) ?? [];
+      if (status >= 400 && status < 500 && start !== "/") {
+        const { remoteAddress, headers } = request;
+        const caller = { remoteAddress, path: "", header: (name: string) => headers.get(name) };
+        onTurnedAway(caller, `HTTP status ${status} for ${start}`);
+      }
+      respond(response);
+    });
 }
 
 /** Serves the JSON gateway, over HTTP and WebSockets. */

@@ -1,11 +1,12 @@
 /**
- * Records failed and slow calls, rejected connections, and heavy callers. A call that succeeds in time costs nothing here.
+ * Records failed and slow calls, rejected connections, and heavy callers. `failing-clients.ts` also sees the calls that succeed.
  *
  * Calls are counted in memory, and the counts are added to episodes once a second. An episode is one event for something that
  * lasts or repeats. Calls with the same subject share an episode. The subject is the cause, or the cause and the caller.
  * The cause of a failed call is the name of its error. That of a slow call is the phase that took most of its time.
  */
 import { API_ERRORS, codeOfStatus, isServerError, STATUS_NAMES } from "../../src/api/api-errors.ts";
+import { GAVE_UP, isAnswer, TURNED_AWAY } from "../../src/api/client-failures.ts";
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { TrafficVitals } from "../../src/api/gen/events.ts";
 import { REDIRECTED } from "../../src/api/impairments.ts";
@@ -13,12 +14,14 @@ import { withoutPort } from "../../src/base/urls.ts";
 import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
+import { LEFT_HANDSHAKE } from "../../src/grpc/tls.ts";
 import type { CallStats } from "../stats/grpc-calls.ts";
 import { isDiagnosticMethod, type SlowRequests } from "../stats/slow-requests.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 import type { RecorderContext } from "./context.ts";
 import { type Episode, QUIET_MS, REASON_LENGTH_MAX, TEXT_LENGTH_MAX } from "./event-record.ts";
+import { type Caller, type Failure, FailingClients } from "./failing-clients.ts";
 import { percentOf } from "./process-events.ts";
 
 /** A caller is heavy with one of these rates, per second. */
@@ -40,8 +43,8 @@ const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) =>
 const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "unknown");
 /** These calls wait for other clients, so the cluster is not at fault if they take long, or if their client gives up. */
 const WAITING_METHODS = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
-/** The cause of such a call if its client gives up. */
-const GAVE_UP = "gaveUpWaiting";
+/** Matches gRPC's texts for a request that is too large even to be read. */
+const OVERSIZE = /^grpc: received message .*larger than max/;
 /** Stands for all callers beyond `FAILING_CALLERS_MAX`, which share one episode. */
 const OTHER_CALLERS = { address: "", user: "" };
 
@@ -61,7 +64,7 @@ export interface Listeners {
 interface CountedCalls {
   readonly cause: string;
   /** The method and the caller of the first of these calls. */
-  readonly first: { readonly method: string; readonly address: string; readonly user: string };
+  readonly first: Omit<Failure, "cause">;
   /** When the first call was counted, by `performance.now()`. */
   readonly firstMs: number;
   count: number;
@@ -79,6 +82,7 @@ interface CallerLoad {
 }
 
 export class CallEvents {
+  readonly failing: FailingClients;
   readonly #context: RecorderContext;
   readonly #listeners: Listeners;
   /**
@@ -105,6 +109,8 @@ export class CallEvents {
   constructor(context: RecorderContext, listeners: Listeners) {
     this.#context = context;
     this.#listeners = listeners;
+    this.failing = new FailingClients(context.events);
+    listeners.calls.onSucceeded = (call) => this.failing.onSucceeded(call);
     listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) =>
       this.#onFailed(call, kind === "unary", status, text, elapsedMs);
     listeners.slow.onCounted = (call, phase, elapsedMs) => {
@@ -133,7 +139,8 @@ export class CallEvents {
     // Giving up on a lock or an election gets an episode, but does not add to `#failedCallCount`.
     if (hasGivenUp && WAITING_METHODS.has(call.path))
       return this.#countFailure(call, GAVE_UP, elapsedMs);
-    const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
+    const causeByStatus = OVERSIZE.test(text) ? "requestTooLarge" : STATUS_CAUSES[status];
+    const cause = ERROR_NAMES.get(text) ?? causeByStatus ?? "unknown";
     this.#failedCallCount++;
     // The lifetime of a stream is not a latency, so it counts as 0.
     this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
@@ -142,6 +149,21 @@ export class CallEvents {
   /** Counts a request that has failed within a stream, such as a watch of a compacted revision. */
   onStreamRequestFailed(call: ServerCall, text: string): void {
     this.#countFailure(call, ERROR_NAMES.get(text) ?? "invalidArgument", 0);
+  }
+
+  onTurnedAway(caller: Caller, reason: string): void {
+    const address = withoutPort(caller.remoteAddress);
+    if (reason === LEFT_HANDSHAKE) return this.#onHangUps(address, 1);
+    const method = methodOf(caller.path).slice(0, TEXT_LENGTH_MAX);
+    const failure = { cause: TURNED_AWAY, method, address, user: "", reason };
+    this.failing.onFailed(caller, failure);
+    this.#countForCaller(failure, 0);
+  }
+
+  /** A client that works also hangs up, if it exits while it connects to further endpoints. So only a streak is recorded. */
+  #onHangUps(address: string, count: number): void {
+    const failure = { cause: TURNED_AWAY, method: "", address, user: "", reason: LEFT_HANDSHAKE };
+    this.failing.onConnectionsFailed(failure, count);
   }
 
   /** Called once a second. */
@@ -165,6 +187,7 @@ export class CallEvents {
     const endedAtLastFlush = this.#endedCallCount;
     this.#endedCallCount = this.#listeners.calls.endedCount;
     this.#addToEpisodes("failedCalls", this.#failedBySubject);
+    this.failing.flush();
     for (const episode of this.#addToEpisodes("slowCalls", this.#slowBySubject)) {
       if (!this.#endedBeforeEpisode.has(episode))
         this.#endedBeforeEpisode.set(episode, endedAtLastFlush);
@@ -213,26 +236,28 @@ export class CallEvents {
     };
   }
 
-  /**
-   * Counts a failed call for one of these episodes:
-   *
-   * - If the cluster is at fault, the cause's shared episode, because such a fault fails the calls of all clients alike.
-   * - If the client is at fault, an episode for this cause and this caller alone.
-   * - If `FAILING_CALLERS_MAX` other callers already have one for this cause, the shared episode, without address and user.
-   */
+  /** Counts a failed call. If the cluster is at fault, all callers share the cause's episode, because they all fail alike. */
   #countFailure(call: ServerCall, cause: string, elapsedMs: number): void {
-    const sharedSubject = cause;
     if (isServerError(cause))
-      return this.#count(this.#failedBySubject, sharedSubject, cause, elapsedMs, () =>
+      return this.#count(this.#failedBySubject, cause, cause, elapsedMs, () =>
         this.#callerOf(call),
       );
+    const failure = { cause, ...this.#callerOf(call) };
+    if (!isAnswer(cause) && !isDiagnosticMethod(call.path)) this.failing.onFailed(call, failure);
+    this.#countForCaller(failure, elapsedMs);
+  }
+
+  /**
+   * Counts a client's failure in an episode for this cause and this caller alone. If `FAILING_CALLERS_MAX` other callers already
+   * have one, it counts in the cause's shared episode, without address and user.
+   */
+  #countForCaller({ cause, ...caller }: Failure, elapsedMs: number): void {
     const callers = this.#failingCallers.get(cause) ?? new Map<string, number>();
     this.#failingCallers.set(cause, callers);
-    const caller = this.#callerOf(call);
     const ownSubject = JSON.stringify([cause, caller]);
     const isOverLimit = !callers.has(ownSubject) && callers.size >= FAILING_CALLERS_MAX;
     if (isOverLimit)
-      return this.#count(this.#failedBySubject, sharedSubject, cause, elapsedMs, () => ({
+      return this.#count(this.#failedBySubject, cause, cause, elapsedMs, () => ({
         ...caller,
         ...OTHER_CALLERS,
       }));
@@ -242,7 +267,8 @@ export class CallEvents {
 
   #callerOf(call: ServerCall): CountedCalls["first"] {
     const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
-    return { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
+    const address = withoutPort(call.remoteAddress);
+    return { method: methodOf(call.path), address, user, reason: "" };
   }
 
   /** Counts one call for `subject`. `caller` is called only for the subject's first call, because finding a user is costly. */
@@ -264,9 +290,13 @@ export class CallEvents {
     counted.worstMs = Math.max(counted.worstMs, elapsedMs);
   }
 
-  /** Each host whose certificate is rejected has its own episode, so that it does not disappear among port scans. */
+  /** Each host whose handshake fails has its own episode, so that it does not disappear among health checks. */
   #noteFailedTls(cause: "clientTls" | "peerTls", side: Credentials): void {
-    for (const [address, { count, reason }] of side.takeRejectedCertificates()) {
+    for (const [address, { count, reason }] of side.takeFailedHandshakes()) {
+      if (reason === LEFT_HANDSHAKE) {
+        if (cause === "clientTls") this.#onHangUps(address, count);
+        continue;
+      }
       const episode = this.#context.events.episode({ kind: "rejectedConnections", cause, address });
       episode.count += count;
       episode.reason = reason.slice(0, REASON_LENGTH_MAX);

@@ -11,6 +11,7 @@ export class Condition {
   readonly #record: EventRecord;
   /** The fields of the current episode; null while the state does not hold. */
   #fields: NewEvent | null = null;
+  #isPaused = false;
 
   constructor(record: EventRecord) {
     this.#record = record;
@@ -25,13 +26,19 @@ export class Condition {
     if (previous !== null && SUBJECT_FIELDS.some((name) => previous[name] !== fields[name]))
       this.#record.end(previous);
     this.#fields = fields;
+    this.#isPaused = false;
     return this.#record.episode(fields, previous === null ? lastedMs : 0);
+  }
+
+  /** Extends the episode to the present, where it ends unless `holds` is called again before `end`. */
+  pause(): void {
+    if (this.#fields !== null && !this.#isPaused) this.#record.episode(this.#fields);
+    this.#isPaused = true;
   }
 
   end(): void {
     if (this.#fields === null) return;
-    // Extend the episode to the present before ending it.
-    this.#record.episode(this.#fields);
+    this.pause();
     this.#record.end(this.#fields);
     this.#fields = null;
   }

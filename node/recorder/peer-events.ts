@@ -20,6 +20,11 @@ const SLOW_ROUND_TRIP_MS = 20;
  * A peer is recorded after this many slow or missing answers in a row. A single one may only have waited for either event loop.
  */
 const PROBES_IN_A_ROW = 3;
+/**
+ * A silent peer is back after this many answers in a row. A path that drops large packets delivers a few small ones after each
+ * new connection.
+ */
+const ANSWERS_IN_A_ROW = 5;
 /** A peer that has never answered is recorded only after this many probes, because members do not start at the same moment. */
 const FIRST_PROBES = 5;
 /** This many failed probes in a row without a reason get an episode of their own. See `#recordUnreachable`. */
@@ -76,6 +81,8 @@ class Peer {
   /** The totals of the link's round-trip histogram at the last tick. `sum` is in seconds. */
   #lastTotals = { count: 0, sum: 0 };
   #lastAnswerMs = performance.now();
+  /** How many more answers end the episode of the unreachable peer. */
+  #answersNeeded = 0;
   #missedInARow = 0;
   #missedWithoutReason = 0;
   #slowInARow = 0;
@@ -111,7 +118,8 @@ class Peer {
     this.#lastAnswerMs = performance.now();
     this.#missedInARow = 0;
     this.#missedWithoutReason = 0;
-    this.unreachable.end();
+    if (--this.#answersNeeded > 0) this.unreachable.pause();
+    else this.unreachable.end();
     this.#roundTrips.push(ms);
     this.#slowInARow = ms >= SLOW_ROUND_TRIP_MS ? this.#slowInARow + 1 : 0;
     if (this.#slowInARow < PROBES_IN_A_ROW) return;
@@ -131,6 +139,7 @@ class Peer {
     this.#slowInARow = 0;
     const causeIfUnanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
     const cause = refusal === "" ? causeIfUnanswered : "rejecting";
+    this.#answersNeeded = cause === "silent" ? ANSWERS_IN_A_ROW : 1;
     // `refusal` is the text with which the peer rejects this member. Without one, only a rejected certificate gives a reason.
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
     this.#recordUnreachable({ kind: "peerUnreachable", cause, peer, reason }, reason);

@@ -3,8 +3,9 @@
  * reads counters that the member keeps anyway.
  */
 import type { MemberVitals } from "../../src/api/gen/events.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { OnTurnedAway, ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
+import { ignoredPeers } from "../config/initial-cluster.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
 import { readSoftLimit, countOpenFiles } from "../runtime/process-limits.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
@@ -136,6 +137,18 @@ export class Recorder {
     this.#calls?.onStreamRequestFailed(call, text);
   }
 
+  /** Notes that a request on a stream has succeeded: a watch has begun, or a lease was renewed. */
+  onStreamRequestSucceeded(call: ServerCall): void {
+    this.#calls?.failing.onSucceeded(call);
+  }
+
+  readonly onTurnedAway: OnTurnedAway = (caller, reason) =>
+    this.#calls?.onTurnedAway(caller, reason);
+
+  onDisconnected(remoteAddress: string): void {
+    this.#calls?.failing.onDisconnected(remoteAddress);
+  }
+
   /** Records at once what would wait for the next second. */
   flush(): void {
     this.#calls?.flush();
@@ -158,6 +171,9 @@ export class Recorder {
       stuck: this.#serving?.stuck() ?? "",
       impairment: this.#context.health.impairment ?? "",
       state: this.#context.states.own,
+      release: QUORATE_VERSION,
+      ignoredPeers: ignoredPeers(config, machine.members).length,
+      keepsAllHistory: config.autoCompaction.mode === "off",
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),
       disk: { ...this.#delays.vitals(), ...this.#space.vitals() },

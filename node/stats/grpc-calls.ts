@@ -77,6 +77,8 @@ export class CallStats implements CallObserver {
   readonly extensive: boolean;
   /** Called for each failed call. The recorder of events sets this callback. */
   onFailed: NonNullable<CallObserver["onFailed"]> = () => {};
+  /** Called for each call that has succeeded, except for streams of requests. The recorder sets this callback too. */
+  onSucceeded: (call: ServerCall) => void = () => {};
   /** Calls of all methods that have ended. */
   endedCount = 0;
   readonly #warnMs: number;
@@ -130,6 +132,8 @@ export class CallStats implements CallObserver {
     const stats = this.byPath.get(path);
     if (stats === undefined) return;
     this.endedCount++;
+    if (status === Status.ok && call !== undefined && method.kind !== "bidiStream")
+      this.onSucceeded(call);
     stats.handled[status] = (stats.handled[status] ?? 0) + 1;
     stats.handling?.observe(elapsedMs / 1000);
     if (stats.requests !== null)

@@ -13,10 +13,10 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { dialHost, withoutPort } from "../../src/base/urls.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import type { TlsListenerOptions } from "../../src/grpc/tls.ts";
+import { SENT_NOTHING, type TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
 import { findNameError } from "../../src/x509/hosts.ts";
-import { findCertificateError, checkClient, isAboutCertificate } from "./certificate-checks.ts";
+import { findCertificateError, checkClient } from "./certificate-checks.ts";
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
 import {
@@ -39,10 +39,10 @@ const HALF_WRITTEN_MS = 1_000;
 /** At most LOGGED_MAX rejected connections are logged within this time. The metric counts all. */
 const LOG_WINDOW_MS = 60_000;
 const LOGGED_MAX = 30;
-/** At most this many hosts are recorded between two calls of `takeRejectedCertificates`. */
-const REJECTED_HOSTS_MAX = 3;
+/** At most this many hosts are recorded between two calls of `takeFailedHandshakes`. */
+const REJECTED_HOSTS_MAX = 8;
 
-export interface RejectedCertificates {
+export interface FailedHandshakes {
   readonly count: number;
   /** The reason for the latest rejection. */
   readonly reason: string;
@@ -65,7 +65,7 @@ export class Credentials {
   #invalid: { readonly reason: string; readonly sinceMs: number; logged: boolean } | null = null;
   #logWindowStartMs = Number.NEGATIVE_INFINITY;
   #rejectionsInLogWindow = 0;
-  #rejectedCertificates = new Map<string, RejectedCertificates>();
+  #failedHandshakes = new Map<string, FailedHandshakes>();
   /** Plaintext connections to listeners that also accept TLS. */
   readonly plaintext: PlaintextUse;
   /** Failed handshakes, and clients whose certificate was not accepted. */
@@ -146,8 +146,7 @@ export class Credentials {
         : null,
       onRejected: (remoteAddress, reason) => {
         this.rejectedConnections++;
-        if (isAboutCertificate(reason))
-          this.#countRejectedCertificate(withoutPort(remoteAddress), reason);
+        if (reason !== SENT_NOTHING) this.#countFailedHandshake(withoutPort(remoteAddress), reason);
         if (!this.#mayLog()) return;
         const fields = { side: settings.side, remoteAddress, reason };
         this.#logger.warn(fields, "rejected a TLS connection");
@@ -158,19 +157,19 @@ export class Credentials {
   }
 
   /**
-   * Returns, by host, the connections whose certificate was rejected since the last call. They also count in
+   * Returns, by host, the handshakes that have failed since the last call. They also count in
    * `rejectedConnections`.
    */
-  takeRejectedCertificates(): ReadonlyMap<string, RejectedCertificates> {
-    const taken = this.#rejectedCertificates;
-    this.#rejectedCertificates = new Map();
+  takeFailedHandshakes(): ReadonlyMap<string, FailedHandshakes> {
+    const taken = this.#failedHandshakes;
+    this.#failedHandshakes = new Map();
     return taken;
   }
 
-  #countRejectedCertificate(host: string, reason: string): void {
-    const count = this.#rejectedCertificates.get(host)?.count ?? 0;
-    if (count > 0 || this.#rejectedCertificates.size < REJECTED_HOSTS_MAX)
-      this.#rejectedCertificates.set(host, { count: count + 1, reason });
+  #countFailedHandshake(host: string, reason: string): void {
+    const count = this.#failedHandshakes.get(host)?.count ?? 0;
+    if (count > 0 || this.#failedHandshakes.size < REJECTED_HOSTS_MAX)
+      this.#failedHandshakes.set(host, { count: count + 1, reason });
   }
 
   /** Makes a TLS connection over `socket`, with the current certificates. Resolves once `host` has proved its identity. */

@@ -59,9 +59,15 @@ export interface EventCauses {
    * cancels counts as a failed call, and so does the renewal of a lease that has ended.
    *
    * The cause is a name in `API_ERRORS` (such as "noSpace"), or else the name of a gRPC status (such as "deadlineExceeded"). The
-   * cause "gaveUpWaiting" means that a client stopped waiting for a lock.
+   * cause "gaveUpWaiting" means that a client stopped waiting for a lock. With "turnedAway", a request or a connection has
+   * reached no method, and `reason` says why.
    */
   readonly failedCalls: string;
+  /**
+   * An episode in which all calls of one kind from one client have failed, such as all its writes, and the cluster was not at
+   * fault. The cause and the fields are those of `failedCalls`, which counts the same calls.
+   */
+  readonly failingClient: string;
   /**
    * An episode of calls that took longer than --warning-unary-request-duration, with the same fields as `failedCalls`. The cause
    * is the phase of the call that took longest, such as "replicate" or "apply". `allCalls` counts all calls during the episode,
@@ -70,7 +76,7 @@ export interface EventCauses {
   readonly slowCalls: string;
   /**
    * An episode of `count` connections that were rejected: there were too many, or TLS failed on the port for clients or peers.
-   * If the certificate from `address` was not accepted, `reason` says why.
+   * For a handshake from `address`, `reason` says why. Connections that have sent nothing have neither field.
    */
   readonly rejectedConnections: "limit" | "clientTls" | "peerTls";
   /**

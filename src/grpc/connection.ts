@@ -29,12 +29,13 @@ import {
 } from "./frame.ts";
 import { FrameReader, type FrameSink } from "./receive/frame-reader.ts";
 import { ConnectionWriter, type ConnectionWriterOwner } from "./send/connection-writer.ts";
-import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
+import { addressOf, certificateOf, isSecure, type ServerSocket, unknownCaller } from "./peer.ts";
 import { PeerSettings } from "./peer-settings.ts";
 import { valueIn } from "./receive/request-head.ts";
 import type { ServerCall } from "./service.ts";
 import type { Stream } from "./stream.ts";
 import { StreamTable, type StreamTableHost } from "./stream-table.ts";
+import { LEFT_HANDSHAKE } from "./tls.ts";
 
 /** How long a client may take to react to a GOAWAY. */
 const GOAWAY_GRACE_MS = 1_000;
@@ -446,6 +447,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #fail(code: ErrorCode, text: string): void {
     if (this.#endedAtMs !== null || this.#lost) return;
     this.engine.counters.connectionErrors++;
+    this.engine.options.onTurnedAway?.(unknownCaller(this.remoteAddress), `GOAWAY: ${text}`);
     writeGoaway(this.#writer.output, this.#streams.lastStreamId, code, text);
     this.close();
   }
@@ -459,6 +461,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #onSocketClosed(): void {
     if (this.#lost) return;
     this.#lost = true;
+    // Only TLS selects HTTP/2 before the first byte. Some clients check the certificate after the handshake.
+    if (this.#receivedBytes === 0 && this.#drainedAtMs === null)
+      this.engine.options.onTurnedAway?.(unknownCaller(this.remoteAddress), LEFT_HANDSHAKE);
     this.#writer.close();
     this.#streams.loseAll();
     this.#onClosed(this);

@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import type { Crowding } from "./crowding.ts";
 
 /** First byte of a TLS handshake. No HTTP method begins with it. */
-const TLS_HANDSHAKE = 0x16;
+export const TLS_HANDSHAKE = 0x16;
 
 /** Calls `onDetected` when the first byte has arrived. The socket is paused then, with all its data unread. */
 export function detectTls(socket: Socket, onDetected: (isTls: boolean) => void): void {

@@ -7,7 +7,14 @@ import type { Caller } from "../base/fair-queue.ts";
 import { TurnClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
 import { Intake } from "./receive/intake.ts";
-import type { CallObserver, HttpHandler, HttpStreams, Limits, Router } from "./service.ts";
+import type {
+  CallObserver,
+  HttpHandler,
+  HttpStreams,
+  Limits,
+  OnTurnedAway,
+  Router,
+} from "./service.ts";
 
 /** Read by the metrics. `connections`, `streams` and `heldBytes` are gauges, the rest are counters. */
 export interface Counters {
@@ -34,6 +41,8 @@ export interface EngineOptions {
   readonly streams?: HttpStreams | null;
   readonly limits: Limits;
   readonly observer: CallObserver | null;
+  /** Called for a call of an unknown method, and for a connection that the server closes because of what its client has sent. */
+  readonly onTurnedAway?: OnTurnedAway;
   /** Returns how many bytes of large requests the services can accept now. If it is absent, clients may send them at any time. */
   readonly roomBytes?: () => number;
   /** Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every turn. */

@@ -4,6 +4,7 @@
  */
 import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
+import type { OnTurnedAway } from "./service.ts";
 import { ThreadSocket } from "./threads/thread-socket.ts";
 
 /** The socket of a connection, which belongs to the event loop or to a network thread. */
@@ -23,6 +24,11 @@ export function plainAddress(address: string): string {
 export function addressOf(socket: Pick<ServerSocket, "remoteAddress" | "remotePort">): string {
   const address = plainAddress(socket.remoteAddress ?? "");
   return `${address.includes(":") ? `[${address}]` : address}:${socket.remotePort ?? 0}`;
+}
+
+/** Describes a client that has made no request, for `OnTurnedAway`. */
+export function unknownCaller(remoteAddress: string): Parameters<OnTurnedAway>[0] {
+  return { remoteAddress, path: "", header: () => undefined };
 }
 
 export function isSecure(socket: ServerSocket): boolean {

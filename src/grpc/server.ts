@@ -25,8 +25,8 @@ import { Http1 } from "./http1.ts";
 import { streamsMaxOf } from "./limits.ts";
 import { decryptInPlace, readInPlace } from "./receive/in-place.ts";
 import { HTTP_METHODS } from "./node-http.ts";
-import { closeAfter, detectTls } from "./detect-tls.ts";
-import { addressOf, type ServerSocket } from "./peer.ts";
+import { closeAfter, detectTls, TLS_HANDSHAKE } from "./detect-tls.ts";
+import { addressOf, type ServerSocket, unknownCaller } from "./peer.ts";
 import { keepAlive } from "./tcp-keepalive.ts";
 import type { NetworkThreads } from "./threads/network-threads.ts";
 import { ThreadSocket } from "./threads/thread-socket.ts";
@@ -374,7 +374,12 @@ export class GrpcServer {
       socket.off("data", onData);
       if (isHttp2) this.#serveHttp2(socket, seen);
       else if (isHttp1) this.#http1.accept(socket, seen);
-      else socket.destroy();
+      else {
+        const reason =
+          seen[0] === TLS_HANDSHAKE ? "it uses TLS on a plain port" : "it sends no HTTP";
+        this.#engine.options.onTurnedAway?.(unknownCaller(addressOf(socket)), reason);
+        socket.destroy();
+      }
     };
     socket.on("data", onData);
     socket.resume();

@@ -170,6 +170,15 @@ export interface CallObserver {
   ): void;
 }
 
+/**
+ * Reports a request or a connection that has reached no method. `path` is that of the method that the client wanted, or empty.
+ * `reason` must not contain a key or a value.
+ */
+export type OnTurnedAway = (
+  caller: Pick<ServerCall, "remoteAddress" | "header" | "path">,
+  reason: string,
+) => void;
+
 /** Limits of one server. `limits.ts` has the defaults. */
 export interface Limits {
   /** Uncompressed size of one request's headers (RFC 9113 section 6.5.2). */

@@ -35,6 +35,7 @@ import {
   isGrpcHeaderList,
   repeatsHead,
   type RequestHead,
+  valueIn,
 } from "./receive/request-head.ts";
 import { Stream, type StreamConsumer } from "./stream.ts";
 import { ConnectionIntake } from "./receive/connection-intake.ts";
@@ -308,6 +309,9 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     } else if (head.method === null) {
       // The gRPC method is unknown. Such a head always has an error.
       if (head.error !== null) rejectCall(stream, head.error.status, head.error.text);
+      const header = (name: string): string | undefined => valueIn(head, name);
+      const caller = { remoteAddress: this.remoteAddress, path: head.path, header };
+      this.engine.options.onTurnedAway?.(caller, "this port has no such method");
       return;
     } else {
       // Queued unary replies are counted apart from streamed messages, so that an unread stream does not delay them.

@@ -47,6 +47,12 @@ export interface TlsListenerOptions {
  */
 const SECURE_OPTIONS = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET;
 
+/** The reason for a connection without a handshake, such as a health check. */
+export const SENT_NOTHING = "the client sent nothing";
+/** The reason if a client closes its connection without an alert. It may reject the certificate, or may just have exited. */
+export const LEFT_HANDSHAKE =
+  "it hung up at the TLS handshake, and may not trust the member's certificate";
+
 /**
  * A handshake takes a few milliseconds of the event loop, so a turn begins only one. It begins one more for each `LONG_QUEUE` that
  * wait, so that thousands of clients can reconnect before they time out.
@@ -295,7 +301,11 @@ function reasonOf(error: Error, socket: TLSSocket): string {
   // If the client's certificate is the cause, OpenSSL's reason says more than the connection error.
   const result: unknown = socket.authorizationError;
   if (typeof result === "string") return result;
-  return "reason" in error ? String(error.reason) : error.message;
+  if ("reason" in error) return String(error.reason);
+  // The TLS socket counts only decrypted bytes. Without the TCP socket below it, the client is taken for a health check.
+  const tcpSocket = Reflect.get(socket, "_parent") as Socket | undefined;
+  if ((tcpSocket?.bytesRead ?? 0) === 0) return SENT_NOTHING;
+  return "code" in error && error.code === "ECONNRESET" ? LEFT_HANDSHAKE : error.message;
 }
 
 /** Socket errors need no handling, because the event `close` follows. */

@@ -18,9 +18,9 @@ export async function diagnose(client: Client, options: GatherOptions): Promise<
 }
 
 export async function examine(client: Client, options: GatherOptions): Promise<Examination> {
-  const { evidence, writers, gaps } = await gather(client, options);
+  const { evidence, writers, lockWaits, gaps } = await gather(client, options);
   const judged = judge(evidence);
   const plain = { ...judged, gaps: [...gaps, ...judged.gaps] };
-  const diagnosis = await withParticulars(plain, { client, evidence, writers, options });
+  const diagnosis = await withParticulars(plain, { client, evidence, writers, lockWaits, options });
   return { diagnosis, shareable: { ...plain, evidence } };
 }

@@ -4,6 +4,7 @@
  * the longest as `worstMs`. src/api/event-kinds.ts lists the fields of each kind.
  */
 import { API_ERRORS, isServerError } from "../api/api-errors.ts";
+import { GAVE_UP, TURNED_AWAY } from "../api/client-failures.ts";
 import type { EventCauses, EventKind } from "../api/event-kinds.ts";
 import { isClusterFault } from "../api/lease-ends.ts";
 import { size } from "../base/columns.ts";
@@ -153,12 +154,17 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
   },
   failedCalls: {
     text: (event) => {
-      const { count, cause } = event;
-      const [first, error] = [callText(event), errorText(cause)];
-      if (count === 1) return `${first} failed with ${error}`;
+      const { count } = event;
+      const [first, error] = [callText(event), failureText(event)];
+      if (count === 1) return `${first.replace(/^a /, "A ")} failed with ${error}`;
       return `${count} calls failed with ${error}${within(event)}. The first was ${first}`;
     },
     severity: ({ cause }) => (isServerError(cause) ? "warning" : "info"),
+  },
+  failingClient: {
+    text: (event) =>
+      `${event.count} calls in a row failed with ${failureText(event)}${within(event)}, such as ${callText(event)}`,
+    severity: warning,
   },
   slowCalls: {
     text: (event) => {
@@ -261,10 +267,14 @@ export function queueText(queue: string): string {
   return new Map(Object.entries(QUEUES)).get(queue) ?? `their turns (${queue})`;
 }
 
+/** Returns the words that complete "… failed with". */
+export function failureText({ cause, reason }: EventFacts): string {
+  return cause === TURNED_AWAY ? `an early rejection (${reason})` : errorText(cause);
+}
+
 /** Returns the text of an error, in quotes and as clients see it. */
 export function errorText(cause: string): string {
-  if (cause === "gaveUpWaiting")
-    return "a timeout, while another client held the lock or led the election";
+  if (cause === GAVE_UP) return "a timeout, while another client held the lock or led the election";
   const known = Object.entries(API_ERRORS).find(([name]) => name === cause)?.[1].text;
   return `"${known?.replace("etcdserver: ", "") ?? cause}"`;
 }
@@ -373,7 +383,8 @@ function alarmText({ cause, peer }: EventFacts): string {
 }
 
 export function callText(event: EventFacts): string {
-  return event.address === "" ? event.method : `${event.method} from ${callerText(event)}`;
+  const method = event.method || "a request";
+  return event.address === "" ? method : `${method} from ${callerText(event)}`;
 }
 
 function callerText({ address, user }: EventFacts): string {

@@ -100,22 +100,28 @@ async function readSurveyedLocks(
   return { locks, more, gaps: [...gaps, ...found.gaps] };
 }
 
+export interface LockWait {
+  readonly name: string;
+  /** For how long the first waiter has been waiting. */
+  readonly waitMs: number;
+}
+
 /**
- * Returns the longest time for which a client has been waiting for one of the first `LOCKS_MAX` locks, or 0. Candidates of an
- * election do not count, because they are meant to wait. A failure is added to `gaps`.
+ * Returns the waits for the first `LOCKS_MAX` locks, the longest first. Candidates of an election do not count. A failure is
+ * added to `gaps`.
  */
-export async function longestLockWaitMs(
+export async function readLockWaits(
   client: Client,
   { reached }: Survey,
   vitals: readonly ShownVitals[],
   gaps: string[],
-): Promise<number> {
+): Promise<LockWait[]> {
   // The current time comes from the leader's vitals, which are the figures that it reports about itself. Two cases are skipped:
   // - There is no leader, so every client waits.
   // - The leader has no vitals, as with etcd. Finding its locks would mean reading all keys.
   const leader = reached.find(({ id, status }) => status.leader === id);
   const nowMs = vitals.find(({ memberId }) => memberId === idText(leader?.id ?? 0n))?.unixMs;
-  if (leader === undefined || nowMs === undefined) return 0;
+  if (leader === undefined || nowMs === undefined) return [];
   try {
     const options = { prefix: EMPTY, limit: LOCKS_MAX, serializable: true };
     const { locks } = await readSurveyedLocks(
@@ -123,11 +129,13 @@ export async function longestLockWaitMs(
       { reached: [leader], unreached: [] },
       options,
     );
-    const waiters = locks.flatMap((lock) => lock.waiters).filter(({ value }) => value === "");
-    return Math.max(0, ...waiters.map(({ queuedUnixMs }) => nowMs - (queuedUnixMs ?? nowMs)));
+    const waits = locks.flatMap(({ name, waiters: [first] }) =>
+      first?.value === "" ? { name: name.text, waitMs: nowMs - (first.queuedUnixMs ?? nowMs) } : [],
+    );
+    return waits.toSorted((a, b) => b.waitMs - a.waitMs);
   } catch (thrown) {
     gaps.push(`Could not list the locks: ${whyCallFailed(thrown)}.`);
-    return 0;
+    return [];
   }
 }
 

@@ -5,6 +5,7 @@
  * A member is tried at the client URLs that it advertises, and then at the given endpoints, which are those that the client was
  * configured with. Any of these addresses may lead to another member or another cluster, so the IDs in each answer are checked.
  */
+import { isDeepStrictEqual } from "node:util";
 import { isSidelined } from "../api/boot.ts";
 import type { MethodSpec } from "../api/method.ts";
 import type { Client, Member, StatusResponse } from "../client/client.ts";
@@ -34,6 +35,8 @@ export interface ReachedMember extends ListedMember {
   readonly statusMs: number;
   /** The member's client URLs that refuse connections. Set only if the member has answered at a given endpoint instead. */
   readonly refusingUrls?: readonly string[];
+  /** Whether the member answers at one of the given endpoints. */
+  readonly isEndpoint?: boolean;
 }
 
 export interface Survey {
@@ -43,6 +46,8 @@ export interface Survey {
    * The given endpoints that belong to other clusters, except those that already appear as the `reason` of an unreached member.
    */
   readonly foreignEndpoints?: readonly string[];
+  /** The given endpoints at which nothing answers, or a server of this cluster that is not in the member list. */
+  readonly strayEndpoints?: readonly { readonly endpoint: string; readonly reason: string }[];
 }
 
 export interface Answers<Response> extends Report {
@@ -79,16 +84,35 @@ async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey>
     const members = await client.cluster.list({ serializable: true, endpoint });
     return { members: members.toSorted(byName), sourceProbe: await probeAt(endpoint) };
   });
-  const survey = await locateMembers(client, await firstList(lists), probeAt);
-  const clusterIds = new Set((await Promise.all(givenProbes)).map(clusterIdOf).filter(Boolean));
-  if (clusterIds.size < 2) return survey;
-  // The given endpoints belong to several clusters. The fastest answer must not decide which one is surveyed, because a member
-  // that was split off looks healthy by itself. So wait for all lists, and survey again.
-  const allLists = (await Promise.allSettled(lists)).flatMap((one) =>
+  const survey = await locateMembers(client, await firstList(lists), probeAt, []);
+  const probed = await Promise.all(givenProbes);
+  if (!probed.some((one, at) => probed.slice(0, at).some((other) => mayBeApart(one, other))))
+    return survey;
+  // The given endpoints may belong to several clusters. The fastest answer must not decide which one is surveyed, because a
+  // member that was split off looks healthy by itself. So wait for the lists of all that answer, and survey again.
+  const answering = lists.filter((_, at) => typeof probed[at] !== "string");
+  const allLists = (await Promise.allSettled(answering)).flatMap((one) =>
     one.status === "fulfilled" ? one.value : [],
   );
   const preferred = preferredList(allLists);
-  return preferred === undefined ? survey : await locateMembers(client, preferred, probeAt);
+  if (preferred === undefined) return survey;
+  const splitOff = allLists
+    .filter((list) => mayBeApart(list.sourceProbe, preferred.sourceProbe))
+    .filter((list) => !isDeepStrictEqual(list.members, preferred.members))
+    .map(({ sourceProbe }) => sourceProbe);
+  return await locateMembers(client, preferred, probeAt, splitOff);
+}
+
+/**
+ * Whether two answers may come from different clusters. Clusters that were created with the same settings have the same IDs, so
+ * equal cluster IDs prove nothing. Two members of one cluster have different member IDs, and follow the same leader.
+ */
+function mayBeApart(one: Probe, other: Probe): boolean {
+  if (typeof one === "string" || typeof other === "string") return false;
+  const leaders = new Set([one.status.leader, other.status.leader]);
+  const haveOwnLeaders = leaders.size === 2 && !leaders.has(0n);
+  const haveSameId = one.status.header?.memberId === other.status.header?.memberId;
+  return clusterIdOf(one) !== clusterIdOf(other) || haveOwnLeaders || haveSameId;
 }
 
 /** Chooses among the lists of several clusters. A cluster with a leader is preferred, and then the one with the most members. */
@@ -100,41 +124,52 @@ function preferredList(lists: readonly MemberList[]): MemberList | undefined {
   )[0];
 }
 
-/** Finds an address at which each member of the list answers, or the reason why there is none. */
+/**
+ * Finds an address at which each member of the list answers, or the reason why there is none. `splitOff` are the answers of
+ * endpoints whose own lists show that they are other clusters.
+ */
 async function locateMembers(
   client: Client,
   { members: listed, sourceProbe }: MemberList,
   probeAt: ProbeAt,
+  splitOff: readonly Probe[],
 ): Promise<Survey> {
   // Whether an answer comes from another cluster than the list. An unknown cluster ID (0) does not count as another.
   const isForeign = (other: Probe): boolean =>
-    clusterIdOf(sourceProbe) !== 0n &&
-    clusterIdOf(other) !== 0n &&
-    clusterIdOf(other) !== clusterIdOf(sourceProbe);
+    splitOff.includes(other) ||
+    (clusterIdOf(sourceProbe) !== 0n &&
+      clusterIdOf(other) !== 0n &&
+      clusterIdOf(other) !== clusterIdOf(sourceProbe));
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];
   const answers = await Promise.all(
     listed.map((member) => findMember(client, member, probeAt, isForeign)),
   );
+  const atGivenEndpoints = await Promise.all(client.endpoints.map(probeAt));
   // The servers that answer at the address of an unreached member. Its `reason` reports them, so `foreignEndpoints` does not.
   const namedInReasons = new Set<string>();
   for (const [at, member] of listed.entries()) {
     const label = member.name === "" ? idText(member.id) : printable(member.name);
     const answer = answers[at];
-    if (answer) reached.push({ ...member, label, ...answer });
+    const isEndpoint = atGivenEndpoints.some((one) => memberIdOf(one) === member.id);
+    if (answer) reached.push({ ...member, label, isEndpoint, ...answer });
     else {
       const atFirstUrl = await probeAdvertised(client, member, probeAt)[0];
       if (atFirstUrl !== undefined) namedInReasons.add(identityOf(atFirstUrl));
       unreached.push({ ...member, label, reason: whyUnreached(member, atFirstUrl, isForeign) });
     }
   }
-  const atGivenEndpoints = await Promise.all(client.endpoints.map(probeAt));
   const foreignEndpoints = atGivenEndpoints.flatMap((one) =>
     typeof one !== "string" && isForeign(one) && !namedInReasons.has(identityOf(one))
       ? printable(one.endpoint)
       : [],
   );
-  return { reached, unreached, foreignEndpoints };
+  const strayEndpoints = atGivenEndpoints.flatMap((one, at) => {
+    if (isForeign(one) || listed.some(({ id }) => id === memberIdOf(one))) return [];
+    const reason = typeof one === "string" ? one : "the server there is not in the member list";
+    return { endpoint: printable(client.endpoints[at] ?? ""), reason };
+  });
+  return { reached, unreached, foreignEndpoints, strayEndpoints };
 }
 
 /** Returns the member's own answer, from a URL that it advertises or else from a given endpoint; null if there is none. */
@@ -259,6 +294,10 @@ function isRefused(probe: Probe | undefined): boolean {
 /** Returns the cluster ID in a probe, or 0 if it is unknown. */
 function clusterIdOf(probe: Probe): bigint {
   return typeof probe === "string" ? 0n : (probe.status.header?.clusterId ?? 0n);
+}
+
+function memberIdOf(probe: Probe): bigint | undefined {
+  return typeof probe === "string" ? undefined : probe.status.header?.memberId;
 }
 
 /** Returns a text that identifies the server that has answered, by its cluster and member IDs; empty if none has. */

@@ -31,6 +31,7 @@ const NEWER_EVENTS: readonly NewEvent[] = [
   { kind: "backlog", cause: "watcher", count: 2_000 },
   { kind: "invalidTlsFiles", cause: "peer" },
   { kind: "damageFound", cause: "" },
+  { kind: "failingClient", cause: "turnedAway", count: 1, reason: "HTTP status 404 for /v2" },
   { kind: "rejectedConnections", cause: "clientTls", count: 1, reason: "it has expired" },
 ];
 
@@ -94,17 +95,15 @@ describe("quorate ctl doctor", () => {
             await client.kv.put("lock/42", "", { lease: 0x42n });
           }
           await sleep(2_000);
-          return (await doctor(args)).findings.some(({ cause }) =>
-            /waiting for a lock/.test(cause),
-          );
+          const summary = (await doctor(args)).findings.at(-1)?.cause ?? "";
+          return /\nNote: Clients are waiting for 1 lock: lock \(/.test(summary);
         });
       } finally {
         leaky.destroy();
         watches.abort();
         await watch.catch(() => {});
       }
-      await client.kv.delete({ prefix: "lock/" });
-      await until("nobody is stuck, although a candidate still waits", 30_000, async () =>
+      await until("nobody is stuck, although clients still wait in queues", 30_000, async () =>
         (await doctor(args)).findings.every((one) => one.kind !== "stuckClient" || !one.isOngoing),
       );
     }));
@@ -228,8 +227,7 @@ describe("quorate ctl doctor", () => {
       (await command(["ctl", "events", ...root])).stdout.includes("CN=billing"),
     );
     assert.doesNotMatch(JSON.stringify(await doctor(root)), /locked out/);
-    await attempt();
-    await attempt();
+    for (let at = 0; at < 8; at++, await sleep(3_000)) await attempt();
     const found = await awaitFinding(root, "rejectedConnections", null);
     assert.match(found.cause, /127\.0\.0\.1 .*'CN=billing' is from 'CN=other'/);
     assert.doesNotMatch(found.verdict.findings.at(-1)?.cause ?? "", /found in: [^.]*certificates/);

@@ -97,11 +97,15 @@ export function findingsText(
   nowMs: number,
   width: number | null,
 ): string {
+  // The summary is no all-clear if there are other findings.
+  const summaryLabel = findings.every(({ severity }) => severity === "ok") ? "ok" : "checked";
   const paragraphs = findings.map((finding) => {
     const { severity, cause, effect, remedy } = finding;
     const when = severity === "ok" ? "" : `${whenText(finding, nowMs)}: `;
     const lines = [
-      severity.toUpperCase().padEnd(INDENT.length) + when + cause.replaceAll("\n", `\n${INDENT}  `),
+      (severity === "ok" ? summaryLabel : severity).toUpperCase().padEnd(INDENT.length) +
+        when +
+        cause.replaceAll("\n", `\n${INDENT}  `),
       ...(effect === "" ? [] : [`${INDENT}Effect: ${effect}`]),
       ...(remedy === "" ? [] : [`${INDENT}Remedy: ${remedy}`]),
     ];

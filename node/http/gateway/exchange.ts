@@ -1,9 +1,10 @@
-import type { HttpStream } from "../../../src/grpc/service.ts";
+import type { HttpStream, OnTurnedAway } from "../../../src/grpc/service.ts";
 import type { Caller, LocalCalls } from "../../rpc/local-call.ts";
 import type { BodyShare } from "./body-budget.ts";
 
 export interface GatewayOptions {
   readonly local: LocalCalls;
+  readonly onTurnedAway: OnTurnedAway;
   /** The size limit of one encoded message. */
   readonly messageBytesMax: number;
   /** The size limit of all incomplete requests together. */
@@ -20,4 +21,9 @@ export interface Exchange {
   readonly headers: Readonly<Record<string, string>>;
   /** Null if there is no deadline. */
   readonly timeoutMs: number | null;
+}
+
+/** Reports a request whose body cannot be passed to the method at `path`. The error's text is left out, as it may quote a key. */
+export function reportUnreadable({ options, caller }: Exchange, path: string): void {
+  options.onTurnedAway({ ...caller, path }, "its JSON is invalid, not in base64, or too large");
 }

@@ -10,7 +10,7 @@ import { splitTarget } from "./access.ts";
 import { BodyBudget } from "./body-budget.ts";
 import { parseTimeout } from "./deadline.ts";
 import type { GatewayOptions } from "./exchange.ts";
-import { respondWith, type Failure } from "./reply.ts";
+import { httpStatus, respondWith, type Failure } from "./reply.ts";
 import { StreamRequest } from "./stream-request.ts";
 import { UnaryRequest } from "./unary-request.ts";
 
@@ -38,8 +38,13 @@ export class Gateway {
   ): HttpReceiver {
     const [path] = splitTarget(head.target);
     const method = METHOD_BY_REST.get(path.replace(/^\/v3beta\//, "/v3/"));
-    if (method === undefined) return reject(stream, NOT_FOUND, headers);
-    if (head.method !== "POST") return reject(stream, NOT_POST, headers);
+    const caller = callerOf(head, stream);
+    if (method === undefined || head.method !== "POST") {
+      const failure = method === undefined ? NOT_FOUND : NOT_POST;
+      const reason = `HTTP status ${httpStatus(failure.code)} for /v3`;
+      this.#options.onTurnedAway({ ...caller, path: method?.path ?? "" }, reason);
+      return reject(stream, failure, headers);
+    }
     const timeout = head.headers.get("grpc-timeout");
     // Null means no timeout, and NaN an invalid header.
     const timeoutMs = timeout === undefined ? null : parseTimeout(timeout);
@@ -54,7 +59,7 @@ export class Gateway {
     if (timeoutMs !== null && timeoutMs < 1) return reject(stream, DEADLINE_EXCEEDED, headers);
     const exchange = {
       options: this.#options,
-      caller: callerOf(head, stream),
+      caller,
       stream,
       body: this.#bodies.open(),
       headers,

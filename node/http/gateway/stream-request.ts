@@ -13,7 +13,7 @@ import type { Timer } from "../../../src/base/timer.ts";
 import { Status, type HttpReceiver } from "../../../src/grpc/service.ts";
 import type { LocalStream } from "../../rpc/local-call.ts";
 import { startDeadline } from "./deadline.ts";
-import type { Exchange } from "./exchange.ts";
+import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
 import { failureJson, OK_HEADERS, QUEUED_BYTES_MAX, respondWith, toFailure } from "./reply.ts";
 import type { Failure } from "./reply.ts";
@@ -110,6 +110,7 @@ export class StreamRequest implements HttpReceiver {
       this.#exchange.body.hold(this.#body.size);
       if (hasBodyEnded) call.halfClose();
     } catch (error) {
+      reportUnreadable(this.#exchange, this.#method.path);
       this.#ignoresBody = true;
       const failure = QuorateError.from(error);
       if (failure.code === "invalidArgument") call.halfClose();
@@ -130,6 +131,7 @@ export class StreamRequest implements HttpReceiver {
       call.write(request);
       call.halfClose();
     } catch (error) {
+      reportUnreadable(this.#exchange, this.#method.path);
       this.#fail(toFailure(error));
     }
   }

@@ -9,7 +9,7 @@ import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
 import type { Timer } from "../../../src/base/timer.ts";
 import type { HttpReceiver } from "../../../src/grpc/service.ts";
 import { startDeadline } from "./deadline.ts";
-import type { Exchange } from "./exchange.ts";
+import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
 import { encodeRequest, textSizeMax } from "./request-message.ts";
 import { Rendering } from "./rendering.ts";
@@ -74,6 +74,7 @@ export class UnaryRequest implements HttpReceiver {
         (error: unknown) => this.#fail(error),
       );
     } catch (error) {
+      reportUnreadable(this.#exchange, this.#method.path);
       this.#fail(error);
     }
   }

@@ -334,8 +334,9 @@ class KeepAliveCall implements MovableStream, Renewer {
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
-    if (ttl <= 0)
-      this.#context.recorder.onStreamRequestFailed(this.#call, API_ERRORS.leaseNotFound.text);
+    const { recorder } = this.#context;
+    if (ttl > 0) recorder.onStreamRequestSucceeded(this.#call);
+    else recorder.onStreamRequestFailed(this.#call, API_ERRORS.leaseNotFound.text);
     this.#call.send(encodeLeaseKeepAliveResponseRaw(this.#context.header(revision), id, ttl));
   }
 }

@@ -403,7 +403,13 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       toWatchRequest(request),
       floor.inForce(floor.highest).revision,
     );
-    if (outcome.kind === "created") return;
+    if (outcome.kind === "created") {
+      // A watcher of a compacted revision is created too, and then canceled.
+      const { startRevision } = request;
+      if (startRevision === 0 || startRevision >= this.#context.machine.store.compactRevision)
+        this.#context.recorder.onStreamRequestSucceeded(this.#call);
+      return;
+    }
     this.#context.recorder.onStreamRequestFailed(this.#call, WATCH_REASONS[outcome.kind]);
     this.#rejectCreate(WATCH_REASONS[outcome.kind]);
   }

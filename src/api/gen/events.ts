@@ -219,7 +219,7 @@ export interface MemberEvent {
   revision: number;
   /** All calls of clients during an episode of slow calls; 0 from earlier releases. */
   allCalls: number;
-  /** Why a certificate or a link was rejected, as in the log. Other users get a general text; empty from earlier releases. */
+  /** Why a connection, a request, or a link was rejected, as in the log. Other users get a general text; empty from earlier releases. */
   reason: string;
   /** For the part of the member that has recorded the event. Events.List never sends it. */
   detail: Uint8Array;
@@ -494,14 +494,29 @@ export interface MemberVitals {
   repeatedWatchers: ClientShare | null;
   /** A name in src/api/member-states.ts. Empty in releases before 0.3.0. */
   state: string;
+  /** The release of Quorate. Empty before 0.4.0, which also lacks the next two fields and the event "failingClient". */
+  release: string;
+  /** How many other members --initial-cluster names, if the member has always been alone. */
+  ignoredPeers: number;
+  /** Automatic compaction is off. */
+  keepsAllHistory: boolean;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "" };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.keepsAllHistory) {
+    w.bool(176, m.keepsAllHistory);
+  }
+  if (m.ignoredPeers !== 0) {
+    w.int(168, m.ignoredPeers);
+  }
+  if (m.release !== "") {
+    w.string(162, m.release);
+  }
   if (m.state !== "") {
     w.string(154, m.state);
   }
@@ -583,7 +598,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -681,6 +696,18 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
       }
       case 154: {
         m.state = r.string();
+        break;
+      }
+      case 162: {
+        m.release = r.string();
+        break;
+      }
+      case 168: {
+        m.ignoredPeers = r.int64();
+        break;
+      }
+      case 176: {
+        m.keepsAllHistory = r.bool();
         break;
       }
       default:

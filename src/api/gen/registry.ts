@@ -465,6 +465,9 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"most_connections","property":"mostConnections","number":17,"type":"message","typeName":"ClientShare","repeated":false,"id":false,"oneof":null},
     {"name":"repeated_watchers","property":"repeatedWatchers","number":18,"type":"message","typeName":"ClientShare","repeated":false,"id":false,"oneof":null},
     {"name":"state","property":"state","number":19,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"release","property":"release","number":20,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"ignored_peers","property":"ignoredPeers","number":21,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"keeps_all_history","property":"keepsAllHistory","number":22,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   ClientShare: defineMessage("quorate.ClientShare", clientShare, encodeClientShare, decodeClientShare, [
     {"name":"count","property":"count","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -5,6 +5,8 @@
 import type { FaultKind } from "./fault.ts";
 
 const CALLS_WAIT = "Calls to this member wait. If it is the leader, all writes wait.";
+const CLOSE_CONNECTIONS =
+  "Stop the client that leaks connections. `ss -tn` on the member's machine lists them. Or raise the limit on open files (LimitNOFILE, ulimit -n).";
 
 export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy: string]>> = {
   down: [
@@ -36,7 +38,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   slowNetwork: [
     "Writes and linearizable reads that need this path wait for it.",
-    "Check the path for congestion and packet loss, and the load of the machines.",
+    "Check the path for congestion, packet loss, and an MTU that is too small, and the load of the machines.",
   ],
   partition: [
     "A member without a path to the leader serves only serializable reads.",
@@ -110,10 +112,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
     "Its client sees old data. The watch is canceled when its revision is compacted.",
     "Restart that client, or make it read faster. `quorate ctl watchers` lists all watchers.",
   ],
-  connections: [
-    "At the limit, it closes new connections.",
-    "Stop the client that leaks connections. `ss -tn` on the member's machine lists them. Or raise the limit on open files (LimitNOFILE, ulimit -n).",
-  ],
+  connections: ["At the limit, it closes new connections.", CLOSE_CONNECTIONS],
   slowCalls: [
     "Clients wait, and no fault of a member explains it.",
     "Make those calls smaller or fewer. The member's log describes each slow request (docs/troubleshooting.md).",
@@ -127,17 +126,14 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
     "Check the timeouts and the load of the clients. `quorate ctl events` lists the calls.",
   ],
   failingClient: [
-    "The members reject these calls, so that client probably does not work.",
+    "The members reject these calls, so that part of the client's work does not get done.",
     "Correct what the error names: its requests, its permissions, or a limit of the members. Its own log says more.",
   ],
   stuckClient: [
-    "The client gets no error, so it keeps waiting. That is in order only if it is meant to wait, as a spare instance is.",
-    "Restart that client, or the holder of the lock, which `quorate ctl locks` names (docs/troubleshooting.md).",
+    "The client gets no error, so it keeps waiting.",
+    "Restart that client (docs/troubleshooting.md).",
   ],
-  rejectedConnections: [
-    "Those clients or peers are not served.",
-    "The member's log names their addresses and the reason. Correct their certificates, or stop them.",
-  ],
+  rejectedConnections: ["Those clients are not served.", CLOSE_CONNECTIONS],
   leasesEnded: [
     "Their keys were deleted, and their holders lost locks and leaderships.",
     "`quorate ctl lease history` lists them. A longer TTL outlasts such a fault.",

@@ -24,7 +24,6 @@ import {
   type Period,
   periodOf,
   splitIntoSeries,
-  sum,
 } from "./fault.ts";
 import { indexByTime, type NearbySearch } from "./time-index.ts";
 import { clientText, counted } from "./words.ts";
@@ -46,13 +45,6 @@ const THROTTLED_PERCENT = 50;
 const HEAVY_PERCENT = 50;
 /** Smaller jumps of the wall clock are not reported. */
 const CLOCK_JUMP_MS = 5_000;
-/** The fewest failed TLS handshakes in an episode that are reported, unless a client is locked out. */
-const REJECTED_CONNECTIONS = 100;
-/**
- * A client counts as locked out after this many attempts within this time, so that one typo is no incident. The time is long
- * because gRPC waits up to two minutes between attempts.
- */
-const LOCKED_OUT = { attempts: 3, withinMs: 300_000 };
 
 /** A fault as a rule returns it. Its period and member default to those of the event. */
 type RuleFault = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
@@ -332,48 +324,14 @@ function alarmCleared(event: ShownEvent, { events }: Evidence): RuleFault | null
   return { ...fault, kind: type === "nospace" ? "quota" : "differs", cause };
 }
 
-/**
- * Reports a client whose certificate is rejected again and again. The fault is the client's, so its attempts at all members are
- * added up, and make one finding.
- */
-function lockedOut(event: ShownEvent, evidence: IndexedEvidence): RuleFault | null {
-  const { member, address, reason, count, unixMs } = event;
-  const { attempts, withinMs } = LOCKED_OUT;
-  const around = { fromMs: unixMs - withinMs, untilMs: unixMs + withinMs, isOngoing: false };
-  const isSimilarAttempt = (other: ShownEvent): boolean =>
-    other.address === address &&
-    other.reason === reason &&
-    overlaps(periodOf(other, evidence), around, 0);
-  const attemptsAtAllMembers = (): number =>
-    sum(evidence.near(around).filter(isSimilarAttempt), (one) => one.count);
-  if (count < attempts && attemptsAtAllMembers() < attempts) return null;
-  const isOrWas = periodOf(event, evidence).isOngoing ? "is" : "was";
-  return {
-    kind: "rejectedConnections",
-    member: null,
-    severity: "warning",
-    weight: count,
-    cause: `${clientText(event)} ${isOrWas} locked out by ${member} because of its certificate: ${reason}.`,
-    effect: "That client is not served.",
-    remedy:
-      "Give it a valid certificate, or stop it. If its certificate is right, correct the members' --trusted-ca-file (docs/tls.md).",
-  };
-}
-
-function rejectedConnections(event: ShownEvent, evidence: IndexedEvidence): RuleFault | null {
-  const { member, cause: why, count, durationMs } = event;
-  // An event has a `reason` only if a certificate was not accepted.
-  if (why === "clientTls" && event.reason !== "") return lockedOut(event, evidence);
-  // Port scanners and TCP health checks fail a few handshakes at every server. So failed handshakes count only if there are many,
-  // and at least one a second.
-  const isOccasional = count < Math.max(REJECTED_CONNECTIONS, durationMs / 1000);
-  if (why !== "limit" && isOccasional) return null;
-  const reason =
-    why === "limit"
-      ? "too many were open"
-      : `TLS failed on its port for ${why === "peerTls" ? "peers" : "clients"}`;
-  const cause = `${member} rejected ${counted(count, "connection")} in ${span(durationMs)}: ${reason}.`;
-  const found = { kind: "rejectedConnections", severity: "warning", cause, weight: count } as const;
-  const [, remedy] = ADVICE.connections;
-  return why === "limit" ? { ...found, remedy } : found;
+/** Reports connections beyond the member's limit. Failed handshakes are a matter for `client-rules.ts`. */
+function rejectedConnections({
+  member,
+  cause: why,
+  count,
+  durationMs,
+}: ShownEvent): RuleFault | null {
+  if (why !== "limit") return null;
+  const cause = `${member} rejected ${counted(count, "connection")} in ${span(durationMs)}: too many were open.`;
+  return { kind: "rejectedConnections", severity: "warning", cause, weight: count };
 }

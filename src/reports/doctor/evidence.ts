@@ -14,6 +14,8 @@ export interface Evidence {
   readonly members: readonly MemberEvidence[];
   /** Endpoints that the user gave, but at which another cluster answers. */
   readonly foreignEndpoints?: readonly string[];
+  /** Endpoints that the user gave, but at which no member answers. */
+  readonly strayEndpoints?: readonly { readonly endpoint: string; readonly reason: string }[];
   readonly alarms: readonly Alarm[];
   /** The events of all members, oldest first. They begin a little before `sinceUnixMs`, since a cause precedes its effects. */
   readonly events: readonly ShownEvent[];
@@ -44,6 +46,8 @@ export interface LimitUse {
 export interface MemberEvidence {
   readonly name: string;
   readonly isLearner: boolean;
+  /** Whether the member answers at an endpoint that the user gave. */
+  readonly isEndpoint?: boolean;
   /** Why the member does not answer; null if it does. */
   readonly silence: string | null;
   /** The client URLs that the member advertises, if it answers at none of them and they refuse connections. */

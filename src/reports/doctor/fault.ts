@@ -61,7 +61,7 @@ export interface Fault extends Period {
  * A member keeps marking an event as ongoing for a while, in case it continues. After this long without growth, it counts as
  * over.
  */
-const QUIET_MS = 5_000;
+export const QUIET_MS = 5_000;
 
 /**
  * Returns the period of a fault that is present now, and began `forMs` ago. Without `forMs`, its start is unknown (`isUndated`).
@@ -82,9 +82,13 @@ export function periodOfAlarm(evidence: Evidence, type: string): ReturnType<type
   return ongoingPeriod(evidence, raised === undefined ? null : evidence.unixMs - raised.unixMs);
 }
 
-export function periodOf(event: ShownEvent, { unixMs }: Evidence): Period {
+export function periodOf(
+  event: ShownEvent,
+  { unixMs }: Evidence,
+  quietMs: number = QUIET_MS,
+): Period {
   const untilMs = event.unixMs + event.durationMs;
-  const isOngoing = event.isOngoing && unixMs - untilMs < QUIET_MS;
+  const isOngoing = event.isOngoing && unixMs - untilMs < quietMs;
   return { fromMs: event.unixMs, untilMs, isOngoing };
 }
 

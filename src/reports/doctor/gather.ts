@@ -11,7 +11,7 @@ import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
 import type { EventsReport, ShownEvent, ShownVitals } from "../events-report.ts";
 import { readEvents } from "../events.ts";
-import { longestLockWaitMs } from "../locks.ts";
+import { type LockWait, readLockWaits } from "../locks.ts";
 import { type ReachedMember, type Survey, surveyMembers, whyCallFailed } from "../members.ts";
 import { idText, printable, type Report } from "../report.ts";
 import type { WritersReport } from "../writers-report.ts";
@@ -41,6 +41,8 @@ export interface Gathered extends Report {
   readonly evidence: Evidence;
   /** Kept apart from the evidence, which must not contain key prefixes. Null if no member counts the writes. */
   readonly writers: WritersReport | null;
+  /** Kept apart too, because the names of locks are keys. */
+  readonly lockWaits: readonly LockWait[];
 }
 
 /** Gathers what it can if members are down or slow. Rejects if the members reject the user, as for a wrong password. */
@@ -79,7 +81,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
 
   // The evidence about the whole cluster that needs further calls.
   const writers = await readWritersIfCounted(client, survey, vitals);
-  const lockWaitMs = await longestLockWaitMs(client, survey, vitals, gaps);
+  const lockWaits = await readLockWaits(client, survey, vitals, gaps);
   const hashComparison = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
 
@@ -87,18 +89,19 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   const events = byCallersClock(eventsReport.events, vitals);
   const alarms = alarmsOf(survey, names);
   const growth = writers && growthOf(writers);
-  const { foreignEndpoints = [] } = survey;
+  const { foreignEndpoints = [], strayEndpoints = [] } = survey;
   const observations = {
     members,
     foreignEndpoints,
+    strayEndpoints,
     alarms,
     events,
     growth,
-    lockWaitMs,
+    lockWaitMs: lockWaits[0]?.waitMs ?? 0,
     ...hashComparison,
   };
   const evidence = { unixMs, sinceUnixMs, ...observations };
-  return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
+  return { evidence, writers, lockWaits, gaps: [...gaps, ...(writers?.gaps ?? [])] };
 }
 
 /**
@@ -112,11 +115,12 @@ async function evidenceOfReached(
   options: GatherOptions,
   gaps: string[],
 ): Promise<MemberEvidence> {
-  const { label: name, isLearner, refusingUrls = [] } = member;
+  const { label: name, isLearner, isEndpoint = false, refusingUrls = [] } = member;
   const vitals = allVitals.find(({ memberId }) => memberId === idText(member.id)) ?? null;
   const withoutReadings = {
     name,
     isLearner,
+    isEndpoint,
     silence: null,
     refusingUrls,
     status: statusFrom(member),
@@ -198,6 +202,7 @@ async function gatherWithoutLogin(
   return {
     evidence: { unixMs: Date.now(), sinceUnixMs, members, ...unavailableParts },
     writers: null,
+    lockWaits: [],
     gaps: hasNoMetrics ? [] : [gap],
   };
 }

@@ -15,10 +15,11 @@ import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import type { Diagnosis, Finding } from "../doctor-report.ts";
 import { ADVICE } from "./advice.ts";
-import { clientFaults, lockFaults } from "./client-rules.ts";
+import { clientFaults } from "./client-rules.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
 import { correlate, type Election, type Incident, isWidespread } from "./correlate.ts";
 import { coverageOf } from "./coverage.ts";
+import { endpointFaults } from "./endpoint-rules.ts";
 import { eventFaults } from "./event-rules.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, type FaultKind, coveringPeriod, splitIntoSeries, sum } from "./fault.ts";
@@ -45,8 +46,12 @@ const SLOW_CALLS_MIN = 20;
  * a client that made 5,000 calls is to blame only if 500 calls were slow.
  */
 const SLOW_CALLS_SHARE = 0.1;
-/** If too few calls failed for a finding, the summary still mentions the latest faults of these kinds. */
-const CALL_FAILURE_KINDS: readonly FaultKind[] = ["failedCalls", "failingClient"];
+/** The latest minor faults of these kinds are notes in the summary. */
+const CALL_FAILURE_KINDS: readonly FaultKind[] = [
+  "failedCalls",
+  "failingClient",
+  "rejectedConnections",
+];
 const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
 /** Ongoing faults of these kinds are usually caused by something else. The most general kinds come last. */
@@ -89,7 +94,7 @@ export function judge(evidence: Evidence): Diagnosis {
     foundKinds([...incidents, ...minorFailures]),
   );
   const summaryFinding = okFinding(
-    [summary, ...minorFailures.map(({ cause }) => cause)].join("\n"),
+    [summary, ...minorFailures.map(({ cause }) => `Note: ${cause}`)].join("\n"),
   );
   const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
   const all = isAnyAnswering ? [...findings, summaryFinding] : [nobodyAnswers(evidence)];
@@ -105,17 +110,13 @@ function foundKinds(incidents: readonly Incident[]): FaultKind[] {
 }
 
 function findFaults(evidence: Evidence): readonly Fault[] {
-  const rules = [
-    stateFaults,
-    spaceFaults,
-    eventFaults,
-    standingFaults,
-    clientFaults,
-    lockFaults,
-    turnFaults,
-  ];
+  const rules = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults, turnFaults];
   const memberFaults = rules.flatMap((faultsOf) => faultsOf(evidence));
-  return withImpairments(evidence, [...memberFaults, ...linkFaults(evidence, memberFaults)]);
+  const faults = withImpairments(evidence, [
+    ...memberFaults,
+    ...linkFaults(evidence, memberFaults),
+  ]);
+  return [...faults, ...endpointFaults(evidence, faults)];
 }
 
 /** Merges similar incidents into findings, the most urgent first. `gaps` says what was left out because of `FINDINGS_MAX`. */

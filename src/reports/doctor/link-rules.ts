@@ -22,6 +22,7 @@ import {
   overlaps,
   type Period,
   periodOf,
+  QUIET_MS,
   splitIntoSeries,
 } from "./fault.ts";
 import { indexByTime, type NearbySearch } from "./time-index.ts";
@@ -43,11 +44,16 @@ const SLOW_EPISODE = { meanMs: 150, trips: 5 };
  */
 const DISTANT_TRIP_MS = 150;
 
+/** A member ends the episode of a silent peer itself, once the link stays up. Until then, the episode may not grow for this long. */
+const RELAPSE_MS = 10_000;
+
 const NETWORK_REMEDY = ADVICE.partition[1];
+const MTU_REMEDY =
+  "If the peer's port accepts connections, check the MTU: the path may drop large packets.";
 
 /** The description and the remedy for each cause of the event `peerUnreachable`. */
 export const LINK_CAUSES = {
-  silent: { what: "no answer", remedy: NETWORK_REMEDY },
+  silent: { what: "no answer", remedy: `${NETWORK_REMEDY} ${MTU_REMEDY}` },
   gone: { what: "the connection was refused or closed", remedy: NETWORK_REMEDY },
   rejecting: {
     what: "the peer rejects the member",
@@ -142,7 +148,8 @@ function recordedSpells(evidence: Evidence, kind: string): (Spell & { readonly c
     .map((event) => {
       const { member: observer, peer, cause, reason, count, totalMs } = event;
       const tripMs = totalMs / Math.max(1, count);
-      return { ...periodOf(event, evidence), observer, peer, cause, reason, count, tripMs };
+      const period = periodOf(event, evidence, cause === "silent" ? RELAPSE_MS : QUIET_MS);
+      return { ...period, observer, peer, cause, reason, count, tripMs };
     });
 }
 
@@ -239,7 +246,10 @@ function faultOfCut(
     member,
     ends: member === null ? ends : [],
     cause: [what, ...new Set(records.map(({ text }) => text))].join("\n"),
-    remedy: [...remedies].join(" "),
+    // The remedy for a silent peer includes the one for a refused connection.
+    remedy: [...remedies]
+      .filter((remedy) => remedy !== NETWORK_REMEDY || !remedies.has(LINK_CAUSES.silent.remedy))
+      .join(" "),
     // `related` keeps the report from also saying that it has found nothing wrong with the certificates.
     ...(remedies.has(CERTIFICATE.remedy) ? { related: "certificate" } : {}),
   };

@@ -5,8 +5,10 @@
  */
 import { Follow } from "../../api/gen/methods.ts";
 import { size } from "../../base/columns.ts";
+import { span } from "../../base/time-text.ts";
 import type { Client } from "../../client/client.ts";
 import type { Diagnosis, FindingKind } from "../doctor-report.ts";
+import type { LockWait } from "../locks.ts";
 import { whyCallFailed } from "../members.ts";
 import { printable } from "../report.ts";
 import { readUsage } from "../usage.ts";
@@ -23,12 +25,15 @@ const TIMEOUT_MS = 20_000;
  * console asks repeatedly.
  */
 const USAGE_AGE_MS = 60_000;
+/** The summary has a note on the locks for which a client has been waiting this long. It names this many of them. */
+const LOCK_NOTE = { waitMs: 30_000, names: 5 };
 
 export interface Sources {
   readonly client: Client;
   readonly evidence: Evidence;
   /** Null if the members were not asked. */
   readonly writers: WritersReport | null;
+  readonly lockWaits: readonly LockWait[];
   readonly options: GatherOptions;
 }
 
@@ -77,6 +82,8 @@ export async function withParticulars(diagnosis: Diagnosis, sources: Sources): P
   };
   const ongoing = diagnosis.findings.filter(({ isOngoing }) => isOngoing);
   const findings = diagnosis.findings.map(async (finding) => {
+    if (finding.kind === "checked")
+      return { ...finding, cause: [finding.cause, ...lockNote(sources)].join("\n") };
     // Only the first ongoing finding of each kind gets the details.
     const isFirst = ongoing.find(({ kind }) => kind === finding.kind) === finding;
     const readers = isFirst ? (READERS[finding.kind] ?? []) : [];
@@ -84,6 +91,19 @@ export async function withParticulars(diagnosis: Diagnosis, sources: Sources): P
     return { ...finding, cause: [finding.cause, ...sentences.flat()].join(" ") };
   });
   return { ...diagnosis, findings: await Promise.all(findings), gaps };
+}
+
+/** Waiting for a lock is only a note, because a spare instance is meant to wait. */
+function lockNote({ lockWaits }: Sources): string[] {
+  const long = lockWaits.filter(({ waitMs }) => waitMs >= LOCK_NOTE.waitMs);
+  if (long.length === 0) return [];
+  const named = long
+    .slice(0, LOCK_NOTE.names)
+    .map(({ name, waitMs }) => `${name} (${span(waitMs)})`);
+  const locks = `${counted(long.length, "lock")}${long.length > named.length ? ", such as" : ":"}`;
+  return [
+    `Note: Clients are waiting for ${locks} ${named.join(", ")}. \`quorate ctl locks\` names the holders.`,
+  ];
 }
 
 async function largestPart(

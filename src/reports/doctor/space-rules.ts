@@ -7,6 +7,7 @@ import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import { countedTowardQuota } from "../quota.ts";
 import { NEAR_FULL_MS } from "../usage-report.ts";
+import { ADVICE } from "./advice.ts";
 import type { Evidence, LimitUse, MemberEvidence } from "./evidence.ts";
 import { type Fault, ongoingPeriod, periodOfAlarm } from "./fault.ts";
 
@@ -68,15 +69,20 @@ function quotaFaults(evidence: Evidence): Fault[] {
   ];
   const member = nearQuota?.name ?? alarm?.member ?? null;
   const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;
+  const compaction = evidence.members.some(({ vitals }) => vitals?.keepsAllHistory)
+    ? "Automatic compaction is off, so old versions fill the store: set --auto-compaction-retention, unless a client such as Kubernetes compacts. "
+    : "";
   if (alarm !== undefined) {
     const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
-    const remedy =
-      "Stop the client that fills it, and delete what is not needed. Then compact, defragment, and disarm the alarm. Or raise --quota-backend-bytes (docs/disk-space.md).";
+    const remedy = `${compaction}Delete what is not needed, and stop a client that writes too much. Then compact, defragment, and disarm the alarm. Or raise --quota-backend-bytes (docs/disk-space.md).`;
     return [
       { ...periodOfAlarm(evidence, "nospace"), ...fault, severity: "problem", effect, remedy },
     ];
   }
-  if (!isFullSoon) return [{ ...ongoingPeriod(evidence), ...fault, severity: "warning" }];
+  if (!isFullSoon) {
+    const remedy = compaction + ADVICE.quota[1];
+    return [{ ...ongoingPeriod(evidence), ...fault, severity: "warning", remedy }];
+  }
   const severity = fullInMs <= FULL_PROBLEM_MS ? "problem" : "warning";
   const remedy =
     "Stop the client that writes so much, or limit its prefix with --prefix-limits. If its writes are wanted, compact more often, or raise --quota-backend-bytes (docs/disk-space.md).";

@@ -15,6 +15,7 @@ import { span } from "../../base/time-text.ts";
 import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
+import { TWO_CLUSTERS_EFFECT } from "./endpoint-rules.ts";
 import type { Evidence, Link, MemberEvidence } from "./evidence.ts";
 import { type Fault, ongoingPeriod, quorumOf, periodOfAlarm } from "./fault.ts";
 import { LINK_CAUSES } from "./link-rules.ts";
@@ -44,9 +45,6 @@ const HANGING_WRITE_MS = 5_000;
 /** etcd counts leader changes without recording their times. A rollout does not explain this many in a day. */
 const LEADER_CHANGES_PER_DAY = 4;
 
-const TWO_CLUSTERS_EFFECT =
-  "Clients read and write different data, depending on the address that they use.";
-
 /** For members that reject each other while there is no leader. Any of their directories may have the only copy of the data. */
 const FORM_ONE_CLUSTER =
   "Keep the data directories. New members need the same --initial-cluster and --initial-cluster-token, and restored ones also the same snapshot file, --min-revision, and --bump-revision: create them again that way, in new directories. If this member was added with `member add`, start it in a new directory with --initial-cluster-state=existing.";
@@ -67,7 +65,6 @@ export function stateFaults(evidence: Evidence): Fault[] {
   ];
   return [
     ...quorumFaults(evidence),
-    ...foreignClusterFaults(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
     ...alarmFaults(evidence),
     ...hashFaults(evidence),
@@ -183,18 +180,6 @@ function advertisedUrlFaults(
       effect,
       remedy,
     },
-  ];
-}
-
-function foreignClusterFaults(evidence: Evidence): Fault[] {
-  const { foreignEndpoints = [], members } = evidence;
-  if (foreignEndpoints.length === 0) return [];
-  const cause = `The endpoints belong to different clusters. This report is about the one with ${list(members.map(({ name }) => name))}, and another one answers at ${list(foreignEndpoints)}.`;
-  const remedy =
-    "Give clients the endpoints of only one cluster. If a member was split off or left behind, stop it, save its data directory, and add it again (docs/recovery.md).";
-  const advice = { cause, effect: TWO_CLUSTERS_EFFECT, remedy };
-  return [
-    { ...ongoingPeriod(evidence), kind: "differs", member: null, severity: "problem", ...advice },
   ];
 }
 

@@ -113,10 +113,10 @@ export const CERTIFICATES: Series = series("certificates", withTls, [
       const port = Number(new URL(scene.cluster.member(1).clientUrl).port);
       const attempt = () =>
         once(connect(port, "127.0.0.1").end("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").resume(), "close");
-      const said = { cause: /TLS failed on its port for clients/, remedy: /or stop them/ };
+      const said = { cause: /its TLS handshake fails: .* to m1/, remedy: /uses https/ };
       return {
         kind: "rejectedConnections",
-        member: "m1",
+        member: null,
         ...said,
         follow: scene.repeat(1, attempt, 30),
       };

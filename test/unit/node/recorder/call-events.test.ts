@@ -17,7 +17,7 @@ function observe(users: readonly string[]): { callers: string[]; lookups: number
     return caller.header("token") ?? "";
   };
   const clients = { counters: {}, takeTraffic: () => traffic };
-  const side = { takeRejectedCertificates: () => [] };
+  const side = { takeFailedHandshakes: () => [] };
   const listeners = { clients, calls: {}, slow: {}, tls: { client: side, peer: side }, userOf };
   new CallEvents({ events } as RecorderContext, listeners as unknown as Listeners).tick();
   return { callers: events.list().map(({ user, count }) => `${user}: ${count}`), lookups };

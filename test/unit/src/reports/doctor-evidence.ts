@@ -25,7 +25,12 @@ export const NAMES = ["a", "b", "c"];
 export function vitalsOf(member: string): ShownVitals {
   const parts = { disk: diskVitals({}), process: processVitals({}), traffic: trafficVitals({}) };
   const times = { askedUnixMs: NOW, answeredUnixMs: NOW, oldestUnixMs: 0 };
-  const own = memberVitals({ unixMs: NOW, electionMs: 1_000, limits: limitVitals({}) });
+  const own = memberVitals({
+    unixMs: NOW,
+    electionMs: 1_000,
+    limits: limitVitals({}),
+    release: "0.4.0",
+  });
   return { ...own, ...parts, ...times, member, memberId: member, peers: [] };
 }
 

@@ -214,16 +214,84 @@ describe("a client that keeps failing", () => {
     );
   });
 
-  it("is not a client with bursts of errors, with few errors, or that cancels its calls", () => {
-    const bursts = [0, 300, 600].map((second) =>
-      failed("a", second, "compacted", 2, { count: 90 }),
-    );
-    const others = [
-      failed("b", 0, "leaseNotFound", 500, { count: 4 }),
-      failed("c", 0, "cancelled", 500, { count: 900 }),
-    ];
-    assert.deepEqual(found([...bursts, ...others]), []);
+  it("is one that gets nothing done, and other errors are notes", () => {
+    const errors = failed("a", 0, "invalidAuthToken", 500, { count: 900 });
+    const { findings } = judge(evidence([errors]));
+    assert.equal(findings.length, 1);
+    assert.match(findings[0]?.cause ?? "", /\nNote: The client .* "invalid auth token": 900 calls/);
+    const streak = { ...errors, kind: "failingClient" };
+    assert.deepEqual(found([errors, streak]), ["warning failingClient -"]);
+    assert.doesNotMatch(JSON.stringify(judge(evidence([errors, streak]))), /Note/);
   });
+
+  it("is not a client with bursts of errors, or with few errors", () => {
+    const bursts = [0, 300, 600].map((second) =>
+      failed("a", second, "permissionDenied", 2, { count: 90 }),
+    );
+    assert.deepEqual(found([...bursts, failed("b", 0, "authFailed", 500, { count: 4 })]), []);
+  });
+
+  it("is judged by its failures alone at a member of 0.3.0, unless it cancels its calls", () => {
+    const members = NAMES.map((name) => {
+      return { ...healthy(name), vitals: { ...vitalsOf(name), release: "" } };
+    });
+    const events = [failed("a", 0, "compacted", 40), failed("b", 0, "cancelled", 40)];
+    assert.deepEqual(found(events, { members }), ["warning failingClient -"]);
+    assert.match(judge(evidence(events, { members })).findings[0]?.effect ?? "", /Before 0\.4\.0/);
+  });
+
+  it("may fail in its handshakes, unless they are a health check or part of a cut", () => {
+    const handshakes = (cause: string, reason: string): ShownEvent =>
+      event("a", 0, `rejectedConnections ${cause}`, { count: 6, durationMs: 30_000, reason });
+    const warned = ["warning rejectedConnections -"];
+    assert.deepEqual(found([handshakes("clientTls", "bad certificate")]), warned);
+    assert.deepEqual(found([{ ...handshakes("clientTls", ""), count: 9_000 }]), []);
+    const atPeerPort = handshakes("peerTls", "bad certificate");
+    assert.deepEqual(found([atPeerPort]), warned);
+    assert.deepEqual(found([atPeerPort, cut("a", "b", 0, 30)]), ["warning partition -"]);
+  });
+
+  it("keeps losing its lease only if it goes on using it", () => {
+    const ends = [0, 20, 40].map((second) =>
+      event("a", second, "leaseEnded clientSilent", { address: "10.0.0.7:4000" }),
+    );
+    assert.deepEqual(found(ends), []);
+    const renewals = failed("a", 2, "leaseNotFound", 40, { method: "Lease/LeaseKeepAlive" });
+    assert.deepEqual(found([...ends, renewals]), ["warning leasesEnded -"]);
+    assert.deepEqual(found([...ends.slice(1), renewals]), []);
+  });
+
+  it("is not etcdctl, which expects an error when it enables authentication", () => {
+    const { findings } = judge(evidence([failed("a", 0, "rootRoleNotExist", 0, { count: 1 })]));
+    assert.doesNotMatch(JSON.stringify(findings), /root role/);
+  });
+});
+
+it("a member that is not ready is a finding, and a learner only if it is an endpoint", () => {
+  const withThird = (third: Partial<MemberEvidence>): string[] =>
+    found([], { members: [healthy("a"), healthy("b"), { ...healthy("c"), ...third }] });
+  const warned = ["warning unreachable c"];
+  assert.deepEqual(withThird({ vitals: { ...vitalsOf("c"), state: "starting" } }), warned);
+  assert.deepEqual(withThird({ status: { ...healthy("c").status, hasLeader: false } }), warned);
+  assert.deepEqual(withThird({ isLearner: true, isEndpoint: true }), warned);
+  assert.deepEqual(withThird({ isLearner: true }), []);
+});
+
+it("the remedy for NOSPACE begins with automatic compaction if that is off", () => {
+  const remedy = (keepsAllHistory: boolean): string => {
+    const members = [{ ...healthy("a"), vitals: { ...vitalsOf("a"), keepsAllHistory } }];
+    const alarms = [{ member: "a", type: "nospace" } as const];
+    return judge(evidence([], { members, alarms })).findings[0]?.remedy ?? "";
+  };
+  assert.match(remedy(true), /^Automatic compaction is off.*--auto-compaction-retention/);
+  assert.doesNotMatch(remedy(false), /Automatic/);
+});
+
+it("a cut goes on between the answers of a link that does not stay up, and may be the MTU", () => {
+  const relapsing = { ...cut("a", "b", 0, 60), unixMs: NOW - 66_000, isOngoing: true };
+  const [first] = judge(evidence([relapsing])).findings;
+  assert.equal(first?.isOngoing, true);
+  assert.match(first.remedy, /MTU/);
 });
 
 it("an added member that rejects its peers runs, although it has published no URL", () => {
@@ -532,5 +600,8 @@ it("lists failed calls that are too few for a finding, and does not call them fi
   const { findings } = judge(evidence([event("a", 0, "failedCalls permissionDenied", fields)]));
   const [summary, line] = findings[0].cause.split("\n");
   assert.deepEqual([findings.length, /failed calls/.test(summary)], [1, false]);
-  assert.match(line, /^The client at 10.0.0.7 failed with "permission denied": 2 calls.*KV\/Put/);
+  assert.match(
+    line,
+    /^Note: The client at 10.0.0.7 failed with "permission denied": 2 calls.*KV\/Put/,
+  );
 });
