@@ -7,7 +7,7 @@ import { readAuth, type AuthConfig } from "./auth-token.ts";
 import { defaultDataDir } from "./default-data-dir.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
 import { parseDuration } from "../../src/process/duration.ts";
-import { UNUSED_FLAGS } from "./etcd-flags.ts";
+import { MEANT_FLAGS, UNUSED_FLAGS } from "./etcd-flags.ts";
 import { readFeatureGates } from "./feature-gates.ts";
 import { type FollowConfig, readFollow } from "./follow.ts";
 import { type IntegrityConfig, readIntegrity } from "./integrity.ts";
@@ -159,7 +159,10 @@ function rejectContradictions(flags: MemberFlags): void {
 
 function ignoredFlagWarnings({ values }: Settings): string[] {
   const ignored = [...values.keys()].filter((name) => Object.hasOwn(UNUSED_FLAGS, name));
-  return ignored.map((name) => `--${name} is accepted, but has no effect`);
+  return ignored.map((name) => {
+    const meant = MEANT_FLAGS.get(name);
+    return `--${name} is accepted, but has no effect${meant === undefined ? "" : `: did you mean ${meant}?`}`;
+  });
 }
 
 function* unusualValueWarnings(flags: MemberFlags): Iterable<string> {

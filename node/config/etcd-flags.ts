@@ -45,6 +45,13 @@ export const UNUSED_FLAGS = {
   ...ignored(DURATION, "discovery-keepalive-time", "discovery-keepalive-timeout"),
 };
 
+/** The flag that a user probably means by one of the `UNUSED_FLAGS`. */
+export const MEANT_FLAGS: ReadonlyMap<string, string> = new Map([
+  ["config", "--config-file"],
+  ["v", "--version or --log-level"],
+  ["vv", "--log-level"],
+]);
+
 const WRITE_TRUSTED = ": write trusted-ca-file, which requires certificates";
 
 /**

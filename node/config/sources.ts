@@ -40,6 +40,18 @@ export const DIALECT: Dialect = {
   },
 };
 
+/** Explains `--config FILE`. The usual advice to write `--config=FILE` would start a member that ignores the file. */
+function dialectFor(words: readonly string[]): Dialect {
+  const error: Dialect["error"] = (problem) => {
+    if (problem.kind !== "operand") return DIALECT.error(problem);
+    const { argument } = problem;
+    return words.some((word, at) => /^--?config$/.test(word) && words[at + 1] === argument)
+      ? new QuorateError("configuration", `--config has no effect: write --config-file=${argument}`)
+      : DIALECT.error(problem);
+  };
+  return { ...DIALECT, error };
+}
+
 export interface Settings {
   /** The given values, without defaults, by the current names of the flags. */
   readonly values: ReadonlyMap<string, string>;
@@ -69,7 +81,7 @@ export function readSettings(source: SettingsSource): Settings {
   // `--version=false` asks for nothing, so it is dropped.
   const words = source.args.filter((word) => !/^--?version=(0|f|false)$/i.test(word));
   // Both maps have values by the name of the flag. A QUORATE_ variable overrides an ETCD_ variable.
-  const commandLineFlags = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
+  const commandLineFlags = scanFlags(ACCEPTED_FLAGS, words, dialectFor(words)).given;
   const environmentFlags = new Map([
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "ETCD_"),
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "QUORATE_"),

@@ -143,6 +143,21 @@ for (const product of ["etcd", "quorate"] as const)
       await expectUndo(at, `${back} --retake-locks`, 0, { recreate: 1, same: 1 });
     });
 
+    it("marks a deleted key whose lease is alive, and skips it if asked to", async () => {
+      const { id } = await client.leases.grant(600);
+      await putAll("pg/", ["config"]);
+      await client.kv.put("pg/leader", "a", { lease: id });
+      await client.kv.delete({ prefix: "pg/" });
+      const { stdout } = await undo(at, "pg/ --prefix --dry-run");
+      assert.match(
+        stdout,
+        /recreates 1 key with a live lease.*--skip-leased\):\n {2}pg\/leader\n$/,
+      );
+      await expectUndo(at, "pg/ --prefix --yes --skip-leased", 0, { recreate: 1, leased: 1 });
+      assert.deepEqual(await contentOf(client, "pg/"), ["pg/config=old config"]);
+      await expectUndo(at, "pg/ --prefix --yes", 0, { recreate: 1, same: 1 });
+    });
+
     it("points to the first of many single deletions that a compaction has left within reach", async () => {
       await putAll("s/", [1, 2, 3, 4, 5]);
       const { revision } = await client.kv.delete("s/1");

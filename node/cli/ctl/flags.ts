@@ -1,4 +1,5 @@
 /** Reads the flags of `quorate ctl` as etcdctl does, with the messages of its library, pflag. */
+import { suggestName } from "../../../src/base/nearest.ts";
 import type { Flag, FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import {
   type Dialect,
@@ -54,11 +55,13 @@ function pflagMessage(problem: FlagProblem): string {
     const reason = valueError(flag, text) ?? `must be ${problem.expected}`;
     return `invalid argument ${quote(text)} for ${quote(shown)} flag: ${reason}`;
   }
-  const { kind, argument } = problem;
-  if (kind === "valueMissing") return `flag needs an argument: ${argument}`;
-  return argument.startsWith("--")
+  const { argument } = problem;
+  if (problem.kind === "valueMissing") return `flag needs an argument: ${argument}`;
+  const message = argument.startsWith("--")
     ? `unknown flag: ${argument.replace(/=.*/s, "")}`
     : `unknown shorthand flag: '${argument.charAt(1)}' in ${argument}`;
+  const guess = problem.kind === "unknown" ? suggestName(problem.name, problem.known) : null;
+  return `${message}\n${guess === null ? "Add --help to list the flags." : `Did you mean --${guess}?`}`;
 }
 
 /** Returns Go's error message for an invalid flag value, or null if Go would have accepted the text. */

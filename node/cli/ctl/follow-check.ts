@@ -49,7 +49,7 @@ export async function check(ctl: Context): Promise<number> {
   );
   const findings = [
     checkVersions(statuses),
-    checkSize(statuses),
+    describeSize(statuses),
     await checkAlarms(client),
     await describeContent(client),
     await describeUsers(client),
@@ -91,16 +91,16 @@ function checkVersions(statuses: readonly StatusResponse[]): Finding {
   return { name: "version", text: versions.join(", "), problem };
 }
 
-function checkSize(statuses: readonly StatusResponse[]): Finding {
+/** Notes the quota that the new members need: that of this cluster, and room for twice its data. */
+function describeSize(statuses: readonly StatusResponse[]): Finding {
   const bytes = Math.max(...statuses.map(({ dbSizeInUse, dbSize }) => dbSizeInUse || dbSize));
-  return {
-    name: "size",
-    text: sizeText(bytes),
-    problem:
-      bytes < QUOTA_DEFAULT_BYTES
-        ? null
-        : `the data exceeds the default quota of a member: start the new members with --quota-backend-bytes=${2 * bytes}`,
-  };
+  // etcd reports its quota only from 3.6 on.
+  const quotaBytes = Math.max(2 * bytes, ...statuses.map(({ dbSizeQuota }) => dbSizeQuota));
+  const note =
+    quotaBytes > QUOTA_DEFAULT_BYTES
+      ? `; start the new members with --quota-backend-bytes=${quotaBytes}`
+      : "";
+  return { name: "size", text: sizeText(bytes) + note, problem: null };
 }
 
 async function checkAlarms(client: Client): Promise<Finding> {

@@ -70,7 +70,11 @@ export const FIELD_FORMATS: readonly Format[] = [...MESSAGE_FORMATS, "fields"];
 export function formatOf(flags: Globals): Format {
   const wanted = flags["write-out"];
   const format = FORMATS.find((each) => each === wanted);
-  if (format === undefined) throw new CtlError(Exit.badFeature, "unsupported output format");
+  if (format === undefined)
+    throw new CtlError(
+      Exit.badFeature,
+      `unsupported output format\nUse one of ${FORMATS.join(", ")}.`,
+    );
   return format;
 }
 

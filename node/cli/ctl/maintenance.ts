@@ -13,7 +13,7 @@ import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, Exit, messageOf } from "./exit.ts";
 import { DEFRAG_FLAGS, defragDirectory } from "./files.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
-import { parseUint64 } from "./go-text.ts";
+import { memberIdOf } from "./member-id.ts";
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
   [AlarmType.none]: "NONE",
@@ -141,16 +141,11 @@ export const MAINTENANCE_COMMANDS = [
   command({
     words: "move-leader",
     usage: "MEMBER",
-    help: "transfers leadership to a member",
+    help: "transfers leadership to the member with this ID or name",
     formats: MESSAGE_FORMATS,
     misuse: "move-leader command needs 1 argument",
     async run(ctl, [text]) {
-      let targetId: bigint;
-      try {
-        targetId = parseUint64(text, 16);
-      } catch (thrown) {
-        throw badArgs(messageOf(thrown));
-      }
+      const targetId = await memberIdOf(ctl, text, (reason) => reason);
       const endpoints = await ctl.endpoints();
       // The request goes to the leader, so this looks for the leader among the endpoints.
       for (const endpoint of endpoints) {

@@ -8,8 +8,9 @@ import { type Context, command, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import { FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { headerJson, stringJson } from "./go-json.ts";
-import { parseUint64, quote } from "./go-text.ts";
+import { quote } from "./go-text.ts";
 import { CONSISTENCY, isSerializable } from "./kv-requests.ts";
+import { memberIdOf } from "./member-id.ts";
 
 const PEER_URLS = { "peer-urls": flag.text("", "peer URLs of the member, comma-separated") };
 const NO_ID = "member ID is not provided";
@@ -24,13 +25,8 @@ function clusterIdText(header: ResponseHeader | null): string {
   return wideHex(assertDefined(header, "an answer has a header").clusterId);
 }
 
-function parseMemberId(text: string): bigint {
-  try {
-    return parseUint64(text, 16);
-  } catch (thrown) {
-    const why = thrown instanceof Error ? thrown.message : String(thrown);
-    throw badArgs(`bad member ID arg (${why}), expecting ID in Hex`);
-  }
+function badIdText(reason: string): string {
+  return `bad member ID arg (${reason}), expecting ID in Hex`;
 }
 
 function peerUrls(ctl: Context<typeof PEER_URLS>): string[] {
@@ -133,11 +129,11 @@ export const MEMBER_COMMANDS = [
   command({
     words: "member remove",
     usage: "MEMBER",
-    help: "removes a member",
+    help: "removes the member with this ID or name",
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = parseMemberId(text);
+      const id = await memberIdOf(ctl, text, badIdText);
       const answer = await (await ctl.client()).call(Cluster.memberRemove, { id }, "write");
       ctl.show({
         message: ["MemberRemoveResponse", answer],
@@ -149,13 +145,14 @@ export const MEMBER_COMMANDS = [
   command({
     words: "member update",
     usage: "MEMBER --peer-urls=URLS",
-    help: "changes the peer URLs of a member",
+    help: "changes the peer URLs of the member with this ID or name",
     flags: PEER_URLS,
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = parseMemberId(text);
-      const request = { id, peerUrls: peerUrls(ctl) };
+      const urls = peerUrls(ctl);
+      const id = await memberIdOf(ctl, text, badIdText);
+      const request = { id, peerUrls: urls };
       const answer = await (await ctl.client()).call(Cluster.memberUpdate, request, "write");
       ctl.show({
         message: ["MemberUpdateResponse", answer],
@@ -166,11 +163,11 @@ export const MEMBER_COMMANDS = [
   command({
     words: "member promote",
     usage: "MEMBER",
-    help: "makes a learner a voting member",
+    help: "makes the learner with this ID or name a voting member",
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = parseMemberId(text);
+      const id = await memberIdOf(ctl, text, badIdText);
       const answer = await (await ctl.client()).call(Cluster.memberPromote, { id }, "write");
       ctl.show({
         message: ["MemberPromoteResponse", answer],

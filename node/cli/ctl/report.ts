@@ -4,6 +4,7 @@ import { parseMoment } from "../../../src/reports/moment.ts";
 import type { Report } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import type { Context } from "./context.ts";
+import { CtlError, Exit, messageOf } from "./exit.ts";
 import type { Format } from "./globals.ts";
 
 export const REPORT_FORMATS: readonly Format[] = ["simple", "json"];
@@ -21,7 +22,13 @@ export function momentFlag<Default extends string | null>(
       placeholder: "TIME",
     },
   );
-  return flag.map(text, (given) => parseMoment(`--${name}`, given, Date.now()));
+  return flag.map(text, (given) => {
+    try {
+      return parseMoment(`--${name}`, given, Date.now());
+    } catch (thrown) {
+      throw new CtlError(Exit.badFeature, messageOf(thrown));
+    }
+  });
 }
 
 /**

@@ -30,6 +30,10 @@ const FLAGS = {
     false,
     "also bring back the keys of locks and elections; a client that has released its lock then holds it again",
   ),
+  "skip-leased": flag.boolean(
+    false,
+    "do not bring back deleted keys whose lease is still alive, such as a lock that a running client has released",
+  ),
   "dry-run": flag.boolean(false, "print the plan, and write nothing"),
   yes: flag.boolean(false, "write without asking", { short: "y" }),
   "show-keys": flag.integer(10, "maximum number of keys to list in each part of the plan", {
@@ -59,6 +63,8 @@ export const UNDO_COMMAND = command({
     // running the same command again would therefore bring back the keys that it has just deleted.
     if (ctl.flags["delete-new"] && target === null)
       throw badArgs("--delete-new needs --revision or --at. --dry-run alone finds the revision");
+    if (ctl.flags["skip-leased"] && ctl.flags["retake-locks"])
+      throw badArgs("use either --skip-leased or --retake-locks");
     const { key } = await keyOf(ctl, name, ctl.flags.prefix);
     const { undo } = await import("./run.ts");
     return await undo(ctl, key, target);

@@ -20,6 +20,8 @@ export interface Choices {
   readonly dropsLeases: boolean;
   /** --retake-locks: bring back the keys of locks and elections. */
   readonly retakesLocks: boolean;
+  /** --skip-leased: leave out the deleted keys whose lease is still alive. */
+  readonly skipsLeased: boolean;
   /** --deletion: limits the plan to the keys that were deleted at this revision. */
   readonly deletion: number | null;
 }
@@ -38,10 +40,10 @@ export interface Step {
 
 /**
  * A key that `undo` leaves as it is. `action` gives the reason: "same" means that there is nothing to undo, and each of the
- * others that the write would need one of the `Choices`.
+ * others that one of the `Choices` rules the write out.
  */
 export interface Skip {
-  readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded" | "lock";
+  readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded" | "lock" | "leased";
   readonly key: Uint8Array;
 }
 
@@ -183,7 +185,7 @@ export class Planner {
   }
 
   async #decide({ key, past, present }: Pair): Promise<Decision> {
-    const { overwrites, deletesNew, dropsLeases, retakesLocks } = this.#choices;
+    const { overwrites, deletesNew, dropsLeases, retakesLocks, skipsLeased } = this.#choices;
     const modRevision = present?.modRevision ?? 0;
     if (past === undefined)
       return deletesNew
@@ -210,6 +212,7 @@ export class Planner {
     if (hasLeaseEnded && !dropsLeases) return { action: "leaseEnded", key };
     const action = present === undefined ? "recreate" : "overwrite";
     const lease = hasLeaseEnded ? 0n : past.lease;
+    if (action === "recreate" && lease !== 0n && skipsLeased) return { action: "leased", key };
     return { action, key, value: past.value, lease, modRevision, pastRevision: past.modRevision };
   }
 

@@ -61,6 +61,8 @@ export interface UndoPlan {
   readonly searchedFrom: number | null;
   /** The keys, grouped by what `undo` will do with them. */
   readonly plan: Groups<Decision["action"]>;
+  /** Those of the keys to recreate whose lease is still alive, so that they belong to a running client; null if there are none. */
+  readonly withLiveLease: KeyGroup | null;
   /** The Kubernetes objects to be written that were already marked for deletion. */
   readonly marked: MarkedObjects | null;
   /** Null if the plan is complete. If a compaction removed the revision while it was read, the last key that the plan covers. */
@@ -109,6 +111,14 @@ const PLAN_TITLES: Titles<Decision["action"]> = [
   ["keepNew", "Keep # created since then (see --delete-new)"],
   ["leaseEnded", "Skip # whose lease has ended (see --drop-leases)"],
   ["lock", "Skip # of a lock or an election, which may have been released (see --retake-locks)"],
+  ["leased", "Skip # whose lease is still alive"],
+];
+
+const LIVE_LEASE_TITLES: Titles<"withLiveLease"> = [
+  [
+    "withLiveLease",
+    "Warning: this recreates # with a live lease, whose client may have released a lock (see --skip-leased)",
+  ],
 ];
 
 const OUTCOME_TITLES: Titles<Outcome> = [
@@ -119,7 +129,7 @@ const OUTCOME_TITLES: Titles<Outcome> = [
 ];
 
 export function planText(report: UndoPlan): string {
-  const { key, isPrefix, revision, plan, marked, cutAfter } = report;
+  const { key, isPrefix, revision, plan, withLiveLease, marked, cutAfter } = report;
   const name = `the ${isPrefix ? "prefix" : "key"} "${key.text}"`;
   const same = countOf(plan, "same");
   return textOf([
@@ -129,6 +139,7 @@ export function planText(report: UndoPlan): string {
       : `Plan to undo the deletion at revision ${report.onlyDeletion} for ${name}:`,
     ...groupLines(PLAN_TITLES, plan).map((line) => `  ${line}`),
     same > 0 ? `  Leave ${keysText(same)} with the same value as then.` : null,
+    ...groupLines(LIVE_LEASE_TITLES, withLiveLease === null ? {} : { withLiveLease }),
     marked && markedText(marked),
     cutAfter &&
       `The revision was compacted while it was read, so this plan lacks the keys after ${cutAfter.text}, and cannot be made again.`,

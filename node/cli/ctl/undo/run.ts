@@ -179,9 +179,11 @@ async function makePlan(
     deletesNew: flags["delete-new"],
     dropsLeases: flags["drop-leases"],
     retakesLocks: flags["retake-locks"],
+    skipsLeased: flags["skip-leased"],
     deletion: flags.deletion,
   });
   const tally = new Tally<Decision["action"]>(flags["show-keys"]);
+  const leased = new Tally<"recreate">(flags["show-keys"]);
   // Kubernetes would again delete the objects that come back marked for deletion, so the plan reports them.
   const marked = new MarkedObjectFinder();
   using progress = startProgressLine(ctl, "Compared");
@@ -189,6 +191,8 @@ async function makePlan(
     tally.add(decision.action, decision.key);
     progress.count();
     if (!isStep(decision)) continue;
+    if (decision.action === "recreate" && decision.lease !== 0n)
+      leased.add("recreate", decision.key);
     await marked.add(decision);
     if (!flags["dry-run"]) await spool.add(decision);
   }
@@ -213,6 +217,7 @@ async function makePlan(
     isPrefix: flags.prefix,
     ...target,
     plan: tally.groups,
+    withLiveLease: leased.groups.recreate ?? null,
     marked: await marked.report(scope),
     cutAfter: planner.cutAfter && shownKey(planner.cutAfter),
   };

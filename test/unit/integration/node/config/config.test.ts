@@ -211,6 +211,9 @@ describe("the configuration", () => {
     assert.deepEqual(config("--max-wals=5").warnings, [
       "--max-wals is accepted, but has no effect",
     ]);
+    assert.match(config("--config=q.yaml").warnings.join(), /did you mean --config-file\?/);
+    assert.match(config("-v").warnings.join(), /did you mean --version/);
+    assert.throws(() => config("--config", "q.yaml"), /write --config-file=q\.yaml/);
   });
 
   const contradictions: readonly [readonly string[], RegExp][] = [

@@ -166,8 +166,9 @@ describe("parseLine", () => {
 
   it("rejects unknown flags and invalid values with the messages of etcdctl", () => {
     const refused: [string[], string][] = [
-      [["--bogus"], "unknown flag: --bogus"],
-      [["-z"], "unknown shorthand flag: 'z' in -z"],
+      [["--bogus"], "unknown flag: --bogus\nAdd --help to list the flags."],
+      [["-z"], "unknown shorthand flag: 'z' in -z\nAdd --help to list the flags."],
+      [["--endpoint=a"], "unknown flag: --endpoint\nDid you mean --endpoints?"],
       [["--limit"], "flag needs an argument: --limit"],
       [
         ["-w=x", "--limit=q"],

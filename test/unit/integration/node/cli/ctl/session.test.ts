@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { ENDED_BY_SIGNAL } from "../../../../../../node/cli/base/command-io.ts";
 import { Cluster, refusingEndpoint } from "../../../../../support/cluster.ts";
 import { syncsOf } from "../../../../../support/syncs.ts";
+import { until } from "../../../../../support/tools.ts";
 import { command, type CommandOutcome } from "../../../../node/cli/command-io.ts";
 import { STABLE } from "../../../../../process/support.ts";
 
@@ -136,14 +137,58 @@ describe("quorate ctl", () => {
     assert.deepEqual([failing.code, failing.stderr], [1, "Error: exit status 1\n"]);
   });
 
+  it("notes the quota that the members of a new cluster need, which is no problem", async () => {
+    const flags = [`--quota-backend-bytes=${8 * 1024 ** 3}`];
+    await using large = await Cluster.start({ product: "quorate", members: 1, flags });
+    await expectOutput(
+      `follow check --endpoints=${large.endpoints}`,
+      /^size .*--quota-backend-bytes=8589934592\n[^]*can be followed/m,
+    );
+  });
+
+  it("takes the name of a member, unless another member has that ID", async () => {
+    let flags: string[] = [];
+    await using pair = await Cluster.start({
+      product: "quorate",
+      members: 2,
+      flagsOf: () => flags,
+    });
+    const at = `--endpoints=${pair.endpoints} --command-timeout=60s`;
+    const idOf = async (name: string): Promise<string> => {
+      const { stdout } = await ctl(`member list ${at}`);
+      return new RegExp(`^(\\w+), started, ${name},`, "m").exec(stdout)?.[1] ?? "";
+    };
+    const [first, second] = [await idOf("m0"), await idOf("m1")];
+    await expectOutput(`move-leader m1 ${at}`, new RegExp(` to ${second}\n`));
+    const unknown = await ctl(`member remove m7 ${at}`);
+    assert.equal(unknown.code, 128);
+    assert.match(unknown.stderr, /No member has that name either: use one of m\d, m\d\./);
+
+    const renamed = pair.member(1);
+    for (const [name, meant] of [
+      ["db", second],
+      [first, first],
+    ]) {
+      await renamed.stop("SIGTERM");
+      flags = [`--name=${name}`];
+      pair.restart(renamed);
+      await until("the name is published", 60_000, async () => (await idOf(name)) === second);
+      const { peerUrl } = pair.member(meant === first ? 0 : 1);
+      const line = `member update ${name} --peer-urls=${peerUrl} ${at}`;
+      await expectOutput(line, new RegExp(`^Member +${meant} updated`));
+    }
+  });
+
   it("ends with etcdctl's codes", async () => {
     using refusing = await refusingEndpoint();
     const cases: [string, number, RegExp][] = [
       ["get", 128, /^Error: get command needs one argument as key/],
       ["get k --rev=1", 1, /^Error: etcdserver: mvcc: required revision has been compacted\n$/],
-      ["get k -w xml", 4, /^Error: unsupported output format\n$/],
+      ["get k -w xml", 4, /^Error: unsupported output format\nUse one of simple, .*json/],
       ["get k -w table", 4, /^Error: table not supported as output format\n$/],
-      ["get k --bogus", 1, /^Error: unknown flag: --bogus\n$/],
+      ["get k --bogus", 1, /^Error: unknown flag: --bogus\nAdd --help/],
+      ["get k --prefx", 1, /^Error: unknown flag: --prefx\nDid you mean --prefix\?\n$/],
+      ["doctor --since=yesterday", 4, /^Error: --since=yesterday is not a time/],
       ["get k --endpoints=a%b", 128, /^Error: 'a%b' is not an endpoint: use host:port or a URL\n$/],
       ["bogus", 1, /^Error: unknown command "bogus" for "quorate ctl"/],
       ["lease timetolive zz", 128, /expecting ID in Hex\n$/],
