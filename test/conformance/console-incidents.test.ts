@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
+import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { Client } from "../../src/client/client.ts";
 import type { Diagnosis } from "../../src/reports/doctor-report.ts";
 import { printable } from "../../src/reports/report.ts";
@@ -50,6 +51,28 @@ describe("the console's findings", () => {
       await shows(region(page, "Findings").getByRole("listitem"), /quota|NOSPACE/, "What to do");
       await shows(region(page, "Members"), "The cluster has a NOSPACE alarm.");
       assert.equal(await page.locator("main > header + *").getAttribute("aria-label"), "Findings");
+    });
+  });
+
+  it("have the same count in the badge and the banner, also if some have ended", async (context) => {
+    const cluster = await Cluster.start({ product: "quorate", members: 1 });
+    context.after(async () => cluster.stop());
+    await using served = await startConsole(cluster.endpoints);
+    await withPage(browser, `${served.url}#/keys`, async (page) => {
+      await page.route(/api\/findings/, async (route) => {
+        const real = (await (await route.fetch()).json()) as Diagnosis;
+        const findings = [true, true, false].map((isOngoing) => {
+          return { ...real.findings[0], severity: "warning", isOngoing };
+        });
+        await route.fulfill({ json: { ...real, findings } });
+      });
+      await page.reload();
+      await page.getByRole("img", { name: "3 findings" }).waitFor();
+      await shows(region(page, "Top finding"), "See all 3 findings");
+      await page.keyboard.press("1");
+      await shows(region(page, "Members"), "Release", QUORATE_VERSION);
+      await shows(page.getByRole("main"), "The charts begin when you open the console");
+      await page.unrouteAll({ behavior: "ignoreErrors" });
     });
   });
 

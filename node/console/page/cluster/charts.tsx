@@ -9,7 +9,14 @@ import { colorAt } from "../base/colors.ts";
 import { bytes, percent, rough, sum } from "../base/format.ts";
 import type { Answer } from "../base/server.ts";
 import { Chart, type Unit } from "./chart.tsx";
-import type { Member, Overview, Pulse, Sample, Vitals } from "./pulse.ts";
+import {
+  type Member,
+  type Overview,
+  type Pulse,
+  type Sample,
+  type Vitals,
+  WINDOW_MS,
+} from "./pulse.ts";
 
 /** A line breaks between two samples that are further apart than this, for example after the tab was hidden. */
 const SAMPLE_GAP_MS_MAX = 20_000;
@@ -105,6 +112,10 @@ export function Charts({ pulse: { overviews, vitals } }: { readonly pulse: Pulse
   const hasVitals = vitals.some(({ data }) => data.vitals.length > 0);
   return (
     <div class="charts">
+      <p class="muted">
+        The charts begin when you open the console, and keep {WINDOW_MS / 60_000} minutes. The
+        period above applies only to findings and events.
+      </p>
       {(hasVitals ? VITAL_CHARTS : []).map((spec) => (
         <SampledChart key={spec.title} spec={spec} samples={vitals} members={members} />
       ))}

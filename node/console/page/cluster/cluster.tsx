@@ -152,6 +152,7 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
       cell: (member) => <Name member={member} color={colorAt(members.indexOf(member))} />,
     },
     { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
+    { title: "Release", cell: (member) => vitalsOf(member, pulse)?.release || null },
     { title: "etcd API", cell: ({ status }) => status?.version ?? null },
     numberColumn("Uptime", uptimeMs, span),
     numberColumn(

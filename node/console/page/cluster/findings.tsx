@@ -17,7 +17,8 @@ const UNCHECKED_SENTENCES = / Not checked: .*/;
 
 /** Shows the worst ongoing finding, at the top of all pages except the cluster page. */
 export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
-  const [worst, ...others] = troublesOf(pulse).filter(({ isOngoing }) => isOngoing);
+  const troubles = troublesOf(pulse);
+  const worst = troubles.find(({ isOngoing }) => isOngoing);
   if (worst === undefined) return null;
   const { isStale, error } = pulse.diagnosis;
   return (
@@ -28,7 +29,7 @@ export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
         {withCode(worst.cause.split("\n")[0] ?? "")}
       </span>
       <a class="link" href={linkTo("cluster")}>
-        {others.length === 0 ? "See what to do" : `See all ${others.length + 1} findings`}
+        {troubles.length === 1 ? "See what to do" : `See all ${troubles.length} findings`}
       </a>
     </section>
   );
@@ -86,7 +87,6 @@ export function Findings(props: {
         {troublesOf(pulse).map((finding, at) => (
           <FindingRow key={at} finding={finding} />
         ))}
-        <NotChecked {...data} />
         {summaries.map(({ cause }) => (
           <li key={cause}>
             <span class={summaryTone} role="img" aria-label={summaryTone}>
@@ -95,6 +95,7 @@ export function Findings(props: {
             <p>{cause.replace(UNCHECKED_SENTENCES, "")}</p>
           </li>
         ))}
+        <NotChecked {...data} />
       </ul>
     </Card>
   );
@@ -121,7 +122,7 @@ function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
         <Icon name="unknown" />
       </span>
       <div>
-        <p class="cause">Not checked</p>
+        <p class="muted">Not checked</p>
         {[...lines, ...gaps].map((line) => (
           <p key={line}>{withCode(line)}</p>
         ))}
