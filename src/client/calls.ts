@@ -64,10 +64,16 @@ export interface MemberCallOptions extends CallOptions {
 /** Options that a program may pass to all its calls, reads and writes alike. None of them changes what is written. */
 export type SharedOptions = MemberCallOptions & { readonly serializable?: boolean | undefined };
 
-export const SHARED_FIELDS: Fields<SharedOptions> = {
+export const CALL_FIELDS: Fields<CallOptions> = {
   signal: optional(SIGNAL),
   timeoutMs: nullable(MILLISECONDS),
   attemptTimeoutMs: nullable(MILLISECONDS),
+};
+/** Checks the options of a method that makes several calls. It rejects all other options, which would have no effect. */
+export const CALL_OPTIONS: Rule<CallOptions> = object(CALL_FIELDS, () => true);
+
+export const SHARED_FIELDS: Fields<SharedOptions> = {
+  ...CALL_FIELDS,
   endpoint: optional(STRING),
   serializable: nullable(BOOLEAN),
 };
@@ -147,12 +153,14 @@ export class Calls {
   /**
    * Makes a unary call, and repeats it as long as that is safe. Rejects with a ClientError. Each round of the loop chooses a
    * member and makes one attempt. After a failure, the call either fails, prefers another member, or logs in again.
+   * `beforeAttempt` can end the call by throwing.
    */
   async unary<Request, Response>(
     method: MethodSpec<Request, Response>,
     request: Request,
     kind: CallKind,
     options: MemberCallOptions = {},
+    beforeAttempt?: () => void,
   ): Promise<Response> {
     const deadline = this.deadline(options);
     const attemptTimeoutMs = options.attemptTimeoutMs ?? this.#defaults.attemptTimeoutMs;
@@ -175,6 +183,7 @@ export class Calls {
         if (kind === "write") await assertAlive(endpoint, attemptTimeoutMs);
         // The endpoint may have been closed while this call waited, for example by `setEndpoints`. Choose again.
         if (endpoint.isClosed) continue;
+        beforeAttempt?.();
         const metadata = metadataOf(
           token,
           kind,

@@ -4,7 +4,7 @@
  */
 import { DELAY_MS_MAX } from "../base/timer.ts";
 import { Auth } from "./auth.ts";
-import type { KeyRange } from "./bytes.ts";
+import type { Bytes, KeyRange } from "./bytes.ts";
 import { type CallDefaults, Calls, type MemberCallOptions, optionsOf } from "./calls.ts";
 import {
   BOOLEAN,
@@ -25,6 +25,7 @@ import {
   rule,
 } from "./check.ts";
 import { Cluster } from "./cluster.ts";
+import type { CoordinationClient } from "./coordination-client.ts";
 import { Election, type ElectionOptions } from "./election.ts";
 import type { EndpointSettings } from "./endpoint.ts";
 import { Endpoints } from "./endpoints.ts";
@@ -35,6 +36,8 @@ import { type Lock, type LockOptions, lock, tryLock } from "./lock.ts";
 import { Log } from "./log.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { MethodSpec } from "../api/method.ts";
+import { Mirror } from "./mirror.ts";
+import { type RegisterOptions, Registration } from "./registration.ts";
 import type { CallKind } from "./retry.ts";
 import { namesTls } from "./route.ts";
 import type { CallOptions } from "./time.ts";
@@ -52,6 +55,7 @@ export type { Compare, Comparison } from "./compare.ts";
 export type { Election, ElectionOptions, Leadership } from "./election.ts";
 export { ClientError, CompactedError } from "./error.ts";
 export type { ApiErrorName, ErrorCode } from "./error.ts";
+export type { GuardedKv } from "./guarded-kv.ts";
 export type { KeyValue } from "./key-value.ts";
 export type { Kv, Listing, Page, PageOptions } from "./kv.ts";
 export type { GrantOptions, GrantedLease, KeepOptions, KeptLease, TimeToLive } from "./lease.ts";
@@ -60,6 +64,7 @@ export { LogGoneError } from "./log.ts";
 export type { Log, LogBatch, LogMark, LogReadOptions, LogReader, LogRecord } from "./log.ts";
 export { AlarmType } from "./maintenance.ts";
 export type { AlarmMember, HashKVResponse, SnapshotPiece, StatusResponse } from "./maintenance.ts";
+export type { Mirror } from "./mirror.ts";
 export { op } from "./op.ts";
 export type {
   DeleteOptions,
@@ -71,6 +76,7 @@ export type {
   RangeOptions,
   RangeResult,
 } from "./op.ts";
+export type { RegisterOptions, Registration } from "./registration.ts";
 export type { CallOptions } from "./time.ts";
 export type { Pem, TlsOptions } from "./tls.ts";
 export type { UserPassword } from "./token.ts";
@@ -188,6 +194,7 @@ export class Client implements AsyncDisposable {
   readonly log: Log;
   readonly #endpoints: Endpoints;
   readonly #calls: Calls;
+  readonly #coordination: CoordinationClient;
   readonly #closer = new AbortController();
   readonly #defaults: CallDefaults;
   readonly #useHttpsProxy: boolean;
@@ -218,6 +225,7 @@ export class Client implements AsyncDisposable {
     this.#calls = new Calls(this.#endpoints, identity, this.#defaults, this.#closer.signal);
     this.kv = new Kv(this.#calls);
     this.leases = new Leases(this.#calls);
+    this.#coordination = { calls: this.#calls, kv: this.kv, leases: this.leases };
     this.cluster = new Cluster(this.#calls);
     this.maintenance = new Maintenance(this.#calls);
     this.auth = new Auth(this.#calls);
@@ -277,18 +285,28 @@ export class Client implements AsyncDisposable {
     return new Watch(this.#calls, range, options);
   }
 
+  /** Reads these keys into a local copy that follows their changes. `signal` ends only the wait for the first read. */
+  async mirror(range: KeyRange, options: CallOptions = {}): Promise<Mirror> {
+    return await Mirror.open(this.#coordination, range, options);
+  }
+
+  /** Writes a key that exists for as long as this client runs. The client writes it again if it is deleted or its lease is lost. */
+  async register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
+    return await Registration.open(this.#coordination, key, value, options);
+  }
+
   /** Waits until it holds the lock with this name. */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    return await lock(this, name, options);
+    return await lock(this.#coordination, name, options);
   }
 
   /** Returns the lock with this name, or null if another client holds it. */
   async tryLock(name: string, options: LockOptions = {}): Promise<Lock | null> {
-    return await tryLock(this, name, options);
+    return await tryLock(this.#coordination, name, options);
   }
 
   election(name: string, options: ElectionOptions = {}): Election {
-    return new Election(this, name, options);
+    return new Election(this.#coordination, name, options);
   }
 
   /** Calls any unary method of the protocol. `kind` decides when the call may be repeated. */

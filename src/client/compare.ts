@@ -23,12 +23,12 @@ const RESULTS: Readonly<Record<Comparison, number>> = {
 const COMPARISON_RULE = oneOf(RESULTS, "==", "===");
 
 /**
- * Checks a number to compare with, and returns it. Despite the type, JavaScript callers may pass undefined. For `=` and `!=`, it
- * counts as 0, so that `kv?.version` works for a missing key. For `<` and `>`, it is rejected, because it is not less or greater
- * than anything.
+ * Checks a number to compare with, and returns it. For `=` and `!=`, undefined counts as 0, so that `row?.version` works for a
+ * missing key. For `<` and `>`, it is rejected, because it is not less or greater than anything.
  */
-function checkedNumber(value: number, comparison: Comparison): number {
-  const number = comparison === "<" || comparison === ">" ? value : (value ?? 0);
+function checkedNumber(value: number | undefined, comparison: Comparison): number {
+  if (comparison === "<" || comparison === ">") check("value", value as number, INTEGER);
+  const number = value ?? 0;
   check("value", number, INTEGER);
   return number;
 }
@@ -52,17 +52,17 @@ function build(
  */
 export const compare = {
   /** Compares the number of writes since the key was created, including the first. */
-  version(range: KeyRange, comparison: Comparison, value: number): Compare {
+  version(range: KeyRange, comparison: Comparison, value: number | undefined): Compare {
     value = checkedNumber(value, comparison);
     return build(range, comparison, CompareTarget.version, { kind: "version", value });
   },
 
-  createRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
+  createRevision(range: KeyRange, comparison: Comparison, value: number | undefined): Compare {
     value = checkedNumber(value, comparison);
     return build(range, comparison, CompareTarget.create, { kind: "createRevision", value });
   },
 
-  modRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
+  modRevision(range: KeyRange, comparison: Comparison, value: number | undefined): Compare {
     value = checkedNumber(value, comparison);
     return build(range, comparison, CompareTarget.mod, { kind: "modRevision", value });
   },

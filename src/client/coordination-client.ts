@@ -1,11 +1,10 @@
-import type { KeyRange } from "./bytes.ts";
+import type { Calls } from "./calls.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
-import type { Watch, WatchOptions } from "./watch.ts";
 
-/** The part of the client that locks and elections use. */
+/** The parts of the client that locks, elections, mirrors, and registrations use. */
 export interface CoordinationClient {
+  readonly calls: Calls;
   readonly kv: Kv;
   readonly leases: Leases;
-  watch(range: KeyRange, options?: WatchOptions): Watch;
 }

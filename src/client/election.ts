@@ -2,49 +2,60 @@
  * Elections. An election has one leader at a time, with a value that all clients can read. Each candidate puts a key under
  * `<name>/` with a lease, and the key that was created first is the leader's (`queue.ts`). Compatible with etcd's clients.
  */
-import { BYTES, type Bytes } from "./bytes.ts";
-import { READ_OPTIONS, SHARED_FIELDS, type SharedOptions, WRITE_OPTIONS } from "./calls.ts";
-import { SECONDS, check, exactly, isRecord, nullable } from "./check.ts";
-import { compare } from "./compare.ts";
-import { ClientError, CompactedError } from "./error.ts";
-import type { KeyValue } from "./key-value.ts";
-import type { KeptLease } from "./lease.ts";
-import { anySignal, giveUp, NAME, TTL_SECONDS } from "./lock.ts";
-import { op } from "./op.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
-import { awaitPredecessors, enqueue, Holder, type QueueEntry } from "./queue.ts";
-import type { CallOptions } from "./time.ts";
+import { BYTES, type Bytes } from "./bytes.ts";
+import {
+  type MemberCallOptions,
+  READ_OPTIONS,
+  type SharedOptions,
+  WRITE_OPTIONS,
+} from "./calls.ts";
+import { check, isRecord } from "./check.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
+import { ClientError } from "./error.ts";
+import { follow, throwIfRejected } from "./follow.ts";
+import type { KeyValue } from "./key-value.ts";
+import { DEFAULT_TTL_SECONDS } from "./lease.ts";
+import { op } from "./op.ts";
+import {
+  Holder,
+  NAME,
+  QUEUE_OPTIONS,
+  type QueueEntry,
+  type QueueOptions,
+  acquire,
+} from "./queue.ts";
+import type { CallOptions } from "./time.ts";
 
-export interface ElectionOptions {
+/** The options of a call are the defaults of each campaign. */
+export interface ElectionOptions extends CallOptions {
   /** If the leader disappears, another one can follow after this time in seconds. The default is 10. */
   readonly ttl?: number | undefined;
 }
 
-const ELECTION_OPTIONS = exactly<ElectionOptions & SharedOptions>({
-  ttl: nullable(SECONDS),
-  ...SHARED_FIELDS,
-});
+interface LeaderAt {
+  readonly leader: KeyValue | null;
+  readonly revision: number;
+}
 
 export class Leadership extends Holder {
-  readonly #client: CoordinationClient;
   readonly #leaseId: bigint;
 
-  constructor(client: CoordinationClient, lease: KeptLease, entry: QueueEntry) {
-    super(lease, entry);
-    this.#client = client;
-    this.#leaseId = lease.id;
+  constructor(client: CoordinationClient, entry: QueueEntry) {
+    super(client, entry);
+    this.#leaseId = entry.lease.id;
   }
 
   /** Changes the leader's value. */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
-    const { key, revision } = this;
-    const result = await this.#client.kv
-      .txn()
-      .if(compare.createRevision(key, "=", revision))
-      .do(op.put(key, value, { lease: this.#leaseId }))
-      .commit(options);
-    if (!result.succeeded) throw new ClientError("aborted", API_ERRORS.electionNotLeader.text);
+    try {
+      const put = op.put(this.key, value, { lease: this.#leaseId });
+      await this.kv.txn().do(put).commit(options);
+    } catch (thrown) {
+      const isLost = thrown instanceof ClientError && thrown.code === "aborted";
+      if (!isLost || thrown.outcomeUnknown) throw thrown;
+      throw new ClientError("aborted", API_ERRORS.electionNotLeader.text, { cause: thrown.cause });
+    }
   }
 
   /** Ends the leadership, so that the next candidate leads. */
@@ -56,36 +67,36 @@ export class Leadership extends Holder {
 export class Election {
   readonly #client: CoordinationClient;
   readonly #name: string;
-  readonly #ttl: number;
+  readonly #options: QueueOptions;
 
   constructor(client: CoordinationClient, name: string, options: ElectionOptions) {
     check("name", name, NAME);
-    check("options", options, ELECTION_OPTIONS);
+    check("options", options, QUEUE_OPTIONS);
     this.#client = client;
     this.#name = name;
-    this.#ttl = options.ttl ?? TTL_SECONDS;
+    this.#options = { ...options, ttl: options.ttl ?? DEFAULT_TTL_SECONDS };
   }
 
-  /** Joins the election as a candidate. Resolves when the client is the leader. */
-  async campaign(
-    value: Bytes,
-    options: { readonly signal?: AbortSignal | undefined } = {},
-  ): Promise<Leadership> {
+  /**
+   * Joins the election as a candidate. Resolves when the client is the leader. Rejects if the candidate's key or lease is lost
+   * first. `signal` and `timeoutMs` end the wait, which has no limit by default.
+   */
+  async campaign(value: Bytes, options: CallOptions = {}): Promise<Leadership> {
     check("value", value, BYTES);
     // `ttl` is not an option of `campaign`. But a caller may reuse the options object with which it created the election, so a
     // `ttl` that equals the election's is accepted.
-    const repeatsElectionTtl = isRecord(options) && "ttl" in options && options.ttl === this.#ttl;
-    check("options", options, repeatsElectionTtl ? ELECTION_OPTIONS : WRITE_OPTIONS);
-    const lease = await this.#client.leases.keep(this.#ttl, { signal: options.signal });
-    const signal = anySignal(lease.lost, options.signal);
-    try {
-      const entry = await enqueue(this.#client, this.#name, lease.id, value, signal);
-      await awaitPredecessors(this.#client, entry, signal);
-      signal.throwIfAborted();
-      return new Leadership(this.#client, lease, entry);
-    } catch (thrown) {
-      throw await giveUp(lease, signal, thrown);
-    }
+    const repeatsTtl = isRecord(options) && options["ttl"] === this.#options.ttl;
+    check("options", options, repeatsTtl ? QUEUE_OPTIONS : WRITE_OPTIONS);
+    const own: MemberCallOptions = options;
+    const defaults = this.#options;
+    const entry = await acquire(this.#client, this.#name, value, {
+      ttl: defaults.ttl,
+      signal: own.signal ?? defaults.signal,
+      timeoutMs: own.timeoutMs ?? defaults.timeoutMs,
+      attemptTimeoutMs: own.attemptTimeoutMs ?? defaults.attemptTimeoutMs,
+      endpoint: own.endpoint ?? defaults.endpoint,
+    });
+    return new Leadership(this.#client, entry);
   }
 
   /** Returns the leader's key with its value, or null if there is no leader. */
@@ -99,34 +110,40 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<KeyValue, void, undefined> {
     check("options", options, READ_OPTIONS);
-    const { signal } = options;
-    const isAborted = (): boolean => signal?.aborted === true;
-    let yieldedModRevision = 0;
-    const range = { prefix: `${this.#name}/` };
-    while (!isAborted()) {
-      const found = await this.#readLeader(options).catch((thrown: unknown) => {
-        if (isAborted()) return null;
-        throw thrown;
-      });
-      if (found === null) return;
-      const { leader, revision } = found;
-      if (leader !== null && leader.modRevision !== yieldedModRevision) {
-        yieldedModRevision = leader.modRevision;
-        yield leader;
+    let yielded: KeyValue | null = null;
+    try {
+      for await (const leader of this.#readAtChanges(options)) {
+        if (leader === null) continue;
+        // After a restore, another leader may have the same revision.
+        const isKnown: boolean =
+          leader.modRevision === yielded?.modRevision && leader.lease === yielded.lease;
+        yielded = leader;
+        if (!isKnown) yield leader;
       }
-      // Any change of a candidate's key may mean a new leader. Reads again after it.
-      const watch = this.#client.watch(range, { fromRevision: revision + 1, signal });
-      try {
-        for await (const { events } of watch) if (events.length > 0) break;
-      } catch (thrown) {
-        if (!(thrown instanceof CompactedError)) throw thrown;
-      }
+    } catch (thrown) {
+      if (options.signal?.aborted !== true) throw thrown;
     }
   }
 
-  async #readLeader(
-    options: CallOptions,
-  ): Promise<{ readonly leader: KeyValue | null; readonly revision: number }> {
+  /** Yields the leader now, and after each change of a candidate's key. */
+  async *#readAtChanges(options: SharedOptions): AsyncGenerator<KeyValue | null, void, undefined> {
+    // Unlike the later reads, this one fails if no member can be reached.
+    yield (await this.#readLeader(options)).leader;
+    const range = { prefix: `${this.#name}/` };
+    // A serializable read could be older than the watch's events.
+    const read = (signal: AbortSignal | undefined): Promise<LeaderAt> =>
+      this.#readLeader({ ...options, signal, serializable: false });
+    const steps = follow(this.#client.calls, range, {
+      signal: options.signal,
+      endpoint: options.endpoint,
+      read,
+      onInterrupted: throwIfRejected,
+    });
+    for await (const step of steps)
+      yield (step.kind === "state" ? step.state : await read(options.signal)).leader;
+  }
+
+  async #readLeader(options: SharedOptions): Promise<LeaderAt> {
     const range = { prefix: `${this.#name}/` };
     const found = await this.#client.kv.range(range, {
       ...options,

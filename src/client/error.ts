@@ -60,12 +60,18 @@ export function abortedError(
   details: ClientErrorDetails = {},
   lastFailure: ClientError | null = null,
 ): ClientError {
-  if (signal.reason instanceof ClientError) return signal.reason;
+  if (signal.reason instanceof ClientError)
+    return details.outcomeUnknown ? withUnknownOutcome(signal.reason) : signal.reason;
   const why = lastFailure === null ? "" : `: ${lastFailure.message}`;
   return new ClientError("cancelled", `the call was aborted${why}`, {
     ...details,
     cause: signal.reason,
   });
+}
+
+/** Returns the same error for a write that may have been applied. */
+export function withUnknownOutcome({ code, message, cause, endpoint }: ClientError): ClientError {
+  return new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });
 }
 
 /** Returns a ClientError unchanged, and wraps any other value in one with the code "unknown". */

@@ -1,4 +1,5 @@
 import type { KeyValue as WireKeyValue } from "../api/gen/mvcc.ts";
+import { equalBytes } from "../base/bytes.ts";
 import { toText } from "./bytes.ts";
 
 /** A key with its value and metadata, as reads and watches return it. */
@@ -37,6 +38,33 @@ export class KeyValue {
   json(): unknown {
     return JSON.parse(this.text);
   }
+
+  /**
+   * The form for `JSON.stringify`. The lease is a decimal string. The key and the value are strings, or Buffers if they are not
+   * UTF-8, so `Buffer.from` restores either from the parsed JSON. The method is optional in the type only, because programs write
+   * object literals of this type in their tests.
+   */
+  toJSON?(): unknown {
+    return { ...readable(this), lease: String(this.lease) };
+  }
+}
+
+// `console.log` shows the key and the value as text.
+Object.defineProperty(KeyValue.prototype, Symbol.for("nodejs.util.inspect.custom"), {
+  value(this: KeyValue): object {
+    return readable(this);
+  },
+});
+
+function readable(row: KeyValue): object {
+  const { createRevision, modRevision, version, lease } = row;
+  const [key, value] = [textOrBuffer(row.key), textOrBuffer(row.value)];
+  return { key, value, createRevision, modRevision, version, lease };
+}
+
+function textOrBuffer(bytes: Uint8Array): string | Buffer {
+  const text = toText(bytes);
+  return equalBytes(Buffer.from(text), bytes) ? text : Buffer.from(bytes);
 }
 
 export function toKeyValue(wire: WireKeyValue | null): KeyValue | null {

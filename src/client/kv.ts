@@ -43,6 +43,7 @@ import {
 import { RangeStreams } from "./range-stream.ts";
 import type { CallOptions } from "./time.ts";
 import { Txn } from "./txn.ts";
+import { type Change, update } from "./update.ts";
 
 export interface PageOptions extends CallOptions {
   /** Rows per request. The default is 1000. */
@@ -240,9 +241,26 @@ export class Kv {
     return toDeleteResult(await this.#calls.unary(KV.deleteRange, request, "write", options));
   }
 
+  /**
+   * Reads a key, passes it to `change`, and writes the result. Starts over if another client has changed the key meanwhile, until
+   * `timeoutMs` has passed. The key keeps its lease. Returns the resulting row, or null if the key does not exist then.
+   *
+   * The change is applied at most once. If the client cannot find out whether it was, the error has `outcomeUnknown` set.
+   */
+  async update(key: Bytes, change: Change, options: CallOptions = {}): Promise<KeyValue | null> {
+    const store = { reads: this.txn(), writes: this.txn() };
+    return await update(this.#calls, store, key, change, options);
+  }
+
   /** Starts to build a transaction. */
   txn(): Txn {
-    return new Txn(this.#calls, [], [], []);
+    const calls = this.#calls;
+    return new Txn(
+      (request, kind, options) => calls.unary(KV.txn, request, kind, options),
+      [],
+      [],
+      [],
+    );
   }
 
   /** Deletes versions of keys that were overwritten or deleted before `revision`. With `physical`, waits until that is done. */

@@ -26,10 +26,13 @@ import {
   object,
   rule,
 } from "./check.ts";
-import { ClientError } from "./error.ts";
+import { ClientError, withUnknownOutcome } from "./error.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { type CallKind, isStreamRetryable, REJECTIONS_MAX, REPEATABLE } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
+
+/** The default TTL of the lease behind a lock, an election, or a registration. */
+export const DEFAULT_TTL_SECONDS = 10;
 
 export interface GrantOptions extends CallOptions {
   /** The id of the lease. By default the server chooses one. */
@@ -118,8 +121,7 @@ export class KeptLease implements AsyncDisposable {
       const wasRepeated = this.#revokeKind !== "write" && isStreamRetryable(thrown.code);
       if (!wasRepeated) throw thrown;
       // The revocation was repeated like a read, so its error does not say that one of the attempts may have been applied.
-      const { code, message, cause, endpoint } = thrown;
-      throw new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });
+      throw withUnknownOutcome(thrown);
     }
   }
 

@@ -1,130 +1,300 @@
 /**
  * The queue behind locks and elections. Each client in the queue has a key `<name>/<lease id in hex>`, and the key that was
  * created first is first. etcd's clients use the same keys, so they can share locks and elections with this library.
+ *
+ * A client is the holder while its key exists and no key in the queue is older. Both can change while its lease lives: the key
+ * can be deleted, and a restore can bring back the key of an earlier holder.
  */
 import { API_ERRORS } from "../api/api-errors.ts";
-import { type Bytes, toText } from "./bytes.ts";
+import { equalBytes } from "../base/bytes.ts";
+import { Timer } from "../base/timer.ts";
+import type { Bytes } from "./bytes.ts";
+import { type MemberCallOptions, SHARED_FIELDS, type SharedOptions } from "./calls.ts";
+import { type Rule, SECONDS, exactly, nullable, rule } from "./check.ts";
 import { compare } from "./compare.ts";
-import { ClientError, CompactedError } from "./error.ts";
-import type { KeptLease } from "./lease.ts";
-import { op } from "./op.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
+import { ClientError, abortedError, toClientError } from "./error.ts";
+import { follow, throwIfRejected } from "./follow.ts";
+import { GuardedKv } from "./guarded-kv.ts";
+import { DEFAULT_TTL_SECONDS, type KeptLease } from "./lease.ts";
+import { op } from "./op.ts";
+import { mayResend } from "./retry.ts";
+import { onAborted } from "./time.ts";
 
-/** A client's key in the queue. It exists as long as its lease. */
+/** The name of a lock or an election. It is converted to text, so a number or a key in a Buffer is accepted too. */
+export const NAME: Rule<string> = rule(
+  "a string",
+  (value) =>
+    typeof value === "string" ||
+    typeof value === "bigint" ||
+    Number.isFinite(value) ||
+    Buffer.isBuffer(value),
+);
+
+export interface QueueOptions extends MemberCallOptions {
+  readonly ttl?: number | undefined;
+}
+
+export const QUEUE_OPTIONS: Rule<QueueOptions & SharedOptions> = exactly<
+  QueueOptions & SharedOptions
+>({
+  ttl: nullable(SECONDS),
+  ...SHARED_FIELDS,
+});
+
+/** A client's key in the queue. */
 export interface QueueEntry {
   /** `<name>/`. */
   readonly prefix: string;
   readonly key: string;
   /** The create revision of the key. It defines the order, and increases from one holder to the next. */
   readonly revision: number;
+  readonly lease: KeptLease;
 }
+
+/** Where an entry is in its queue at a revision. */
+interface Place {
+  readonly isQueued: boolean;
+  /** The key directly before the entry; null if there is none. */
+  readonly predecessor: Uint8Array | null;
+  readonly revision: number;
+}
+
+/** How long a call with `timeoutMs` still waits for its key to be removed. The removal then continues in the background. */
+const LEAVE_WAIT_MS = 1_000;
 
 /** The first place in a queue: a lock that is held, or a leadership. */
 export class Holder implements AsyncDisposable {
-  readonly #lease: KeptLease;
+  /**
+   * Writes that are applied only while the lock or the leadership is held. Otherwise they fail with the code "aborted". The
+   * cluster checks this together with the write, so it also protects against a holder that was paused.
+   */
+  readonly kv: GuardedKv;
   readonly #entry: QueueEntry;
+  readonly #loss = new AbortController();
 
-  constructor(lease: KeptLease, entry: QueueEntry) {
-    this.#lease = lease;
+  constructor(client: CoordinationClient, entry: QueueEntry) {
+    const { prefix, key, revision, lease } = entry;
     this.#entry = entry;
+    onAborted(lease.lost, () => this.#loss.abort(lease.lost.reason));
+    this.kv = new GuardedKv(client.calls, client.kv, {
+      conditions: [
+        compare.createRevision(key, "=", revision),
+        compare.createRevision({ prefix }, ">", revision - 1),
+      ],
+      lost: this.lost,
+      onFailed: () => this.#lose(displacedError(key)),
+    });
+    void this.#followKey(client);
   }
 
-  /** Exists as long as the lock or the leadership is held. A transaction can check that. */
+  /** Exists as long as the lock or the leadership is held. */
   get key(): string {
     return this.#entry.key;
   }
 
-  /** Greater than the revision of every earlier holder. */
+  /** Greater than the revision of every earlier holder, unless a restore has lowered the cluster's revision. */
   get revision(): number {
     return this.#entry.revision;
   }
 
-  /** Aborted when another client may have taken over. Stop using the protected resource then. */
+  /**
+   * Aborted when another client may have taken over. Stop using the protected resource then. If the lease is not renewed, this
+   * happens before another client can take over. If the key is deleted, it happens as soon as the client learns of that.
+   */
   get lost(): AbortSignal {
-    return this.#lease.lost;
+    return this.#loss.signal;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#lease.revoke();
+    await this.#entry.lease.revoke();
   }
-}
 
-/** Adds a key with this value, or finds the one that the lease already has. */
-export async function enqueue(
-  client: CoordinationClient,
-  name: string,
-  lease: bigint,
-  value: Bytes,
-  signal: AbortSignal,
-): Promise<QueueEntry> {
-  const prefix = `${name}/`;
-  const key = `${prefix}${BigInt.asUintN(64, lease).toString(16)}`;
-  const txn = client.kv
-    .txn()
-    .if(compare.missing(key))
-    .do(op.put(key, value, { lease }))
-    .else(op.get(key));
-  for (;;) {
+  #lose(error: ClientError): void {
+    this.#loss.abort(error);
+    this.#entry.lease.abandon();
+  }
+
+  async #followKey(client: CoordinationClient): Promise<void> {
+    const entry = this.#entry;
+    let interruptedAt: number | null = null;
+    const steps = follow(client.calls, entry.key, {
+      only: "deletes",
+      signal: this.lost,
+      read: (signal) => readPlace(client, entry, { signal }),
+      // A key that cannot be read is trusted for as long as a lease that cannot be renewed.
+      onInterrupted: (error) => {
+        interruptedAt ??= performance.now();
+        if (performance.now() - interruptedAt > entry.lease.ttl * 1000) throw error;
+      },
+    });
     try {
-      const result = await txn.commit({ signal });
-      if (result.succeeded) return { prefix, key, revision: result.revision };
-      const [row] = result.responses;
-      if (row !== null) return { prefix, key, revision: row.createRevision };
+      for await (const step of steps) {
+        interruptedAt = null;
+        const isFirst =
+          step.kind === "state" && step.state.isQueued && step.state.predecessor === null;
+        if (!isFirst) this.#lose(displacedError(entry.key));
+      }
     } catch (thrown) {
-      // If the outcome is unknown, it is safe to repeat the transaction: it finds the key if the earlier attempt has created it.
-      // The exception is "resourceExhausted", because a transaction that is too large would fail again.
-      const isOutcomeUnknown = thrown instanceof ClientError && thrown.outcomeUnknown;
-      if (!isOutcomeUnknown || thrown.code === "resourceExhausted" || signal.aborted) throw thrown;
+      this.#lose(toClientError(thrown));
     }
   }
 }
 
-/** Resolves when the entry is first in the queue. */
-export async function awaitPredecessors(
-  client: CoordinationClient,
-  entry: QueueEntry,
-  signal: AbortSignal,
-): Promise<void> {
-  for (;;) {
-    const predecessors = await client.kv.range(
-      { prefix: entry.prefix },
-      {
-        limit: 1,
-        sort: { by: "create", order: "descend" },
-        maxCreateRevision: entry.revision - 1,
-        keysOnly: true,
-        signal,
-      },
-    );
-    const [nearest] = predecessors.rows;
-    if (nearest === undefined) return;
-    await awaitDeletion(client, toText(nearest.key), predecessors.revision + 1, signal);
-  }
+function displacedError(key: string): ClientError {
+  return new ClientError("aborted", `the key ${key} was deleted, or is no longer the oldest`);
 }
 
-/** Rejects if the key does not exist any more, because its lease has ended. */
-export async function assertHeld(
+/** Decides whether an entry becomes the holder. It may wait for that. */
+type Turn = (
   client: CoordinationClient,
   entry: QueueEntry,
-  signal: AbortSignal,
-): Promise<void> {
-  const row = await client.kv.get(entry.key, { signal });
-  if (row?.createRevision === entry.revision) return;
-  throw new ClientError("aborted", API_ERRORS.lockSessionExpired.text);
+  options: MemberCallOptions,
+) => Promise<boolean>;
+
+/** Joins the queue, and resolves when the client is first. */
+export async function acquire(
+  client: CoordinationClient,
+  name: string,
+  value: Bytes,
+  options: QueueOptions,
+): Promise<QueueEntry> {
+  const entry = await join(client, name, value, options, awaitTurn);
+  if (entry === null) throw new ClientError("aborted", API_ERRORS.lockSessionExpired.text);
+  return entry;
 }
 
-/** Resolves when the key is deleted, or if its deletion may have been compacted. The caller then reads the queue again. */
-async function awaitDeletion(
+/** Joins the queue. If the client is not first, leaves again and resolves with null. */
+export async function tryAcquire(
   client: CoordinationClient,
-  key: string,
-  fromRevision: number,
-  signal: AbortSignal,
-): Promise<void> {
-  const watch = client.watch(key, { fromRevision, only: "deletes", signal });
+  name: string,
+  options: QueueOptions,
+): Promise<QueueEntry | null> {
+  return await join(client, name, "", options, hasTurn);
+}
+
+/** The first of these ends the attempt, and decides its error: `signal`, `timeoutMs`, and the loss of the lease. */
+async function join(
+  client: CoordinationClient,
+  name: string,
+  value: Bytes,
+  options: QueueOptions,
+  turn: Turn,
+): Promise<QueueEntry | null> {
+  const { ttl, signal, timeoutMs, attemptTimeoutMs, endpoint } = options;
+  const deadline = client.calls.deadline({ signal, timeoutMs: timeoutMs ?? Infinity });
+  const stop = new AbortController();
+  const removeAbortListener = deadline.onAbort((aborted) => stop.abort(abortedError(aborted)));
+  const callOptions = { signal: stop.signal, timeoutMs, attemptTimeoutMs, endpoint };
+  let timer: Timer | undefined;
+  let lease: KeptLease | null = null;
+  let held: QueueEntry | null = null;
   try {
-    for await (const { events } of watch) if (events.length > 0) return;
+    // This call ends at the same deadline by itself, and its error says why no member has answered.
+    lease = await client.leases.keep(ttl ?? DEFAULT_TTL_SECONDS, callOptions);
+    const { lost } = lease;
+    onAborted(lost, () => stop.abort(lost.reason));
+    timer = new Timer(deadline.leftMs, () => {
+      stop.abort(new ClientError("deadlineExceeded", API_ERRORS.deadlineExceeded.text));
+    });
+    const entry = await enqueue(client, name, lease, value, callOptions);
+    const isFirst = await turn(client, entry, callOptions);
+    stop.signal.throwIfAborted();
+    if (isFirst) held = entry;
+    return held;
   } catch (thrown) {
-    if (!(thrown instanceof CompactedError)) throw thrown;
+    throw stop.signal.aborted ? stop.signal.reason : thrown;
+  } finally {
+    timer?.cancel();
+    removeAbortListener();
+    if (held === null && lease !== null) await leave(client, lease, options);
   }
-  signal.throwIfAborted();
+}
+
+/** Ignores errors, because the caller has its own to report. The lease is no longer renewed, so the key expires in any case. */
+async function leave(
+  { calls }: CoordinationClient,
+  lease: KeptLease,
+  { timeoutMs, attemptTimeoutMs, endpoint }: QueueOptions,
+): Promise<void> {
+  const options: MemberCallOptions = { attemptTimeoutMs, endpoint };
+  const revoked = lease.revoke(options).catch(() => {});
+  await calls.deadline({}).wait(Number.isFinite(timeoutMs) ? LEAVE_WAIT_MS : Infinity, revoked);
+}
+
+/** Adds a key with this value, or finds the one that the lease already has. */
+async function enqueue(
+  client: CoordinationClient,
+  name: string,
+  lease: KeptLease,
+  value: Bytes,
+  options: MemberCallOptions,
+): Promise<QueueEntry> {
+  const prefix = `${name}/`;
+  const key = `${prefix}${BigInt.asUintN(64, lease.id).toString(16)}`;
+  const txn = client.kv
+    .txn()
+    .if(compare.missing(key))
+    .do(op.put(key, value, { lease: lease.id }))
+    .else(op.get(key));
+  for (;;) {
+    try {
+      const result = await txn.commit(options);
+      if (result.succeeded) return { prefix, key, revision: result.revision, lease };
+      const [row] = result.responses;
+      if (row !== null) return { prefix, key, revision: row.createRevision, lease };
+    } catch (thrown) {
+      // The transaction finds the key if an earlier attempt has created it.
+      if (!mayResend(thrown)) throw thrown;
+    }
+  }
+}
+
+const hasTurn: Turn = async (client, entry, options) => {
+  const { isQueued, predecessor } = await readPlace(client, entry, options);
+  return isQueued && predecessor === null;
+};
+
+/** Resolves with true when the entry is first, or with false if its key is gone. */
+const awaitTurn: Turn = async (client, entry, options) => {
+  for (;;) {
+    const { isQueued, predecessor } = await readPlace(client, entry, options);
+    if (!isQueued || predecessor === null) return isQueued;
+    const steps = follow(client.calls, predecessor, {
+      ...options,
+      only: "deletes",
+      read: (signal) => readPlace(client, entry, { ...options, signal }),
+      onInterrupted: throwIfRejected,
+    });
+    for await (const step of steps) {
+      if (step.kind === "events" || !isBehind(step.state, predecessor)) break;
+    }
+  }
+};
+
+function isBehind({ isQueued, predecessor }: Place, key: Uint8Array): boolean {
+  return isQueued && predecessor !== null && equalBytes(predecessor, key);
+}
+
+async function readPlace(
+  client: CoordinationClient,
+  { prefix, key, revision }: QueueEntry,
+  options: MemberCallOptions,
+): Promise<Place> {
+  const nearestOlder = op.range(
+    { prefix },
+    {
+      limit: 1,
+      sort: { by: "create", order: "descend" },
+      maxCreateRevision: revision - 1,
+      keysOnly: true,
+    },
+  );
+  const result = await client.kv
+    .txn()
+    .if(compare.createRevision(key, "=", revision))
+    .do(nearestOlder)
+    .commit(options);
+  const predecessor = result.succeeded ? (result.responses[0].rows[0]?.key ?? null) : null;
+  return { isQueued: result.succeeded, predecessor, revision: result.revision };
 }

@@ -7,6 +7,7 @@ import { isSidelined } from "../api/boot.ts";
 import { REDIRECTED } from "../api/impairments.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import type { ErrorCode } from "../base/errors.ts";
+import { ClientError } from "./error.ts";
 
 /** A "local" call is a read that a member answers without the leader. */
 export type CallKind = "read" | "local" | "write";
@@ -128,6 +129,16 @@ export function isOutcomeUnknown(kind: CallKind, failure: Failure): boolean {
   if (UNKNOWN_OUTCOME_TEXTS.has(failure.text)) return true;
   // Any other error from a member is definite. An error that is not from a member says nothing about the write.
   return !failure.text.startsWith("etcdserver: ") && !isSidelined(failure.text);
+}
+
+/**
+ * Returns whether to send a write again whose condition lets only one copy succeed. That is worthwhile after an unknown outcome,
+ * except for "resourceExhausted", because a request that is too large would fail again.
+ */
+export function mayResend(thrown: unknown): thrown is ClientError {
+  return (
+    thrown instanceof ClientError && thrown.outcomeUnknown && thrown.code !== "resourceExhausted"
+  );
 }
 
 /** Returns whether a stream that failed with this code should be opened again. */

@@ -9,13 +9,15 @@
  *       .commit();
  *     if (!result.succeeded) result.responses[0]?.text; // KeyValue | null
  */
-import { KV } from "../api/gen/methods.ts";
 import type { RequestOp, TxnRequest, TxnResponse } from "../api/gen/kv.ts";
-import { type Calls, optionsOf } from "./calls.ts";
+import { optionsOf } from "./calls.ts";
 import { arrayOf, check, isByteArray, isObject, rule } from "./check.ts";
 import type { Compare } from "./compare.ts";
 import { type Op, mismatched } from "./op.ts";
+import type { CallKind } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
+
+type SendTxn = (request: TxnRequest, kind: CallKind, options: CallOptions) => Promise<TxnResponse>;
 
 /** The results of the operations, in the same order. */
 export type Results<Ops extends readonly Op<unknown>[]> = {
@@ -52,13 +54,13 @@ export class Txn<
   Done extends readonly Op<unknown>[] = readonly [],
   Else extends readonly Op<unknown>[] = readonly [],
 > {
-  readonly #calls: Calls;
+  readonly #send: SendTxn;
   readonly #compares: readonly Compare[];
   readonly #doOps: Done;
   readonly #elseOps: Else;
 
-  constructor(calls: Calls, compares: readonly Compare[], done: Done, otherwise: Else) {
-    this.#calls = calls;
+  constructor(send: SendTxn, compares: readonly Compare[], done: Done, otherwise: Else) {
+    this.#send = send;
     this.#compares = compares;
     this.#doOps = done;
     this.#elseOps = otherwise;
@@ -67,26 +69,26 @@ export class Txn<
   /** Adds conditions. All must hold. */
   if(...compares: readonly Compare[]): Txn<Done, Else> {
     check("compares", compares, COMPARES);
-    return new Txn(this.#calls, [...this.#compares, ...compares], this.#doOps, this.#elseOps);
+    return new Txn(this.#send, [...this.#compares, ...compares], this.#doOps, this.#elseOps);
   }
 
   /** Sets the operations for the case that all conditions hold. It is not named `then`, because `await` would call that. */
   do<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Ops, Else> {
     check("ops", ops, OPS);
-    return new Txn(this.#calls, this.#compares, ops, this.#elseOps);
+    return new Txn(this.#send, this.#compares, ops, this.#elseOps);
   }
 
   /** Sets the operations for the case that a condition does not hold. */
   else<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Done, Ops> {
     check("ops", ops, OPS);
-    return new Txn(this.#calls, this.#compares, this.#doOps, ops);
+    return new Txn(this.#send, this.#compares, this.#doOps, ops);
   }
 
   /** Applies all operations in one revision, or none. */
   async commit(options: CallOptions = {}): Promise<TxnResult<Done, Else>> {
     const kind = this.#isRead() ? "read" : "write";
     check("options", options, optionsOf(kind));
-    return this.#toResult(await this.#calls.unary(KV.txn, this.#request(), kind, options));
+    return this.#toResult(await this.#send(this.#request(), kind, options));
   }
 
   /** Makes this transaction an operation of another one. */

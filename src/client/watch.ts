@@ -112,6 +112,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   readonly #calls: Calls;
   readonly #range: KeyRange;
   readonly #options: WatchOptions;
+  readonly #onBroken: ((error: ClientError) => void) | null;
 
   // The state of the watch, which outlasts its streams.
   /** Aborted by `close`, by the option `signal`, and when the client is closed. */
@@ -156,12 +157,19 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Whether this stream has delivered a response. If so, the pause before the next stream is the shortest one again. */
   #hasReceived = false;
 
-  constructor(calls: Calls, range: KeyRange, options: WatchOptions) {
+  /** With `onBroken`, the watch does not resume. If its stream breaks, the watch calls that function and fails. */
+  constructor(
+    calls: Calls,
+    range: KeyRange,
+    options: WatchOptions,
+    onBroken: ((error: ClientError) => void) | null = null,
+  ) {
     check("range", range, RANGE);
     check("options", options, WATCH_OPTIONS);
     this.#calls = calls;
     this.#range = range;
     this.#options = options;
+    this.#onBroken = onBroken;
     this.#nextRevision = options.fromRevision ?? 0;
     // The application need not await `started`, so its rejection must not count as unhandled.
     this.#started.promise.catch(() => {});
@@ -231,7 +239,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       for (let round = 0; !closer.signal.aborted; round++) {
         if (round > 0) await this.#pause(retryPauseMs(round - 1));
         this.#hasReceived = false;
-        await this.#readOneStream();
+        this.#maybeFailAsBroken(await this.#readOneStream());
         // After a stream that worked, the backoff starts over: the next round is 1, which has the shortest pause.
         if (this.#hasReceived) round = 0;
       }
@@ -251,8 +259,17 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     await deadline.wait(ms);
   }
 
-  /** Reads one stream to its end. Throws if opening another one would not help. */
-  async #readOneStream(): Promise<void> {
+  #maybeFailAsBroken(cause: ClientError | null): void {
+    if (this.#onBroken === null || !this.#wasEverCreated) return;
+    // The client cancels the streams of a member that does not answer its health check.
+    const why = cause === null || cause.code === "cancelled" ? "" : `: ${cause.message}`;
+    const error = new ClientError("unavailable", `the watch was interrupted${why}`, { cause });
+    if (!this.#closer.signal.aborted) this.#onBroken(error);
+    throw error;
+  }
+
+  /** Reads one stream to its end, and returns its error. Throws if opening another stream would not help. */
+  async #readOneStream(): Promise<ClientError | null> {
     const streamEnd = deferred<ClientError | null>();
     const { signal } = this.#closer;
     let stream: OpenStream<WatchRequest> | null = null;
@@ -274,9 +291,13 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       this.#quietTimer = setInterval(() => this.#onQuiet(), QUIET_MS).unref();
       if (this.#isPaused) stream.pause();
       removeAbortListener = onAborted(signal, cancel);
-      this.#throwIfFatal(stream, await streamEnd.promise);
+      const error = await streamEnd.promise;
+      this.#throwIfFatal(stream, error);
+      return error;
     } catch (thrown) {
-      if (!isStreamRetryable(toClientError(thrown).code)) throw thrown;
+      const error = toClientError(thrown);
+      if (!isStreamRetryable(error.code)) throw thrown;
+      return error;
     } finally {
       this.#stream = null;
       this.#fragmentEvents = [];

@@ -15,7 +15,7 @@ import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { ROOT } from "../unit/conventions/scan.ts";
 import { Cluster } from "../support/cluster.ts";
-import { clientPrograms } from "../support/package.ts";
+import { clientPrograms, isFiniteExample } from "../support/package.ts";
 import { succeed } from "../support/tools.ts";
 import { ApiServer } from "../conformance/operator/crd/server.ts";
 import { Machine, assertProgramsWork } from "../conformance/support/installation.ts";
@@ -84,7 +84,7 @@ describe("the package quorate-client", () => {
         }
         const folder = join(application, `examples-${version}`);
         cpSync(join(ROOT, "src/client/examples"), folder, { recursive: true });
-        const examples = globSync(join(folder, "*.mjs"));
+        const examples = globSync(join(folder, "*.mjs")).filter(isFiniteExample);
         assert.notEqual(examples.length, 0);
         const commandOf = (file: string): string[] =>
           machine.command(application, [`QUORATE_ENDPOINTS=${endpoint}`, "node", file], version);

@@ -47,6 +47,11 @@ export function clientPrograms(page: string, endpoint: string): string[] {
   return programs;
 }
 
+/** The example `service.mjs` runs until it is stopped. conformance/client-service.test.ts tests it. */
+export function isFiniteExample(path: string): boolean {
+  return path.endsWith(".mjs") && !path.endsWith("service.mjs");
+}
+
 function link(target: string, path: string): void {
   mkdirSync(dirname(path), { recursive: true });
   symlinkSync(target, path);

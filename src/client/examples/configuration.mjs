@@ -1,38 +1,12 @@
 // Shared configuration. A service keeps its settings in memory and follows every change. Two settings that are changed in one
 // transaction arrive together, so the service never combines a new one with an old one.
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, ClientError, CompactedError, compare, op } from "quorate-client";
+import { Client, ClientError, compare, op } from "quorate-client";
 
 const ENDPOINTS =
   process.env["QUORATE_ENDPOINTS"] ?? "127.0.0.1:2379,127.0.0.1:12379,127.0.0.1:22379";
 const prefix = "examples/configuration/";
 const client = new Client({ endpoints: ENDPOINTS.split(",") });
-
-/**
- * Yields all settings: first as they are, then after each change.
- * @returns {AsyncGenerator<ReadonlyMap<string, string>>}
- */
-async function* followSettings() {
-  for (;;) {
-    const { rows, revision } = await client.kv.getAll({ prefix });
-    const settings = new Map(rows.map((row) => [row.keyText.slice(prefix.length), row.text]));
-    yield settings;
-    try {
-      // The watch starts where the read ended, and continues at another member if its own fails.
-      for await (const { events } of client.watch({ prefix }, { fromRevision: revision + 1 })) {
-        for (const { kind, row } of events) {
-          const name = row.keyText.slice(prefix.length);
-          if (kind === "put") settings.set(name, row.text);
-          else settings.delete(name);
-        }
-        yield settings;
-      }
-    } catch (error) {
-      // After a long outage, the missed changes may have been compacted. Then the settings are read again.
-      if (!(error instanceof CompactedError)) throw error;
-    }
-  }
-}
 
 /**
  * Changes settings in one transaction.
@@ -64,9 +38,13 @@ function settingsOf(release) {
 }
 
 async function runService() {
-  for await (const settings of followSettings()) {
-    console.log(`service: connects to ${settings.get("database")} as ${settings.get("user")}`);
-    if (settings.get("database") === "db-4") return;
+  const settings = await client.mirror({ prefix });
+  for await (const { stale } of settings) {
+    // While the cluster cannot be reached, the service continues with the settings that it has.
+    if (stale) continue;
+    const database = settings.get(`${prefix}database`)?.text;
+    console.log(`service: connects to ${database} as ${settings.get(`${prefix}user`)?.text}`);
+    if (database === "db-4") return;
   }
 }
 

@@ -19,7 +19,7 @@ async function runScheduler(name) {
   const turn = ++turns;
   console.log(`${name}: leads`);
 
-  // `lost` is aborted before another candidate can lead. All work of a leader must stop with it.
+  // All work of a leader must stop when `lost` is aborted. To write to the cluster, use `leadership.kv`, as service.mjs does.
   for (let job = 1; job <= 2 && !leadership.lost.aborted; job++) {
     console.log(`${name}: schedules a job`);
     await sleep(500);

@@ -1,5 +1,6 @@
 // A lock with a fencing token. A holder can stall for longer than its lease lasts, and then continue as if it still had the lock.
 // No lock can prevent that. So each write carries the lock's revision, and the protected resource rejects an outdated one.
+// Keys in the cluster need no token: write them with `lock.kv`.
 import { Client } from "quorate-client";
 
 const ENDPOINTS =

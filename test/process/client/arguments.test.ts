@@ -117,6 +117,7 @@ const put = [
   ),
 ];
 const remove = [exactRange, write({ previous: flag })];
+const update = [bytes, callback, options(CALL, "lease", "serializable")];
 const request = given(rangeRequest({ key: Buffer.from("k") }), "k", undefined);
 const pem = optional(either(given(undefined, 5, true), record({ file: text }, "path")));
 const tls = options(
@@ -175,6 +176,13 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
       endpoint: text,
     }),
   ],
+  "Client.mirror": [range, options(CALL, "keysOnly", "serializable")],
+  "Client.register": [bytes, bytes, write({ ttl: seconds, onError: callback })],
+  "Mirror.get": [bytes],
+  "GuardedKv.put": put,
+  "GuardedKv.delete": remove,
+  "GuardedKv.update": update,
+  "Kv.update": update,
   "Client.lock": [name, write({ ttl: seconds })],
   "Client.tryLock": [name, write({ ttl: seconds })],
   "Client.election": [name, write({ ttl: seconds })],
@@ -355,6 +363,9 @@ describe("invalid arguments", () => {
       closed.watch("k"),
       await leases.keep(600),
       await closed.lock("lock"),
+      (await closed.lock("guard")).kv,
+      await closed.mirror("k"),
+      await closed.register("registered", ""),
       closed.election("election"),
       await closed.election("election").campaign(""),
       await closed.log.read(),

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
+import { isFiniteExample } from "../../support/package.ts";
 import { Running, until } from "../../support/tools.ts";
 import { awaitLeader, STABLE } from "../support.ts";
 
@@ -22,10 +23,10 @@ const JUDGES: Record<string, (output: string) => void> = {
   },
   "discovery.mjs": (output) => {
     const lists = matches(output, /^load balancer: sends requests to (.*)$/gm);
-    // A watch that has moved to another member may deliver two changes at once.
+    // A mirror that has moved to another member may show two changes at once, or the same list twice.
     assert.equal(lists[0], "10.0.0.1:8080");
-    assert.deepEqual(lists.slice(-2), ["10.0.0.2:8080", "no instance"]);
-    assert.doesNotMatch(output, /no longer registered/);
+    assert.deepEqual([...new Set(lists)].slice(-2), ["10.0.0.2:8080", "no instance"]);
+    assert.doesNotMatch(output, /registers again/);
   },
   "election.mjs": (output) => {
     const leaders = matches(output, /^(\S+): leads$/gm);
@@ -53,7 +54,7 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-for (const name of readdirSync(FOLDER).filter((file) => file.endsWith(".mjs"))) {
+for (const name of readdirSync(FOLDER).filter(isFiniteExample)) {
   it(`${name} does what it shows although the leader is killed`, async () => {
     const judge = JUDGES[name] ?? assert.fail("the example has no judge");
     const leader = await awaitLeader(cluster);

@@ -35,6 +35,8 @@ export class TcpProxy {
   readonly #server: Server;
   #target: string;
   readonly #sockets = new Set<Socket>();
+  /** The open connections, each with its socket to the client and its socket to the member. */
+  readonly #links = new Set<{ readonly near: Socket; readonly far: Socket }>();
   #isSilent = false;
   #held: Socket[] | null = null;
 
@@ -59,6 +61,18 @@ export class TcpProxy {
   silence(): void {
     this.#isSilent = true;
     for (const socket of this.#sockets) socket.unpipe();
+  }
+
+  /** Stops forwarding to the member on the open connections. */
+  holdRequests(): void {
+    for (const { near } of this.#links) near.unpipe();
+  }
+
+  /** Stops forwarding to the client on the open connections, until the returned function is called. */
+  holdResponses(): () => void {
+    const links = [...this.#links];
+    for (const { far } of links) far.unpipe();
+    return () => links.forEach(({ near, far }) => far.pipe(near));
   }
 
   /** Lets new connections wait until the returned function is called. */
@@ -101,6 +115,9 @@ export class TcpProxy {
     const [host, port] = this.#target.split(":");
     const far = connect(Number(port), host ?? "");
     this.#keep(far);
+    const link = { near, far };
+    this.#links.add(link);
+    near.on("close", () => this.#links.delete(link));
     near.pipe(far);
     far.pipe(near);
     near.on("close", () => far.destroy());

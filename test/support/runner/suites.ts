@@ -111,7 +111,10 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
       (name) => `packaging/${name}.test.ts`,
     ),
   },
-  { paths: ["src/client/examples"], adds: ["process/client/examples.test.ts"] },
+  {
+    paths: ["src/client/examples"],
+    adds: ["process/client/examples.test.ts", "conformance/client-service.test.ts"],
+  },
   { paths: [".github"], adds: ["packaging/workflows.test.ts"] },
   {
     paths: [".ci", "test/support/runner"],

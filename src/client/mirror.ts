@@ -1,0 +1,158 @@
+/** A local copy of a range, which follows the cluster (`follow.ts`). */
+import { type Key, copyBytes, toKey } from "../base/bytes.ts";
+import { type Deferred, deferred } from "../base/deferred.ts";
+import { BYTES, type Bytes, type KeyRange, RANGE, toBytes, toWireRange } from "./bytes.ts";
+import { CALL_OPTIONS } from "./calls.ts";
+import { check } from "./check.ts";
+import type { CoordinationClient } from "./coordination-client.ts";
+import { ClientError, toClientError } from "./error.ts";
+import { type Step, follow, throwIfRejected } from "./follow.ts";
+import { KeyValue } from "./key-value.ts";
+import type { Listing } from "./kv.ts";
+import type { CallOptions } from "./time.ts";
+
+/**
+ * A copy of a range in memory. It always shows the range as it was at one revision, so the writes of a transaction appear
+ * together. After any failure it keeps its rows, sets `stale`, and reads the range again, until it is closed.
+ */
+export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
+  readonly #closer = new AbortController();
+  readonly #ended: Promise<void>;
+  readonly #rowsByKey = new Map<Key, KeyValue>();
+  /** Null if the rows have changed since they were last sorted. */
+  #sortedRows: readonly KeyValue[] | null = null;
+  #revision = 0;
+  #stale: ClientError | null = null;
+  #isOver = false;
+  /** Resolved and replaced at each change. */
+  #changed: Deferred<void> = deferred();
+
+  private constructor(client: CoordinationClient, range: KeyRange, options: CallOptions) {
+    this.#ended = this.#follow(client, range, options);
+  }
+
+  /** Implements `client.mirror`. */
+  static async open(
+    client: CoordinationClient,
+    range: KeyRange,
+    options: CallOptions,
+  ): Promise<Mirror> {
+    check("range", range, RANGE);
+    check("options", options, CALL_OPTIONS);
+    const deadline = client.calls.deadline(options);
+    // A watch waits silently for a connection. This read of one key fails with the reason if there is none.
+    await client.kv.count(toWireRange(range).key, options);
+    const mirror = new Mirror(client, range, options);
+    try {
+      while (mirror.#revision === 0) {
+        if (mirror.#stale !== null) throwIfRejected(mirror.#stale);
+        deadline.check(mirror.#stale);
+        await deadline.wait(Number.POSITIVE_INFINITY, mirror.#changed.promise);
+      }
+    } catch (thrown) {
+      await mirror.close();
+      throw thrown;
+    }
+    return mirror;
+  }
+
+  /** Returns the row with this whole key, or null if the copy has none. */
+  get(key: Bytes): KeyValue | null {
+    check("key", key, BYTES);
+    return this.#rowsByKey.get(toKey(toBytes(key))) ?? null;
+  }
+
+  /** All rows, sorted by key. Later changes do not affect the returned array. */
+  get rows(): readonly KeyValue[] {
+    this.#sortedRows ??= [...this.#rowsByKey]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, row]) => row);
+    return this.#sortedRows;
+  }
+
+  /** The revision at which the range had these rows. Only a restore can lower it. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /**
+   * Null while the copy follows the cluster, and otherwise why it does not. Like a watch, the copy is always slightly behind, and
+   * needs a few seconds to notice that its member hangs or has lost the leader.
+   */
+  get stale(): ClientError | null {
+    return this.#stale;
+  }
+
+  /** Stops following the cluster, and ends all iterations. The rows remain. */
+  async close(): Promise<void> {
+    this.#closer.abort(new ClientError("cancelled", "the mirror was closed"));
+    await this.#ended;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /**
+   * Yields the mirror at once, and again whenever its rows or `stale` may have changed. A slow loop skips to the latest state.
+   * Leaving the loop does not close the mirror.
+   */
+  async *[Symbol.asyncIterator](): AsyncGenerator<Mirror, void, undefined> {
+    while (!this.#isOver) {
+      const { promise: changed } = this.#changed;
+      yield this;
+      await changed;
+    }
+  }
+
+  async #follow(
+    { calls, kv }: CoordinationClient,
+    range: KeyRange,
+    { timeoutMs, attemptTimeoutMs }: CallOptions,
+  ): Promise<void> {
+    const steps = follow(calls, range, {
+      signal: this.#closer.signal,
+      read: (signal) => kv.getAll(range, { signal, timeoutMs, attemptTimeoutMs }),
+      onInterrupted: (error) => this.#publish(error),
+    });
+    try {
+      for await (const step of steps) {
+        this.#apply(step);
+        this.#publish(null);
+      }
+    } catch (thrown) {
+      this.#isOver = true;
+      this.#publish(toClientError(thrown));
+    }
+  }
+
+  #apply(step: Step<Listing>): void {
+    this.#sortedRows = null;
+    if (step.kind === "state") {
+      this.#rowsByKey.clear();
+      for (const row of step.state.rows) this.#keep(row);
+      this.#revision = step.state.revision;
+      return;
+    }
+    for (const { kind, row } of step.events) {
+      if (kind === "put") this.#keep(row);
+      else this.#rowsByKey.delete(toKey(row.key));
+      this.#revision = row.modRevision;
+    }
+  }
+
+  /** Copies the bytes, because a received row would keep its whole response in memory. */
+  #keep(row: KeyValue): void {
+    const bytes = copyBytes(Buffer.concat([row.key, row.value]));
+    const [key, value] = [bytes.subarray(0, row.key.length), bytes.subarray(row.key.length)];
+    const { createRevision, modRevision, version, lease } = row;
+    const copy = new KeyValue({ key, value, createRevision, modRevision, version, lease });
+    this.#rowsByKey.set(toKey(key), copy);
+  }
+
+  #publish(stale: ClientError | null): void {
+    this.#stale = stale;
+    this.#changed.resolve();
+    this.#changed = deferred();
+  }
+}

@@ -1,0 +1,362 @@
+/** Locks, guarded writes, updates, mirrors, and registrations with one member of each product. */
+import assert from "node:assert/strict";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  Client,
+  ClientError,
+  type GuardedKv,
+  type KeyValue,
+  type Mirror,
+  compare,
+  op,
+} from "../../src/client/client.ts";
+import { TcpProxy } from "../process/client/support.ts";
+import { Cluster } from "../support/cluster.ts";
+import { until } from "../support/tools.ts";
+import { restore, saveSnapshot } from "./support/client-scenes.ts";
+
+/** No lease expires and no call times out, however busy the machine is. */
+const LONG = { ttl: 600 };
+const PATIENT = { timeoutMs: 120_000, attemptTimeoutMs: 60_000 };
+
+let cluster: Cluster;
+let proxy: TcpProxy;
+/** Connects through the proxy. */
+let client: Client;
+let admin: Client;
+
+function eventually(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  return until(what, 30_000, condition);
+}
+
+function queued(name: string, count: number): Promise<void> {
+  return eventually(`${count} keys are queued`, async () => {
+    return (await admin.kv.count({ prefix: `${name}/` })) === count;
+  });
+}
+
+async function textOf(key: string): Promise<string | undefined> {
+  return (await admin.kv.get(key))?.text;
+}
+
+/** Disconnects `client` during `body`. */
+async function whileAway(body: () => Promise<unknown>): Promise<void> {
+  const release = proxy.hold();
+  proxy.disconnect();
+  await body().finally(release);
+}
+
+function queueTests(): void {
+  it("tells the leader and the candidates when the election's keys are deleted", async () => {
+    const election = client.election("chair", LONG);
+    const leadership = await election.campaign("a");
+    const others = Promise.allSettled([election.campaign("b"), election.campaign("c")]);
+    await queued("chair", 3);
+    await admin.kv.delete({ prefix: "chair/" });
+    assert.deepEqual(
+      (await others).map(({ status }) => status),
+      ["rejected", "rejected"],
+    );
+    await eventually("the leader is told", () => leadership.lost.aborted);
+  });
+
+  it("tells a holder whose key was deleted and compacted while it was away, and no other", async () => {
+    const [gone, kept] = [await client.lock("gone", LONG), await client.lock("kept", LONG)];
+    await whileAway(async () => {
+      await admin.kv.delete(gone.key);
+      await admin.kv.compact((await admin.kv.put("other", "")).revision);
+    });
+    await eventually("the holder is told", () => gone.lost.aborted);
+    await client.kv.get("other");
+    assert.equal(kept.lost.aborted, false);
+  });
+
+  it("ends a wait at `timeoutMs` or with the signal's reason, and leaves the queue", async () => {
+    const controller = new AbortController();
+    const held = await admin.lock("door", { ...LONG, signal: controller.signal });
+    const waiting = client.lock("door", { signal: controller.signal });
+    await queued("door", 2);
+    controller.abort("enough");
+    await assert.rejects(waiting, { code: "cancelled", cause: "enough" });
+    const late = { code: "deadlineExceeded" };
+    const options = { timeoutMs: 300, signal: AbortSignal.timeout(30_000) };
+    await assert.rejects(client.lock("door", options), late);
+    await assert.rejects(client.election("door").campaign("", options), late);
+    await assert.rejects(client.election("door", options).campaign(""), late);
+    await queued("door", 1);
+    assert.equal(held.lost.aborted, false);
+  });
+
+  it("reports an unknown outcome if `lost` aborts a write that was sent", async () => {
+    const lock = await admin.lock("door", LONG);
+    await client.kv.get("warm");
+    proxy.holdResponses();
+    const writing = client.kv.put("k", "v", { signal: lock.lost });
+    await eventually("the write is applied", async () => (await textOf("k")) === "v");
+    await Promise.all([assert.rejects(writing, { outcomeUnknown: true }), lock.unlock()]);
+  });
+
+  it("after a restore, has neither two holders nor a former holder that writes", async () => {
+    const former = await client.election("door", LONG).campaign("former");
+    const waiting = client.election("door", LONG).campaign("current");
+    await queued("door", 2);
+    const snapshot = await saveSnapshot(cluster);
+    await former.resign();
+    const current = await waiting;
+    const seen: string[] = [];
+    const observing = (async () => {
+      for await (const { text } of client.election("door").observe())
+        if (seen.push(text) === 2) break;
+    })();
+    await eventually("the leader is seen", () => seen.length === 1);
+    await restore(cluster, snapshot);
+    await queued("door", 2);
+    await eventually("the displaced holder is told", () => current.lost.aborted);
+    for (const { kv } of [former, current])
+      await assert.rejects(kv.put("k", "v"), { code: "aborted" });
+    await observing;
+    assert.deepEqual(seen, ["current", "former"]);
+  });
+}
+
+function guardTests(): void {
+  it("has the results of ordinary writes while the lock is held", async () => {
+    const { kv } = await client.lock("door", LONG);
+    await kv.put("k", "1");
+    const put = await kv.put("k", "2", { previous: true });
+    assert.deepEqual(
+      [put.previous?.text, put.revision],
+      ["1", (await admin.kv.get("k"))?.modRevision],
+    );
+    const result = await kv.txn().if(compare.missing("k")).else(op.put("k", "3")).commit();
+    assert.deepEqual([result.succeeded, result.revision], [false, put.revision + 1]);
+    assert.equal((await kv.update("k", (row) => `${row?.text}4`))?.text, "34");
+    const { deleted, revision } = await kv.delete("k");
+    assert.deepEqual([deleted, revision], [1, put.revision + 3]);
+  });
+
+  it("is rejected by the member before the holder knows of its loss", async () => {
+    await admin.kv.put("k", "old");
+    for (const write of [
+      (kv) => kv.put("k", "new"),
+      (kv) => kv.delete("k"),
+      (kv) => kv.txn().if(compare.missing("k")).else(op.put("k", "new")).commit(),
+    ] satisfies ((kv: GuardedKv) => Promise<unknown>)[]) {
+      const lock = await client.lock("door", LONG);
+      const release = proxy.holdResponses();
+      await admin.kv.delete(lock.key);
+      assert.equal(lock.lost.aborted, false);
+      const writing = write(lock.kv);
+      await nextTurn();
+      release();
+      await assert.rejects(writing, { code: "aborted", outcomeUnknown: false });
+      assert.deepEqual([await textOf("k"), lock.lost.aborted], ["old", true]);
+    }
+  });
+}
+
+function updateTests(): void {
+  const increment = (row: KeyValue | null): string => String(Number(row?.text ?? 0) + 1);
+
+  it("loses no concurrent change", async () => {
+    const rows = await Promise.all(
+      Array.from({ length: 12 }, () => client.kv.update("n", increment)),
+    );
+    assert.equal(new Set(rows.map((row) => row?.text)).size, 12);
+    assert.equal(await textOf("n"), "12");
+  });
+
+  it("keeps the lease, leaves or deletes the key, and passes on the function's error", async () => {
+    const { id } = await admin.leases.grant(600);
+    await admin.kv.put("n", "1", { lease: id });
+    const row = await client.kv.update("n", increment);
+    assert.deepEqual([row?.text, row?.lease], ["2", id]);
+    assert.deepEqual(await client.kv.update("n", () => undefined), row);
+    await assert.rejects(
+      client.kv.update("n", () => Promise.reject(new RangeError())),
+      RangeError,
+    );
+    await assert.rejects(
+      client.kv.update("n", () => 3 as never),
+      /result of change must be a string/,
+    );
+    assert.equal(await client.kv.update("n", () => null), null);
+    assert.equal(await textOf("n"), undefined);
+  });
+
+  /** Increments `n`. The write's request or response is lost, and `meanwhile` runs before the client reconnects. */
+  async function interrupted(
+    lose: "request" | "response",
+    meanwhile: () => Promise<unknown>,
+  ): Promise<unknown> {
+    const before = await textOf("n");
+    let calls = 0;
+    const updating = client.kv.update("n", (row) => {
+      if (++calls > 1) return increment(row);
+      if (lose === "request") proxy.holdRequests();
+      else proxy.holdResponses();
+      return increment(row);
+    });
+    const outcome = updating.then(
+      (row) => row?.text,
+      (error: unknown) =>
+        error instanceof ClientError && error.outcomeUnknown ? "unknown" : error,
+    );
+    await eventually("the write is sent", async () =>
+      lose === "request" ? calls > 0 : (await textOf("n")) !== before,
+    );
+    await whileAway(meanwhile);
+    return await outcome;
+  }
+
+  it("applies a change once if its request is lost", async () => {
+    await admin.kv.put("n", "1");
+    assert.equal(await interrupted("request", async () => {}), "2");
+    assert.equal(await interrupted("request", () => admin.kv.put("n", "10")), "11");
+  });
+
+  it("does not apply a change again if its response is lost", async () => {
+    await admin.kv.put("n", "1");
+    assert.equal(await interrupted("response", async () => {}), "unknown");
+    assert.equal(await textOf("n"), "2");
+    assert.equal(await interrupted("response", () => admin.kv.put("n", "10")), "unknown");
+    assert.equal(await textOf("n"), "10");
+    await admin.kv.delete("n");
+    assert.equal(await interrupted("response", () => admin.kv.delete("n")), "unknown");
+    assert.equal(await textOf("n"), undefined);
+  });
+}
+
+function mirrorTests(): void {
+  async function equalsStore(mirror: Mirror): Promise<void> {
+    const stored = JSON.stringify((await admin.kv.getAll({ prefix: "m/" })).rows);
+    await eventually("the mirror equals the store", () => {
+      return mirror.stale === null && JSON.stringify(mirror.rows) === stored;
+    });
+  }
+
+  it("shows only whole revisions, and ends its iterations when it is closed", async () => {
+    const write = (at: number): Promise<unknown> =>
+      admin.kv
+        .txn()
+        .do(op.put("m/z", String(at)), op.put(`m/${at}`, ""), op.delete(`m/${at - 1}`))
+        .commit();
+    await write(0);
+    const writing = (async () => {
+      for (let at = 1; at <= 40; at++) await write(at);
+    })();
+    const mirror = await client.mirror({ prefix: "m/" });
+    const seen: (readonly [readonly KeyValue[], number])[] = [];
+    const iterating = (async () => {
+      for await (const { rows, revision } of mirror) seen.push([rows, revision]);
+    })();
+    await writing;
+    await equalsStore(mirror);
+    await mirror.close();
+    await iterating;
+    for (const [rows, revision] of seen)
+      assert.equal(
+        JSON.stringify(rows),
+        JSON.stringify((await admin.kv.getAll({ prefix: "m/" }, { revision })).rows),
+      );
+    assert.equal(seen.at(-1)?.[0].at(-1)?.text, "40");
+    assert.deepEqual(
+      [mirror.get("m/z")?.text, mirror.get("m/0"), mirror.stale?.code],
+      ["40", null, "cancelled"],
+    );
+  });
+
+  it("keeps its rows and says that it is stale while it is away, and survives a compaction", async () => {
+    await admin.kv.put("m/old", "1");
+    await using mirror = await client.mirror({ prefix: "m/" });
+    await whileAway(async () => {
+      await admin.kv.delete("m/old");
+      await admin.kv.compact((await admin.kv.put("m/new", "2")).revision);
+      await eventually("the mirror is stale", () => mirror.stale !== null);
+      assert.equal(mirror.get("m/old")?.text, "1");
+    });
+    await equalsStore(mirror);
+  });
+
+  it("notices a member that hangs", async () => {
+    await using quick = new Client({
+      endpoints: [proxy.endpoint],
+      timeoutMs: 120_000,
+      attemptTimeoutMs: 1_000,
+    });
+    await using mirror = await quick.mirror({ prefix: "m/" });
+    proxy.silence();
+    await eventually("the mirror is stale", () => mirror.stale !== null);
+    await assert.rejects(quick.mirror("k", { timeoutMs: 200 }), { code: "deadlineExceeded" });
+    await admin.kv.put("m/new", "2");
+    proxy.restore();
+    await equalsStore(mirror);
+  });
+
+  it("follows a restore, although the new history has the same revisions", async () => {
+    const snapshot = await saveSnapshot(cluster);
+    await admin.kv.put("m/k", "undone");
+    await using mirror = await client.mirror({ prefix: "m/" });
+    await whileAway(async () => {
+      await restore(cluster, snapshot);
+      await admin.kv.get("reconnected");
+      assert.equal((await admin.kv.put("m/k", "new")).revision, mirror.revision);
+    });
+    await equalsStore(mirror);
+  });
+}
+
+function registrationTests(): void {
+  it("comes back after its lease is revoked or its key is deleted, until it is ended", async () => {
+    const errors: string[] = [];
+    const onError = ({ code }: ClientError): number => errors.push(code);
+    const registration = await client.register("web", "here", { ...LONG, onError });
+    const isBack = async (): Promise<boolean> =>
+      (await textOf("web")) === "here" && registration.isRegistered;
+    await admin.leases.revoke((await admin.kv.get("web"))?.lease ?? 0n);
+    await eventually("the key is back", isBack);
+    await whileAway(() => admin.kv.delete("web"));
+    await eventually("the key is back again", isBack);
+    await registration.unregister();
+    assert.deepEqual([await textOf("web"), registration.isRegistered], [undefined, false]);
+    assert.deepEqual(errors, ["notFound", "notFound"]);
+  });
+
+  it("leaves its key to a successor, and takes it back when that one ends", async () => {
+    const first = await client.register("web", "first", LONG);
+    await using second = await client.register("web", "second", LONG);
+    const third = await admin.register("web", "third", LONG);
+    await first.unregister();
+    const row = await admin.kv.get("web");
+    assert.deepEqual([row?.text, row?.version], ["third", 3]);
+    await third.unregister();
+    await eventually("the key is back", async () => {
+      return (await textOf("web")) === "second" && second.isRegistered;
+    });
+  });
+}
+
+for (const product of ["quorate", "etcd"] as const)
+  describe(product, () => {
+    before(async () => {
+      cluster = await Cluster.start({ product, members: 1 });
+    });
+    after(() => cluster.stop());
+    beforeEach(async () => {
+      const { endpoint } = cluster.member(0);
+      proxy = await TcpProxy.open(endpoint);
+      client = new Client({ endpoints: [proxy.endpoint], ...PATIENT });
+      admin = new Client({ endpoints: [endpoint], ...PATIENT });
+      await admin.kv.delete({ prefix: "" });
+    });
+    afterEach(() => {
+      for (const each of [client, admin, proxy]) each.close();
+    });
+
+    describe("the queue of locks and elections", queueTests);
+    describe("a guarded write", guardTests);
+    describe("an update", updateTests);
+    describe("a mirror", mirrorTests);
+    describe("a registration", registrationTests);
+  });
