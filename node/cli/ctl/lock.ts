@@ -4,16 +4,19 @@
 import { spawn, type StdioOptions } from "node:child_process";
 import type { Writable } from "node:stream";
 import { KV } from "../../../src/api/gen/methods.ts";
-import type { Client } from "../../../src/client/client.ts";
+import type { Client, Lock } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
+import { onAborted } from "../../../src/client/time.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command } from "./context.ts";
-import { badArgs, CtlError, Exit } from "./exit.ts";
+import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { showRange } from "./kv.ts";
 
 /** The TTL of a candidate's lease, as in etcdctl. */
 const ELECT_TTL_SECONDS = 60;
+/** Short, because another holder of the lock may already be running. */
+const STOP_WITHIN_MS = 5_000;
 
 /** Prints `key` and its value, or fails with `missingMessage` if the key does not exist. */
 async function showKey(
@@ -59,11 +62,13 @@ const SIGNAL_TEXTS: Partial<Record<NodeJS.Signals, string>> = {
 
 /**
  * Runs a program, and resolves when it ends. The program inherits standard output and error, so that it can detect a terminal.
+ * When `stop` is aborted, the program gets SIGTERM, and SIGKILL if it has not ended after `STOP_WITHIN_MS`.
  */
 export function runProgram(
   ctl: Context,
   command: readonly string[],
   environment: Readonly<Record<string, string>>,
+  stop?: AbortSignal,
 ): Promise<ProgramEnd> {
   const [program = "", ...args] = command;
   const env = { ...ctl.io.environment, ...environment };
@@ -71,6 +76,12 @@ export function runProgram(
   const stdio: StdioOptions = ["ignore", descriptorOf(stdout), descriptorOf(stderr)];
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio, env });
+    if (stop !== undefined) {
+      onAborted(stop, () => {
+        child.kill("SIGTERM");
+        setTimeout(() => child.kill("SIGKILL"), STOP_WITHIN_MS).unref();
+      });
+    }
     child.stdout?.on("data", (chunk: Buffer) => stdout.write(chunk));
     child.stderr?.on("data", (chunk: Buffer) => stderr.write(chunk));
     child.on("error", (error: NodeJS.ErrnoException) => {
@@ -87,6 +98,39 @@ export function runProgram(
 /** Returns the stream's file descriptor, or "pipe" if it has none, like the streams that tests pass. */
 function descriptorOf(stream: Writable): number | "pipe" {
   return "fd" in stream && typeof stream.fd === "number" ? stream.fd : "pipe";
+}
+
+/** Runs a program, and then releases the lock. As in etcdctl, losing the lock changes nothing unless `stopsOnLoss` is set. */
+async function runWithLock(
+  ctl: Context,
+  held: Lock,
+  program: readonly string[],
+  stopsOnLoss: boolean,
+): Promise<void> {
+  const { lost } = held;
+  const stopReporting = onAborted(lost, () => {
+    const consequence = stopsOnLoss
+      ? "Stopping the program."
+      : "The program continues. To stop it in this case, use --stop-on-loss.";
+    ctl.warn(`Warning: lost the lock: ${messageOf(lost.reason)}. ${consequence}`);
+  });
+  const environment = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.revision) };
+  let wasStopped = false;
+  try {
+    const { code, state } = await runProgram(
+      ctl,
+      program,
+      environment,
+      stopsOnLoss ? lost : undefined,
+    );
+    wasStopped = stopsOnLoss && lost.aborted;
+    if (wasStopped) throw new CtlError(Exit.error, "session expired");
+    if (code !== 0) throw new CtlError(code, state);
+  } finally {
+    stopReporting();
+    // A lost lock is no longer renewed, and the cluster may be unreachable.
+    if (!wasStopped) await held.unlock();
+  }
 }
 
 /** Implements `elect --listen`: prints each new leader until the command is interrupted. */
@@ -124,6 +168,10 @@ export const LOCK_COMMANDS = [
         10,
         "seconds until the lock is released if its holder stops renewing the lease",
       ),
+      "stop-on-loss": flag.boolean(
+        false,
+        "if the lock is lost, end the program with SIGTERM (SIGKILL after 5 seconds), and exit with 1",
+      ),
     },
     atSignal: "completes",
     // With a program to run, the command does not print the key, so every output format is accepted.
@@ -136,11 +184,7 @@ export const LOCK_COMMANDS = [
       const { signal } = ctl.io;
       const held = await client.lock(name, { ttl: ctl.flags.ttl, signal });
       if (program !== undefined) {
-        const environment = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.revision) };
-        const { code, state } = await runProgram(ctl, [program, ...args], environment).finally(() =>
-          held.unlock(),
-        );
-        if (code !== 0) throw new CtlError(code, state);
+        await runWithLock(ctl, held, [program, ...args], ctl.flags["stop-on-loss"]);
         return Exit.success;
       }
       await showKey(ctl, client, held.key, "lock lost on init");
