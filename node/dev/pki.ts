@@ -4,7 +4,6 @@
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { request } from "node:https";
 import { join } from "node:path";
 import { CertificateAuthority } from "../../src/x509/authority.ts";
 
@@ -16,16 +15,11 @@ export interface DevPki {
   readonly memberFlags: readonly string[];
   /** Flags of etcdctl and `quorate ctl`. */
   readonly clientFlags: readonly string[];
-  /** Sends a GET request with the client's certificate. Resolves with true for the status 200. */
-  isOk(url: string): Promise<boolean>;
 }
 
 export function openDevPki(folder: string): DevPki {
   const path = (name: string): string => join(folder, name);
   if (!isValidForAnotherDay(path("member.pem"))) issueCertificates(folder);
-  const [ca, cert, key] = ["ca.pem", "client.pem", "client.key"].map((name) =>
-    readFileSync(path(name)),
-  );
   return {
     memberFlags: ["", "peer-"].flatMap((prefix) => [
       `--${prefix}cert-file=${path("member.pem")}`,
@@ -37,18 +31,6 @@ export function openDevPki(folder: string): DevPki {
       `--cert=${path("client.pem")}`,
       `--key=${path("client.key")}`,
     ],
-    isOk: (url) =>
-      new Promise((resolve) => {
-        const options = { ca, cert, key, agent: false, timeout: 2_000 };
-        const call = request(url, options, (response) => {
-          response.resume();
-          resolve(response.statusCode === 200);
-        });
-        call.on("timeout", () => call.destroy());
-        call.on("error", () => resolve(false));
-        call.on("close", () => resolve(false));
-        call.end();
-      }),
   };
 }
 

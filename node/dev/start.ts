@@ -1,7 +1,8 @@
 /** Implements `npm start`, which runs a local cluster for trying things out. The cluster keeps its data between starts. */
 import { spawn, type ChildProcess } from "node:child_process";
-import { mkdirSync, openSync, readFileSync } from "node:fs";
+import { createReadStream, fstatSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { withoutScheme } from "../../src/base/urls.ts";
 import { parseFlags } from "../../src/process/flag-parser.ts";
@@ -9,7 +10,7 @@ import { boolean, choice, flagHelp, integer, map, text } from "../../src/process
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { onEndSignal } from "../runtime/end-signals.ts";
 import { greetingText } from "../cli/base/greeting.ts";
-import { type DevPki, openDevPki } from "./pki.ts";
+import { openDevPki } from "./pki.ts";
 
 const CLIENT_PORT = 2379;
 /** The distance between the ports of two members. A member's peer port follows its client port. */
@@ -17,6 +18,7 @@ const PORT_STEP = 10_000;
 const PORT_MAX = 65_535;
 const STOP_WITHIN_MS = 25_000;
 const NAME_COLUMNS = 14;
+const READY_MESSAGE = "ready to serve client requests";
 
 const FLAGS = {
   members: map(choice(["1", "3", "5"], "3", "members of the cluster: 1, 3 or 5"), Number),
@@ -29,6 +31,14 @@ interface MemberPlan {
   readonly name: string;
   readonly client: string;
   readonly peer: string;
+}
+
+interface StartedMember {
+  readonly name: string;
+  readonly child: ChildProcess;
+  readonly logFile: string;
+  /** The size of the log before this start, in bytes. */
+  readonly logStart: number;
 }
 
 function planMembers(count: number, port: number, scheme: "http" | "https"): MemberPlan[] {
@@ -46,9 +56,12 @@ function startMember(
   members: readonly MemberPlan[],
   directory: string,
   flags: readonly string[],
-): ChildProcess {
-  const log = openSync(join(directory, `${member.name}.log`), "a");
-  return spawn(
+): StartedMember {
+  const logFile = join(directory, `${member.name}.log`);
+  const log = openSync(logFile, "a");
+  const logStart = fstatSync(log).size;
+  const env = Object.fromEntries(Object.entries(process.env).filter(keepsReadyMessage));
+  const child = spawn(
     process.execPath,
     [
       ...process.execArgv,
@@ -63,8 +76,14 @@ function startMember(
       `--initial-cluster-token=quorate-start-${members.length}`,
       ...flags,
     ],
-    { stdio: ["ignore", log, log], detached: true },
+    { env, stdio: ["ignore", log, log], detached: true },
   );
+  return { name: member.name, child, logFile, logStart };
+}
+
+/** Whether a member with this environment variable still writes `READY_MESSAGE` to its log file. */
+function keepsReadyMessage([name, value]: readonly [string, string | undefined]): boolean {
+  return !/^(QUORATE|ETCD)_LOG_(LEVEL|OUTPUTS)$/.test(name) || value === "debug";
 }
 
 /**
@@ -89,36 +108,28 @@ function startConsole(
   return { child, firstOutput };
 }
 
-async function isHealthy(member: MemberPlan, pki: DevPki | null): Promise<boolean> {
-  if (pki !== null) return await pki.isOk(`${member.client}/health`);
-  try {
-    const response = await fetch(`${member.client}/health`, { signal: AbortSignal.timeout(2_000) });
-    return response.ok;
-  } catch {
-    return false;
-  }
-}
-
-/** Resolves with null when all members are healthy, or with the index of a member that has ended. There is no timeout. */
-async function waitForAll(
-  members: readonly MemberPlan[],
-  children: readonly ChildProcess[],
-  pki: DevPki | null,
-): Promise<number | null> {
+/**
+ * Resolves with null when all members are ready, or with a member that has ended. There is no timeout. Only a member's own log
+ * counts, because another store may answer at its port.
+ */
+async function waitForAll(started: readonly StartedMember[]): Promise<StartedMember | null> {
   for (;;) {
-    const endedIndex = children.findIndex(
-      ({ exitCode, signalCode }) => exitCode !== null || signalCode !== null,
-    );
-    if (endedIndex >= 0) return endedIndex;
-    const healthy = await Promise.all(members.map((member) => isHealthy(member, pki)));
-    if (healthy.every(Boolean)) return null;
+    const ended = started.find(({ child }) => child.exitCode !== null || child.signalCode !== null);
+    if (ended !== undefined) return ended;
+    const logs = await Promise.all(started.map(readLog));
+    if (logs.every((log) => log.includes(READY_MESSAGE))) return null;
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 
+/** Returns what the member has logged since this start. */
+async function readLog({ logFile, logStart }: StartedMember): Promise<string> {
+  return await readText(createReadStream(logFile, { start: logStart }));
+}
+
 /** Returns the last line of a member's log, which says why it ended. */
 function lastLine(log: string): string {
-  const lines = readFileSync(log, "utf8").trimEnd().split("\n");
+  const lines = log.trimEnd().split("\n");
   return (lines.at(-1) ?? "").replace(/^quorate: /, "");
 }
 
@@ -181,7 +192,7 @@ async function main(): Promise<void> {
   // If the terminal is closed, writing fails, but the members must still be stopped.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   process.stdout.write(`Starting ${membersText}, with logs in ${join(directory, "*.log")}\n`);
-  const children = members.map((member) =>
+  const started = members.map((member) =>
     startMember(member, members, directory, pki?.memberFlags ?? []),
   );
   const webConsole = startConsole(members, pki?.clientFlags ?? []);
@@ -190,22 +201,20 @@ async function main(): Promise<void> {
     if (stopping) return;
     stopping = true;
     process.stdout.write(`\nStopping ${pronoun}\n`);
-    void stopAll([...children, webConsole.child]).then(() => process.exit(code));
+    void stopAll([...started, webConsole].map(({ child }) => child)).then(() => process.exit(code));
   };
   onEndSignal(() => stop(0));
-  const endedIndex = await waitForAll(members, children, pki);
+  const ended = await waitForAll(started);
   if (stopping) return;
-  if (endedIndex !== null) {
-    const name = members[endedIndex]?.name ?? "";
-    const reason = lastLine(join(directory, `${name}.log`));
-    process.stderr.write(`npm start: ${name} cannot start: ${reason}\n`);
+  if (ended !== null) {
+    const reason = lastLine(await readLog(ended));
+    process.stderr.write(`npm start: ${ended.name} cannot start: ${reason}\n`);
     stop(1);
     return;
   }
-  for (const [at, child] of children.entries()) {
+  for (const { child, logFile } of started) {
     child.once("exit", (code) => {
-      const log = join(directory, `${members[at]?.name ?? ""}.log`);
-      if (!stopping) process.stderr.write(`A member ended with code ${code}: see ${log}\n`);
+      if (!stopping) process.stderr.write(`A member ended with code ${code}: see ${logFile}\n`);
     });
   }
   const greeting = greetingText({

@@ -24,6 +24,25 @@ for (const name of ["deploy", "undeploy", "release", "tarball"])
     assert.deepEqual(standIns.calls(), [check, "npm ci", own, check, own]);
   });
 
+for (const name of ["start", "test"])
+  for (const [platform, remedy] of [
+    ["darwin", "nvm install 24"],
+    ["linux", "npm ci"],
+  ])
+    it(`npm ${name} with an old Node on ${platform} says in one line how to get a new one`, async () => {
+      const pretend = `Object.defineProperties(process, { platform: { value: \\"${platform}\\" }, versions: { value: { node: \\"20.19.0\\" } } })`;
+      const node = `exec "${process.execPath}" "--import=data:text/javascript,${pretend}" "$@"`;
+      using standIns = new StandIns({ node }, ["sh"]);
+      const { folder } = standIns;
+      const clone = join(folder, "clone");
+      for (const path of ["package.json", "node/bin"])
+        cpSync(join(ROOT, path), join(clone, path), { recursive: true });
+      const command = [process.execPath, tool("npm"), "--prefix", clone, "--silent", name];
+      const { code, stderr } = await run(command, { env: { PATH: folder } });
+      assert.match(stderr, new RegExp(`^This command needs Node 24 .*\`${remedy}\`.*\n$`));
+      assert.equal(code, 2);
+    });
+
 it("an old Node is named as the problem where no other can be fetched", async () => {
   const check = (platform: string, node: string): ReturnType<typeof run> => {
     const pretend = `Object.defineProperties(process, { platform: { value: "${platform}" }, versions: { value: { node: "${node}" } } })`;

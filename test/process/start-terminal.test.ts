@@ -1,6 +1,7 @@
 /** A member and `npm start` on a terminal: how to connect, and how they stop. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -127,9 +128,20 @@ describe("npm start", () => {
     assert.equal((await terminal.end()).code, 0);
   });
 
-  it("reports why a member cannot start", async () => {
+  it("notices that its member is ready, although the shell's settings would hide that log line", async () => {
+    const flags = `--members=1 --port=${await freePair()} --data-dir="${join(folder, "quiet")}"`;
+    const environment = { ETCD_LOG_LEVEL: "error", QUORATE_LOG_OUTPUTS: "/dev/null" };
+    terminal = new Terminal(`"${process.execPath}" "${START}" ${flags}`, environment);
+    await terminal.shows("1 member is ready");
+    terminal.type(CTRL_C);
+    assert.equal((await terminal.end()).code, 0);
+  });
+
+  it("reports why a member cannot start, although it was ready before and another store answers at its port", async () => {
     const port = await freePair();
-    const taken = createServer((socket) => socket.destroy());
+    mkdirSync(join(folder, `at-${port}`));
+    writeFileSync(join(folder, `at-${port}`, "member-1.log"), "ready to serve client requests\n");
+    const taken = createHttpServer((_, response) => response.end('{"health":"true"}')).unref();
     await new Promise<void>((resolve) => taken.listen(port, "127.0.0.1", resolve));
     const shown = startOne(port);
     await shown.shows(
