@@ -85,8 +85,8 @@ export interface EventCauses {
    */
   readonly heavyCaller: "";
   /**
-   * An episode in which clients waited for their turns in one queue, for `totalMs` in all. `user` at `address` had most waiting: up
-   * to `count` items, such as calls of `method`, and up to `percent` of the waiting work.
+   * An episode in which clients waited for their turns in one queue, for `totalMs` in all. `user` at `address` had most waiting:
+   * up to `count` items, such as calls of `method`, and up to `percent` of the waiting work.
    */
   readonly clientsWait: "mainThread" | "log" | "disk" | "memory" | "logins" | "handshakes";
   /** An alarm of the member `peer`. */

@@ -58,7 +58,7 @@ const LISTENERS_PER_ADDRESS = 8;
 export interface GrpcServerOptions extends EngineOptions {
   /** How many threads accept TCP connections and read and write their sockets. With 0, the event loop does that itself. */
   readonly networkThreads?: number;
-  /** Whether many clients may connect at once. The event loop then has several listeners for each TCP address, and reads TLS in slices. */
+  /** Whether many clients may connect at once. The event loop then has several listeners, and reads TLS in slices. */
   readonly manyClients?: boolean;
   /** Called with the client's address when its connection has closed, unless the server is shutting down. */
   readonly onDisconnected?: (remoteAddress: string) => void;

@@ -54,8 +54,8 @@ export const LEFT_HANDSHAKE =
   "it hung up at the TLS handshake, and may not trust the member's certificate";
 
 /**
- * A handshake takes a few milliseconds of the event loop, so a turn begins only one. It begins one more for each `LONG_QUEUE` that
- * wait, so that thousands of clients can reconnect before they time out.
+ * A handshake takes a few milliseconds of the event loop, so a turn begins only one. It begins one more for each `LONG_QUEUE`
+ * that wait, so that thousands of clients can reconnect before they time out.
  */
 const HANDSHAKES_PER_TURN_MAX = 4;
 const LONG_QUEUE = 200;

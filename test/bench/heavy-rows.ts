@@ -12,6 +12,7 @@ export const LOADS: Readonly<Record<string, string>> = {
   gets: "5,000 callers get 100 bytes",
   import: "256 callers import values of 500 KB",
   puts: "5,000 callers put 100 bytes",
+  "one-member": "5,000 callers put and 32 list 4 MB, all at one member",
   watchers: "10,000 watchers follow a key of 1 KB that changes 100 times a second",
   resume: "2,000 watchers resume from up to 20,000 changes back",
   "one-lease": "64 callers rewrite the 10,000 keys of one lease",
@@ -36,6 +37,7 @@ export function missedFloors(load: string, { a, b, release }: Outcomes): string[
     atMost("leases lost", a.leasesLost, 0),
     atMost("elections", a.elections, 0),
     atMost("members that ended", a.membersEnded, 0),
+    atMost("calls passed to a peer", a.forwarded, 0),
     atLeast("rate as a ratio to the release", ratio("perSecond", release), 0.7),
   ];
   const own = DELETES.has(load)

@@ -1,5 +1,6 @@
 /** One heavy load beside the bystander, on a new cluster of three members with mutual TLS. */
 import assert from "node:assert/strict";
+import { parseMetrics, valueOf } from "../support/scrape.ts";
 import { issue, type Pki } from "../support/tls.ts";
 import { Running, tool, until } from "../support/tools.ts";
 import type { Cluster } from "../support/cluster.ts";
@@ -25,6 +26,8 @@ interface OfHeavyTenant {
 
 export interface Outcome extends OfBystander, OfHeavyTenant {
   readonly membersEnded: number;
+  /** Calls that a member has passed to a peer, because it took itself for sick. */
+  readonly forwarded: number;
   /** The most by which one member's memory grew. */
   readonly extraMiB: number;
   /** Of all members together. */
@@ -116,5 +119,17 @@ async function observe(trial: Trial, cluster: Cluster): Promise<Outcome> {
   bystander.tell();
   const ofBystander = (await bystander.outcome()) as OfBystander;
   const membersEnded = cluster.members.filter(({ running }) => !running).length;
-  return { ...ofBystander, ...ofHeavy, membersEnded, extraMiB, cpuSeconds };
+  const forwarded = trial.side === "etcd" ? 0 : await forwardedCalls(cluster, trial.tls);
+  return { ...ofBystander, ...ofHeavy, membersEnded, extraMiB, cpuSeconds, forwarded };
+}
+
+async function forwardedCalls({ members }: Cluster, tls: Pki): Promise<number> {
+  let calls = 0;
+  for (const { httpUrl } of members.filter(({ running }) => running)) {
+    const metrics = parseMetrics((await tls.get(`${httpUrl}/metrics`)).body);
+    calls +=
+      valueOf(metrics.get("quorate_server_forwarded_calls_total")) ??
+      assert.fail("no count of forwarded calls");
+  }
+  return calls;
 }

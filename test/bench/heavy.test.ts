@@ -38,6 +38,7 @@ it("a trial counts the heavy tenant's work, and each floor can be missed", async
     "leasesLost",
     "elections",
     "membersEnded",
+    "forwarded",
   ] as const)
     assert.equal(missedFloors("puts", { a: { ...good, [name]: good[name] + 1 } }).length, 1, name);
   const slow = { ...good, perSecond: good.perSecond / 2 };

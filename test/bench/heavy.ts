@@ -27,6 +27,7 @@ const COLUMNS: readonly (readonly [string, keyof Outcome])[] = [
   ["leases lost", "leasesLost"],
   ["elections", "elections"],
   ["members ended", "membersEnded"],
+  ["forwarded", "forwarded"],
   ["heavy: per s", "perSecond"],
   ["failed", "failed"],
   ["time, s", "seconds"],

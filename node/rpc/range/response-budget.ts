@@ -80,7 +80,7 @@ export class ResponseBudget {
   }
 
   /**
-   * Calls back once when a reply may start, and it is the turn of `caller`. The callback must `take` its bytes at once, or else all
+   * Calls back once when a reply may start in the turn of `caller`. The callback must `take` its bytes at once, or else all
    * waiting replies would start.
    */
   onRoom(caller: Caller, callback: () => void): void {

@@ -9,7 +9,7 @@
  *
  * Three limits keep a busy stream or connection from delaying the others:
  * - `QUANTUM_BYTES`: after one blocked stream has written this much, `pump` moves on to the next stream.
- * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for a later turn (`EngineOptions.onTurn`).
+ * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for a later turn.
  * - `TURN_BYTES`: after the connection has pushed this much in one turn, all its streams wait for the next turn.
  */
 import type { Caller } from "../../base/fair-queue.ts";

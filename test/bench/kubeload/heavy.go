@@ -77,6 +77,20 @@ var heavyLoads = map[string]func() heavyLoad{
 	},
 	"import": func() heavyLoad { return repeatPuts(256, 1_000_000, 500_000) },
 	"puts":   func() heavyLoad { return repeatPuts(5_000, 100_000, 100) },
+	"one-member": func() heavyLoad {
+		fillHeavy(1_000, 4_000)
+		lister := heavyClients[0]
+		heavyClients = []*clientv3.Client{must(connectHeavy(0)), must(connectHeavy(0))}
+		lists := repeatCalls(32, func(ctx context.Context, _ int) error {
+			_, err := lister.Get(ctx, heavyPrefix, underPrefix)
+			return err
+		})
+		puts := repeatOp(5_000, clientv3.OpPut(heavyOtherKey, heavyValue(0, 100)))
+		return func(during context.Context) {
+			go lists(during)
+			puts(during)
+		}
+	},
 	"one-lease": func() heavyLoad {
 		leased := clientv3.WithLease(must(heavyClient(0).Grant(background, 3_600)).ID)
 		fillHeavy(10_000, 100, leased)

@@ -64,6 +64,42 @@ describe("a large reply", () => {
     });
   }
 
+  it("waits for its turn if other connections have used up the flush", async () => {
+    const steps: (() => void)[] = [];
+    const onTurn = (_: unknown, step: () => void): void => void steps.push(step);
+    const engine = new Engine({
+      router: new Map(),
+      http: null,
+      limits: defaultLimits,
+      observer: null,
+      onError: assert.fail,
+      onTurn,
+    });
+    let finished = 0;
+    const writers = Array.from({ length: 50 }, () => {
+      const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+      const owner = {
+        remoteAddress: "a:1",
+        onFinished: () => finished++,
+        onSlowReader: assert.fail,
+      };
+      const writer = new ConnectionWriter(
+        engine,
+        socket as unknown as Socket,
+        owner,
+        new PingPolicy(0),
+      );
+      writer.sendWindow = 0;
+      new Stream(writer, 1, 2 ** 30, true).writeUnaryParts([Buffer.alloc(PART_BYTES)]);
+      return writer;
+    });
+    for (const writer of writers) writer.widen(2 ** 30);
+    engine.flush();
+    assert.deepEqual([finished, steps.length], [6, 44]);
+    for (const step of steps) step();
+    await until("all are sent", 20_000, () => finished === 50);
+  });
+
   it("goes ahead of later large ones for a while, but starves neither them nor a message", async (t) => {
     t.mock.method(TurnClock.prototype, "now", () => 0);
     const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
