@@ -209,7 +209,7 @@ spec:
                       enum:
                         - ReadWriteOncePod
                         - ReadWriteOnce
-                      description: "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others."
+                      description: "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOnce, unless existing volumes have the other mode."
                     labels:
                       type: object
                       maxProperties: 32

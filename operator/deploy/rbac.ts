@@ -6,7 +6,6 @@ import {
   CERTIFICATE,
   CERTIFICATE_REQUEST,
   CONFIG_MAP,
-  CSI_DRIVER,
   DEPLOYMENT,
   EVENT,
   JOB,
@@ -160,11 +159,15 @@ export const CLUSTER_RULES: readonly Permission[] = [
   rule(NODE, ["get", "list"], "Finds out whether the node of a member still exists, and its zone."),
   rule(PERSISTENT_VOLUME, ["get"], "Finds the nodes of a volume, for repairs and restores."),
   rule(
-    [STORAGE_CLASS, CSI_DRIVER],
+    STORAGE_CLASS,
     ["list"],
-    "Chooses the access mode of a new cluster's volumes.",
+    "Finds out who provides the volumes of a class, and on which nodes.",
   ),
-  rule(PERSISTENT_VOLUME, ["list"], "Chooses that mode if an administrator provides the volumes."),
+  rule(
+    PERSISTENT_VOLUME,
+    ["list"],
+    "Finds the access mode of volumes that an administrator provides.",
+  ),
 ];
 
 /** Permissions in the operator's own namespace. */

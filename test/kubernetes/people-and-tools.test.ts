@@ -192,9 +192,9 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
     assert.deepEqual((await cluster.get()).status?.orphanedUsers, ["retained"]);
   });
 
-  it("has ReadWriteOncePod volumes from a CSI driver", async () => {
+  it("has ReadWriteOnce volumes from a CSI driver", async () => {
     const claim = await api.get<Claim>(PERSISTENT_VOLUME_CLAIM, cluster.claim(0));
-    assert.deepEqual(claim?.spec?.accessModes, ["ReadWriteOncePod"]);
+    assert.deepEqual(claim?.spec?.accessModes, ["ReadWriteOnce"]);
   });
 
   it("keeps its CA when it is deleted and applied again with its old restore task", async () => {

@@ -247,7 +247,6 @@ cluster:
       - storage.k8s.io
     resources:
       - storageclasses
-      - csidrivers
     verbs:
       - list
   - apiGroups:

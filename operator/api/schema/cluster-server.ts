@@ -114,7 +114,7 @@ export const storage: ObjectNode = object(
       "VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If omitted, the operator leaves the class unchanged.",
     ),
     accessMode: choice(
-      "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others.",
+      "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOnce, unless existing volumes have the other mode.",
       ACCESS_MODES,
       { implied: "ReadWriteOncePod" },
     ),

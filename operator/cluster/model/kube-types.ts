@@ -91,6 +91,13 @@ export interface Claim extends KubeObject {
   };
 }
 
+export interface StorageClass extends KubeObject {
+  readonly provisioner?: string;
+  readonly allowedTopologies?: readonly {
+    readonly matchLabelExpressions?: readonly Omit<NodeRequirement, "operator">[];
+  }[];
+}
+
 export interface StatefulSet extends KubeObject {
   spec: {
     replicas: number;

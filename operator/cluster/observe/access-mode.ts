@@ -1,15 +1,13 @@
 /**
- * Chooses the access mode for the volumes of a new cluster. ReadWriteOncePod is preferred, because it keeps two pods from
- * mounting the same volume, but not every StorageClass supports it.
+ * Chooses the access mode for the volumes of a new cluster. Provisioned volumes get ReadWriteOnce. Before Kubernetes 1.32, the
+ * kubelet does not apply `fsGroup` to a ReadWriteOncePod volume of a CSI driver with the default `fsGroupPolicy`, so no member
+ * could write there. A member locks its data directory, so it does not need the stricter mode.
  */
 import { type KubeApi, KubeError, type KubeObject } from "../../kube/api.ts";
-import { CSI_DRIVER, PERSISTENT_VOLUME, STORAGE_CLASS } from "../../kube/resources.ts";
+import { PERSISTENT_VOLUME, STORAGE_CLASS } from "../../kube/resources.ts";
 import { type AccessMode, givenAccessMode } from "../model/access-mode.ts";
+import type { StorageClass } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
-
-interface StorageClass extends KubeObject {
-  readonly provisioner?: string;
-}
 
 interface Volume extends KubeObject {
   readonly spec?: { readonly storageClassName?: string; readonly accessModes?: readonly string[] };
@@ -38,23 +36,22 @@ export async function firstAccessMode(
 }
 
 /**
- * Resolves to ReadWriteOncePod if the class is known to support that mode. Otherwise resolves to ReadWriteOnce, which every
- * provisioner supports. That is also the result if the class does not exist yet, or if the operator may not read classes. An
- * undefined `className` means the default class.
+ * Resolves to ReadWriteOncePod if an administrator has made a free volume of the class with that mode. Otherwise resolves to
+ * ReadWriteOnce, also if the operator may not read classes. An undefined `className` means the default class.
  */
 export async function chooseAccessMode(
   kube: KubeApi,
   className: string | undefined,
 ): Promise<AccessMode> {
   try {
-    return (await supportsReadWriteOncePod(kube, className)) ? "ReadWriteOncePod" : "ReadWriteOnce";
+    return (await needsReadWriteOncePod(kube, className)) ? "ReadWriteOncePod" : "ReadWriteOnce";
   } catch (thrown) {
     if (thrown instanceof KubeError && thrown.code === "forbidden") return "ReadWriteOnce";
     throw thrown;
   }
 }
 
-async function supportsReadWriteOncePod(
+async function needsReadWriteOncePod(
   kube: KubeApi,
   className: string | undefined,
 ): Promise<boolean> {
@@ -62,11 +59,7 @@ async function supportsReadWriteOncePod(
   const name = className ?? defaultClassOf(classes)?.metadata.name ?? "";
   const { provisioner = NO_PROVISIONER } =
     classes.find((each) => each.metadata.name === name) ?? {};
-  if (provisioner !== NO_PROVISIONER) {
-    // Among provisioners, only CSI drivers support the mode.
-    const { items: drivers } = await kube.list(CSI_DRIVER, CLUSTER_WIDE);
-    return drivers.some(({ metadata }) => metadata.name === provisioner);
-  }
+  if (provisioner !== NO_PROVISIONER) return false;
   // An existing volume binds to a claim only if the volume lists the claim's access mode.
   const { items: volumes } = await kube.list<Volume>(PERSISTENT_VOLUME, CLUSTER_WIDE);
   return volumes.some(

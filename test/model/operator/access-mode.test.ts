@@ -100,13 +100,14 @@ describe("a cluster without storage.accessMode", () => {
     });
   });
 
-  it("gets ReadWriteOncePod from a CSI driver", async () => {
+  it("gets ReadWriteOnce from a CSI driver too, so that every kubelet applies fsGroup", async () => {
     const scene = async (sandbox: Sandbox): Promise<void> =>
-      assert.deepEqual(modesOf(sandbox), ["ReadWriteOncePod"]);
+      assert.deepEqual(modesOf(sandbox), ["ReadWriteOnce"]);
     await settled(2, scene, { replicas: 1 });
   });
 
   it("keeps the mode that its spec once had, even without its journal, and restarts no member", async () => {
+    const accessMode = "ReadWriteOncePod";
     const scene = async (sandbox: Sandbox): Promise<void> => {
       const { store } = sandbox.api;
       const pods = (): unknown => store.all(POD).map(({ metadata }) => metadata.uid);
@@ -116,9 +117,9 @@ describe("a cluster without storage.accessMode", () => {
       store.delete(CONFIG_MAP, { ...REF, name: "kv-journal" });
       await sandbox.time.run(10_000);
       await settles(sandbox, 1);
-      assert.deepEqual([sandbox.cluster.status?.accessMode, pods()], ["ReadWriteOnce", before]);
+      assert.deepEqual([sandbox.cluster.status?.accessMode, pods()], [accessMode, before]);
     };
-    await settled(3, scene, { replicas: 1, storage: { size: "8Gi", accessMode: "ReadWriteOnce" } });
+    await settled(3, scene, { replicas: 1, storage: { size: "8Gi", accessMode } });
   });
 });
 
@@ -126,9 +127,19 @@ describe("the access mode for a class", () => {
   it("follows the newest default class", async () => {
     const sandbox = new Sandbox(4);
     await sandbox.time.run(2_000);
-    make(sandbox, STORAGE_CLASS, { name: "zzz", ...DEFAULT }, { provisioner: LOCAL_PATH });
-    assert.equal(await chooseAccessMode(sandbox.api.operator, undefined), "ReadWriteOnce");
-    assert.equal(await chooseAccessMode(sandbox.api.operator, "standard"), "ReadWriteOncePod");
+    make(
+      sandbox,
+      STORAGE_CLASS,
+      { name: "zzz", ...DEFAULT },
+      { provisioner: "kubernetes.io/no-provisioner" },
+    );
+    for (const name of ["zzz", "standard"]) {
+      const spec = { storageClassName: name, accessModes: ["ReadWriteOncePod"] };
+      make(sandbox, PERSISTENT_VOLUME, { name }, { spec });
+      sandbox.api.setStatus(PERSISTENT_VOLUME, { namespace: null, name }, { phase: "Available" });
+    }
+    assert.equal(await chooseAccessMode(sandbox.api.operator, undefined), "ReadWriteOncePod");
+    assert.equal(await chooseAccessMode(sandbox.api.operator, "standard"), "ReadWriteOnce");
   });
 
   it("is ReadWriteOncePod without a provisioner only if a free volume offers it", async () => {
