@@ -1,4 +1,11 @@
 /** Types of Jobs and their pods, with only the fields that the operator reads or writes. */
+import type {
+  V1Container,
+  V1PodFailurePolicy,
+  V1PodSpec,
+  V1Volume,
+  V1VolumeMount,
+} from "@kubernetes/client-node";
 import type { Condition, ContainerState } from "../cluster/model/kube-types.ts";
 import type { KubeObject } from "../kube/api.ts";
 
@@ -18,39 +25,19 @@ export interface JobSpec {
   readonly activeDeadlineSeconds: number;
   readonly backoffLimit: number;
   readonly ttlSecondsAfterFinished: number;
-  readonly podFailurePolicy: object;
+  readonly podFailurePolicy: V1PodFailurePolicy;
   readonly template: { readonly metadata: object; readonly spec: PodSpec };
 }
 
-export interface PodSpec {
-  readonly initContainers?: readonly Container[];
-  readonly containers: readonly Container[];
-  readonly volumes?: readonly Volume[];
-  readonly serviceAccountName?: string;
-  readonly [other: string]: unknown;
-}
-
-export interface Container {
-  readonly name: string;
-  readonly image: string;
-  readonly args: readonly string[];
-  readonly env?: readonly { readonly name: string; readonly [other: string]: unknown }[];
-  readonly volumeMounts?: readonly Mount[];
-  readonly [other: string]: unknown;
-}
-
-export interface Mount {
-  readonly name: string;
-  readonly mountPath: string;
-  readonly readOnly?: boolean;
-}
-
-export interface Volume {
-  readonly name: string;
-  readonly secret?: { readonly secretName: string; readonly [other: string]: unknown };
-  readonly persistentVolumeClaim?: { readonly claimName: string; readonly readOnly?: boolean };
-  readonly [other: string]: unknown;
-}
+export type PodSpec = Readonly<
+  Omit<V1PodSpec, "initContainers" | "containers"> & {
+    initContainers?: Container[];
+    containers: Container[];
+  }
+>;
+export type Container = Readonly<V1Container & { image: string; args: string[] }>;
+export type Mount = Readonly<V1VolumeMount>;
+export type Volume = Readonly<V1Volume>;
 
 export interface JobPod extends KubeObject {
   spec?: { nodeName?: string };

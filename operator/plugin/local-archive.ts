@@ -87,7 +87,7 @@ async function localize(session: Session, attached: Attached, folder: string): P
   let { args } = attached;
   for (const { name, secret } of attached.volumes) {
     const mount = attached.mounts.find((each) => each.name === name);
-    if (secret === undefined || mount === undefined) continue;
+    if (secret?.secretName === undefined || mount === undefined) continue;
     const local = join(folder, name);
     await mkdir(local);
     for (const [key, encoded] of Object.entries(await dataOf(secret.secretName)))

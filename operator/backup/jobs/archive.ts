@@ -4,6 +4,7 @@
  *
  * An `Attached` value is the set of flags, volumes, and variables that such a pod needs for one purpose.
  */
+import type { V1DeploymentSpec, V1NetworkPolicySpec } from "@kubernetes/client-node";
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { quantityOf } from "../../api/quantity.ts";
@@ -18,7 +19,7 @@ import { tcp } from "../../cluster/objects/policies.ts";
 import type { Resource } from "../../kube/api.ts";
 import { DEPLOYMENT, NETWORK_POLICY, POD_MONITOR, apiVersion } from "../../kube/resources.ts";
 import { ARCHIVE_LABEL, archiveName, proofName } from "../names.ts";
-import type { Job } from "../objects.ts";
+import type { Container, Job } from "../objects.ts";
 import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 import {
   MEMORY_LIMIT,
@@ -150,21 +151,18 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
     `--port=${ARCHIVE_PORT}`,
   ];
   const pod = buildPod({ ...input, attached, memoryLimit: MEMORY_LIMIT }, args);
-  const [container] = pod.containers;
   const archiverPod = {
     ...pod,
-    containers: [
-      {
-        ...container,
-        ports: [{ name: PORT_NAME, containerPort: ARCHIVE_PORT, protocol: "TCP" }],
-        livenessProbe: {
-          httpGet: { path: "/healthz", port: PORT_NAME, scheme: "HTTP" },
-          timeoutSeconds: 3,
-          periodSeconds: 10,
-          failureThreshold: 9,
-        },
+    containers: pod.containers.map((container): Container => ({
+      ...container,
+      ports: [{ name: PORT_NAME, containerPort: ARCHIVE_PORT, protocol: "TCP" }],
+      livenessProbe: {
+        httpGet: { path: "/healthz", port: PORT_NAME, scheme: "HTTP" },
+        timeoutSeconds: 3,
+        periodSeconds: 10,
+        failureThreshold: 9,
       },
-    ],
+    })),
   };
   // Merges the cluster's `jobTemplate` into the pod. `TRANSFER_OWN_FIELDS` lists the container's fields that a template cannot
   // change in a Job, and the archiver protects two more. `activeDeadlineSeconds` is dropped: the template may set it for Jobs,
@@ -182,7 +180,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
     revisionHistoryLimit: 2,
     selector: { matchLabels: archiveSelector(name) },
     template: { metadata: overlayMetadata({ labels, annotations }, template), spec: podSpec },
-  });
+  } satisfies Omit<V1DeploymentSpec, "template"> & { template: object });
 }
 
 export function buildArchivePolicy(cluster: QuorateCluster): AppliedObject {
@@ -190,7 +188,7 @@ export function buildArchivePolicy(cluster: QuorateCluster): AppliedObject {
     podSelector: { matchLabels: archiveSelector(cluster.metadata.name) },
     policyTypes: ["Ingress"],
     ingress: [{ ports: [tcp(ARCHIVE_PORT)] }],
-  });
+  } satisfies V1NetworkPolicySpec);
 }
 
 export function buildArchiveMonitor(

@@ -305,7 +305,7 @@ export function buildJob(input: JobInput): Job {
  * Keeps all pods that use the same ReadWriteOnce claim on one node, because the scheduler ignores where a volume is attached. The
  * first pod may run anywhere, since it matches its own affinity term.
  */
-function affinityOf(attached: readonly Attached[]): { readonly affinity?: object } {
+function affinityOf(attached: readonly Attached[]): Pick<PodSpec, "affinity"> {
   const [claim] = attached.flatMap(({ labels }) => labels[CLAIM_LABEL] ?? []);
   if (claim === undefined) return {};
   const labelSelector = { matchLabels: { [CLAIM_LABEL]: claim } };
@@ -329,7 +329,7 @@ export function buildPod(
     enableServiceLinks: false,
     terminationGracePeriodSeconds: GRACE_SECONDS,
     ...(account === undefined ? {} : { serviceAccountName: account }),
-    ...(image.pullSecrets.length === 0 ? {} : { imagePullSecrets: image.pullSecrets }),
+    ...(image.pullSecrets.length === 0 ? {} : { imagePullSecrets: [...image.pullSecrets] }),
     ...affinityOf(attached),
     securityContext: podSecurity(assignsIds),
     containers: [

@@ -26,7 +26,7 @@ const ID_IGNORED_RESULT = encodeResult({
  * release accepts that flag and then ignores it. The script recognizes that release because the help of `verify` lacks the flag,
  * and then reports a permanent failure. In the script, `$0` is `quorate-operator`, and `$@` is the container's arguments.
  */
-const RUN_IF_ID_IS_HONORED: readonly string[] = [
+const RUN_IF_ID_IS_HONORED: string[] = [
   "sh",
   "-c",
   `"$0" transfer verify --help | grep -q -e --cluster-id && exec "$0" "$@"
@@ -69,14 +69,15 @@ function withOwnProgram(job: Job, { programImage, pull, programPull }: ProgramSe
   const transfer = pod.containers.find(({ name }) => name === TRANSFER_CONTAINER);
   if (transfer === undefined || transfer.image === programImage) return job;
   // The init container gets the same settings, because quotas and admission policies apply to every container.
-  const { imagePullPolicy, resources, securityContext, volumeMounts = [] } = transfer;
+  const { imagePullPolicy, resources = {}, securityContext = {}, volumeMounts = [] } = transfer;
   // The container was built with the pull policy of the members' image (`pull`). If it has another one now, `jobTemplate` has set
   // that, and it applies to the init container too. Otherwise the policy of the operator's image (`programPull`) applies.
   const isPolicyFromTemplate = imagePullPolicy !== pull.pullPolicy;
+  const policy = isPolicyFromTemplate ? imagePullPolicy : programPull.pullPolicy;
   const initContainer: Container = {
     name: "copy-operator",
     image: programImage,
-    imagePullPolicy: isPolicyFromTemplate ? imagePullPolicy : programPull.pullPolicy,
+    ...(policy === undefined ? {} : { imagePullPolicy: policy }),
     command: ["cp"],
     args: ["-Rf", INSTALL_DIR, MOUNT.mountPath],
     resources,

@@ -150,3 +150,7 @@ export function selectorOf(cluster: string): Record<string, string> {
 
 /** Velero sets it on every object that it restores. */
 export const VELERO_LABEL = "velero.io/restore-name";
+
+/** Labels that Kubernetes gives to nodes. */
+export const HOSTNAME_LABEL = "kubernetes.io/hostname";
+export const ZONE_LABEL = "topology.kubernetes.io/zone";

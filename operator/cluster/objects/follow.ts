@@ -1,4 +1,5 @@
 /** Builds the flags and volumes with which a cluster's members follow another cluster, which is either Quorate or etcd. */
+import type { V1Volume, V1VolumeMount } from "@kubernetes/client-node";
 import type { FollowedCluster } from "../model/followed.ts";
 
 const TLS_DIR = "/etc/quorate/follow/tls";
@@ -24,8 +25,8 @@ export function followArguments(followed: FollowedCluster): string[] {
  * Returns the volumes and mounts for the Secrets that following needs. `followed` is undefined if the cluster follows no other.
  */
 export function followVolumes(followed: FollowedCluster | undefined): {
-  readonly volumes: readonly object[];
-  readonly mounts: readonly object[];
+  readonly volumes: readonly V1Volume[];
+  readonly mounts: readonly V1VolumeMount[];
 } {
   const { tls = null, user = null } = followed ?? {};
   const secrets = [
@@ -37,10 +38,14 @@ export function followVolumes(followed: FollowedCluster | undefined): {
       : [{ name: "follow-user", secretName: user.secretName, mountPath: USER_DIR }]),
   ];
   return {
-    volumes: secrets.map(({ name, secretName }) => ({
+    volumes: secrets.map(({ name, secretName }): V1Volume => ({
       name,
       secret: { secretName, defaultMode: 0o440 },
     })),
-    mounts: secrets.map(({ name, mountPath }) => ({ name, mountPath, readOnly: true })),
+    mounts: secrets.map(({ name, mountPath }): V1VolumeMount => ({
+      name,
+      mountPath,
+      readOnly: true,
+    })),
   };
 }

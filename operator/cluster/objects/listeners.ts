@@ -3,6 +3,7 @@
  * members, and also one per member if the listener gives each member a host name. An entrance is a Service, plus a TLSRoute if
  * the listener has gateways.
  */
+import type { V1ServiceSpec } from "@kubernetes/client-node";
 import { isIP } from "node:net";
 import { SERVICE, TLS_ROUTE } from "../../kube/resources.ts";
 import type {
@@ -95,7 +96,7 @@ function buildService(
       ...(ordinal === null ? {} : { [POD_NAME_LABEL]: podName(name, ordinal) }),
     },
     ports: [port("client", CLIENT_PORT)],
-  };
+  } satisfies V1ServiceSpec;
   const fillPlaceholders = (value: string): string =>
     value.replaceAll("{ordinal}", String(ordinal ?? "")).replaceAll("{host}", hosts.join(","));
   const annotations = Object.fromEntries(

@@ -2,6 +2,7 @@
  * Chooses the user and group IDs of members and Jobs. OpenShift assigns the IDs from a range of the namespace, and rejects pods
  * with other IDs. Elsewhere, the pods use the IDs of the image, so that Kubernetes can give a volume to the group.
  */
+import type { V1PodSecurityContext } from "@kubernetes/client-node";
 import type { KubeApi } from "../../kube/api.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import type { StatefulSet } from "../model/kube-types.ts";
@@ -11,10 +12,11 @@ import { USER_ID } from "./layout.ts";
  * Returns a security context that meets the Pod Security profile `restricted`, and OpenShift's `restricted-v2`. If `assignsIds`
  * is true, the context leaves the IDs for OpenShift to assign.
  */
-export function podSecurity(assignsIds: boolean): object {
+export function podSecurity(assignsIds: boolean): V1PodSecurityContext {
+  const ids: V1PodSecurityContext = { runAsUser: USER_ID, runAsGroup: USER_ID, fsGroup: USER_ID };
   return {
     runAsNonRoot: true,
-    ...(assignsIds ? {} : { runAsUser: USER_ID, runAsGroup: USER_ID, fsGroup: USER_ID }),
+    ...(assignsIds ? {} : ids),
     fsGroupChangePolicy: "OnRootMismatch",
     seccompProfile: { type: "RuntimeDefault" },
   };

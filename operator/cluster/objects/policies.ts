@@ -1,4 +1,11 @@
 /** Builds the PodDisruptionBudget, the NetworkPolicy, and the ServiceAccount that the operator applies for a cluster's pods. */
+import type {
+  V1NetworkPolicyPeer,
+  V1NetworkPolicyPort,
+  V1NetworkPolicySpec,
+  V1PodDisruptionBudgetSpec,
+  V1ServiceAccount,
+} from "@kubernetes/client-node";
 import { NETWORK_POLICY, POD_DISRUPTION_BUDGET, SERVICE_ACCOUNT } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
@@ -6,10 +13,16 @@ import { CLIENT_PORT, PEER_PORT, PROBE_PORT, selectorOf } from "../model/names.t
 import { TRANSFER_NAME } from "../model/transfer-pod.ts";
 import { owned } from "./owned.ts";
 
+/** client-node's own type calls the first field `_from`, which the API server does not know. */
+interface IngressRule {
+  readonly from?: readonly V1NetworkPolicyPeer[];
+  readonly ports: readonly V1NetworkPolicyPort[];
+}
+
 export function buildServiceAccount(cluster: QuorateCluster): AppliedObject {
   return owned(cluster, SERVICE_ACCOUNT, cluster.metadata.name, {
     automountServiceAccountToken: false,
-  });
+  } satisfies V1ServiceAccount);
 }
 
 /**
@@ -27,7 +40,7 @@ export function buildBudget(cluster: QuorateCluster, minAvailable: number): Appl
       minAvailable,
       selector: { matchLabels: selectorOf(name) },
       unhealthyPodEvictionPolicy: "IfHealthyBudget",
-    },
+    } satisfies V1PodDisruptionBudgetSpec,
   });
 }
 
@@ -46,12 +59,12 @@ export function buildNetworkPolicy(
 ): AppliedObject {
   const { name } = cluster.metadata;
   const selector = { matchLabels: selectorOf(name) };
-  const builtInClients = [
+  const builtInClients: V1NetworkPolicyPeer[] = [
     { podSelector: selector },
     { podSelector: { matchLabels: { "app.kubernetes.io/name": TRANSFER_NAME } } },
     { namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": operatorNamespace } } },
   ];
-  const clientAndProbeRules =
+  const clientAndProbeRules: IngressRule[] =
     allowedClients === undefined
       ? [{ ports: [tcp(CLIENT_PORT), tcp(PROBE_PORT)] }]
       : [
@@ -66,10 +79,10 @@ export function buildNetworkPolicy(
         ...clientAndProbeRules,
         { from: [{ podSelector: selector }], ports: [tcp(PEER_PORT)] },
       ],
-    },
+    } satisfies Omit<V1NetworkPolicySpec, "ingress"> & { ingress: IngressRule[] },
   });
 }
 
-export function tcp(port: number): object {
+export function tcp(port: number): V1NetworkPolicyPort {
   return { port, protocol: "TCP" };
 }

@@ -4,18 +4,24 @@
  * They depend on the cluster's layout revision, the version of the pod template that the operator generates (`layout.ts`). In
  * "v1", they count all pods of the cluster. From "v2" on, they leave out the surge member.
  */
+import type {
+  V1LabelSelector,
+  V1PodAffinityTerm,
+  V1PodAntiAffinity,
+  V1PodSpec,
+  V1TopologySpreadConstraint,
+} from "@kubernetes/client-node";
 import type { DefaultedSchedulingSpec } from "../../api/gen/types.ts";
-import { SURGE_LABEL, selectorOf } from "../model/names.ts";
-
-const HOST = "kubernetes.io/hostname";
-const ZONE = "topology.kubernetes.io/zone";
+import { HOSTNAME_LABEL, SURGE_LABEL, ZONE_LABEL, selectorOf } from "../model/names.ts";
 
 /**
  * Leaves out the surge member, an extra member that exists only while others are replaced. Suppose that three members are in the
  * zones a, b, and c, and that the one in c is replaced while the surge member is there too. If the surge member counted, all
  * three zones would look equally full, and the replacement might go to a or b.
  */
-const WITHOUT_SURGE = { matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }] };
+const WITHOUT_SURGE: V1LabelSelector = {
+  matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }],
+};
 
 /**
  * Infers the layout revision of an existing template or pod from whether its spec mentions the surge label. A spec without
@@ -31,13 +37,13 @@ export function schedulingOf(
   cluster: string,
   { hosts, zones }: DefaultedSchedulingSpec,
   layout: string,
-): object {
-  const labelSelector = {
+): Pick<V1PodSpec, "affinity" | "topologySpreadConstraints"> {
+  const labelSelector: V1LabelSelector = {
     matchLabels: selectorOf(cluster),
     ...(layout === "v1" ? {} : WITHOUT_SURGE),
   };
-  const hostTerm = { topologyKey: HOST, labelSelector };
-  const antiAffinity =
+  const hostTerm: V1PodAffinityTerm = { topologyKey: HOSTNAME_LABEL, labelSelector };
+  const antiAffinity: V1PodAntiAffinity =
     hosts === "Required"
       ? { requiredDuringSchedulingIgnoredDuringExecution: [hostTerm] }
       : {
@@ -45,9 +51,9 @@ export function schedulingOf(
             { weight: 100, podAffinityTerm: hostTerm },
           ],
         };
-  const zoneSpread = {
+  const zoneSpread: V1TopologySpreadConstraint = {
     maxSkew: 1,
-    topologyKey: ZONE,
+    topologyKey: ZONE_LABEL,
     whenUnsatisfiable: zones === "Required" ? "DoNotSchedule" : "ScheduleAnyway",
     labelSelector,
   };

@@ -1,4 +1,5 @@
 /** The headless Service for peers and the Service for clients. */
+import type { V1ServicePort, V1ServiceSpec } from "@kubernetes/client-node";
 import { SERVICE } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
@@ -6,7 +7,7 @@ import { CLIENT_PORT, PEER_PORT, PROBE_PORT, clusterNames, selectorOf } from "..
 import { overlayService } from "./overlay.ts";
 import { owned } from "./owned.ts";
 
-export function port(name: string, number: number): object {
+export function port(name: string, number: number): V1ServicePort {
   return { name, port: number, targetPort: name, protocol: "TCP" };
 }
 
@@ -22,7 +23,7 @@ export function buildPeerService(
     publishNotReadyAddresses: true,
     selector: selectorOf(name),
     ports: [port("client", CLIENT_PORT), port("peer", PEER_PORT), port("probe", PROBE_PORT)],
-  };
+  } satisfies V1ServiceSpec;
   // The user's spec may add fields, but not change these.
   const protectedFields = Object.keys(operatorSpec);
   const spec = overlayService(operatorSpec, peerService.spec, protectedFields);
@@ -40,7 +41,7 @@ export function buildClientService(
     selector: selectorOf(name),
     ports: [port("client", CLIENT_PORT)],
     ...(trafficDistribution === undefined ? {} : { trafficDistribution }),
-  };
+  } satisfies V1ServiceSpec;
   const protectedFields = ["type", "selector"];
   const spec = overlayService(operatorSpec, clientService.spec, protectedFields);
   return owned(cluster, SERVICE, clusterNames(name).clientService, { spec }, clientService);

@@ -2,6 +2,15 @@
  * Builds the StatefulSet. Its template depends only on the spec and the settings pinned in the journal, never on the number of
  * members. So neither scaling nor a newer operator restarts a pod.
  */
+import type {
+  V1Container,
+  V1PersistentVolumeClaimSpec,
+  V1PodSpec,
+  V1Probe,
+  V1StatefulSetSpec,
+  V1Volume,
+  V1VolumeMount,
+} from "@kubernetes/client-node";
 import { STATEFUL_SET } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeObject, ObjectMeta } from "../../kube/api.ts";
@@ -61,13 +70,16 @@ export type ClaimMetadata = Pick<ObjectMeta, "labels" | "annotations">;
 export function buildStatefulSet(input: StatefulSetInput): AppliedObject {
   const { cluster, spec, claimSize, attributesClass, claimMetadata } = input;
   const { name } = cluster.metadata;
+  const settings: Omit<V1StatefulSetSpec, "template"> = {
+    serviceName: clusterNames(name).peerService,
+    podManagementPolicy: "Parallel",
+    updateStrategy: { type: "OnDelete" },
+    persistentVolumeClaimRetentionPolicy: { whenDeleted: "Retain", whenScaled: "Retain" },
+    selector: { matchLabels: selectorOf(name) },
+  };
   const { resource, object } = owned(cluster, STATEFUL_SET, name, {
     spec: {
-      serviceName: clusterNames(name).peerService,
-      podManagementPolicy: "Parallel",
-      updateStrategy: { type: "OnDelete" },
-      persistentVolumeClaimRetentionPolicy: { whenDeleted: "Retain", whenScaled: "Retain" },
-      selector: { matchLabels: selectorOf(name) },
+      ...settings,
       template: buildTemplate(input),
       volumeClaimTemplates: [buildClaim(cluster, spec, claimSize, attributesClass, claimMetadata)],
     },
@@ -126,15 +138,19 @@ export function buildClaim(
       ...(storageClassName === undefined ? {} : { storageClassName }),
       ...(attributesClass === undefined ? {} : { volumeAttributesClassName: attributesClass }),
       resources: { requests: { storage: String(size) } },
-    },
+    } satisfies V1PersistentVolumeClaimSpec,
   };
 }
 
 export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object {
   const { name, namespace } = cluster.metadata;
   const clusterKey = { name, namespace: assertDefined(namespace, "a cluster has a namespace") };
+  const { serverTls, peerTls } = clusterNames(name);
   // Pods mount these Secrets even if the user supplies the certificates. The operator copies them there, together with its CA.
-  const secrets = hasCertificates(pinned.transport) ? clusterNames(name) : null;
+  const tlsVolumes: V1Volume[] = [
+    { name: "server-tls", secret: { secretName: serverTls, defaultMode: 0o440 } },
+    { name: "peer-tls", secret: { secretName: peerTls, defaultMode: 0o440 } },
+  ];
   const forFollowing = followVolumes(pinned.follow);
   const pod = {
     serviceAccountName: name,
@@ -142,21 +158,18 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
     enableServiceLinks: false,
     terminationGracePeriodSeconds: GRACE_SECONDS,
     securityContext: podSecurity(pinned.assignsIds === true),
-    ...(spec.image.pullSecrets === undefined ? {} : { imagePullSecrets: spec.image.pullSecrets }),
+    ...(spec.image.pullSecrets === undefined
+      ? {}
+      : { imagePullSecrets: [...spec.image.pullSecrets] }),
     ...schedulingOf(name, spec.scheduling, pinned.layoutRevision),
     containers: [buildContainer(clusterKey, spec, pinned)],
     volumes: [
       { name: "boot", configMap: { name: clusterNames(name).boot, optional: true } },
       { name: "tmp", emptyDir: {} },
-      ...(secrets === null
-        ? []
-        : [
-            { name: "server-tls", secret: { secretName: secrets.serverTls, defaultMode: 0o440 } },
-            { name: "peer-tls", secret: { secretName: secrets.peerTls, defaultMode: 0o440 } },
-          ]),
+      ...(hasCertificates(pinned.transport) ? tlsVolumes : []),
       ...forFollowing.volumes,
     ],
-  };
+  } satisfies V1PodSpec;
   const metadata = overlayMetadata(
     { labels: memberLabels(name), annotations: {} },
     spec.podTemplate,
@@ -168,8 +181,11 @@ function buildContainer(
   clusterKey: ClusterKey,
   spec: DefaultedClusterSpec,
   pinned: PinnedSettings,
-): object {
-  const hasTls = hasCertificates(pinned.transport);
+): V1Container {
+  const tlsMounts: V1VolumeMount[] = [
+    { name: "server-tls", mountPath: SERVER_TLS_DIR, readOnly: true },
+    { name: "peer-tls", mountPath: PEER_TLS_DIR, readOnly: true },
+  ];
   return {
     name: CONTAINER,
     image: imageOf(spec, pinned),
@@ -197,12 +213,7 @@ function buildContainer(
       { name: "data", mountPath: DATA_DIR },
       { name: "boot", mountPath: BOOT_DIR, readOnly: true },
       { name: "tmp", mountPath: "/tmp" },
-      ...(hasTls
-        ? [
-            { name: "server-tls", mountPath: SERVER_TLS_DIR, readOnly: true },
-            { name: "peer-tls", mountPath: PEER_TLS_DIR, readOnly: true },
-          ]
-        : []),
+      ...(hasCertificates(pinned.transport) ? tlsMounts : []),
       ...followVolumes(pinned.follow).mounts,
     ],
   };
@@ -217,6 +228,6 @@ export function imageOf({ image }: DefaultedClusterSpec, pinned: PinnedSettings)
   return image.digest === undefined ? tagged : `${tagged}@${image.digest}`;
 }
 
-function probe(path: string, timing: object): object {
+function probe(path: string, timing: V1Probe): V1Probe {
   return { httpGet: { path, port: "probe", scheme: "HTTP" }, timeoutSeconds: 3, ...timing };
 }

@@ -200,7 +200,7 @@ const OPERATOR: Program = {
     "src/x509/": ["cluster/", "users/"],
     "src/archive/": ["backup/"],
     "src/backup/": ["backup/", "plugin/"],
-    "@kubernetes/client-node": ["kube/"],
+    "@kubernetes/client-node": ["kube/", "cluster/objects/", "backup/"],
     undici: ["kube/"],
     croner: ["backup/cron.ts"],
     "prom-client": [],
