@@ -2341,7 +2341,7 @@ spec:
                   description: The persistent volume of each member.
                   properties:
                     accessMode:
-                      description: "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others."
+                      description: "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOnce, unless existing volumes have the other mode."
                       enum:
                         - ReadWriteOncePod
                         - ReadWriteOnce
@@ -3406,7 +3406,11 @@ spec:
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                   type: object
                 moveVolumes:
-                  description: Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. Set this field to {}.
+                  description: Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. For the defaults, set this field to {}.
+                  properties:
+                    allowLessSpread:
+                      description: Lets the move continue if it puts more members into one zone or onto one node than before. Otherwise the task fails.
+                      type: boolean
                   type: object
                 recoverQuorum:
                   description: Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members rejoin with empty volumes.
@@ -4318,7 +4322,6 @@ rules:
       - storage.k8s.io
     resources:
       - storageclasses
-      - csidrivers
     verbs:
       - list
   - apiGroups:

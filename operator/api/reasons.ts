@@ -184,6 +184,10 @@ export const STALLED_REASONS = {
     "The pod of a member fits on no node while a node is cordoned, as after a drain. It is a reason of Stalled after repair.notReadyAfter.",
     "Uncordon the node. If the member's volume is on that node and the node stays out of service, replace the member.",
   ),
+  NoNodeForVolume: info(
+    "The pod of a member has waited for repair.notReadyAfter, and no node matches the node affinity of its volume.",
+    "Bring back or add such a node. If the volume was lost with its node, replace the member.",
+  ),
   NoStorageClass: info(
     "Claims cannot be bound: their StorageClass does not exist, or they specify none and there is no default.",
     "Create the class. A cluster without data can also be deleted, and applied again with another one.",
@@ -371,7 +375,8 @@ export const CLUSTER_CONDITIONS = {
     },
   },
   TopologySatisfied: {
-    means: "No zone holds a majority of the voters.",
+    means:
+      "The voters in the other zones are a quorum if any one zone fails. This requires at least three voters.",
     reasons: {
       Spread: info("The voters are spread well enough."),
       ZoneHoldsMajority: info(

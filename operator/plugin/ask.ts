@@ -117,10 +117,18 @@ export const ASK_COMMANDS = [
   }),
   command({
     words: "move-volumes",
-    usage: "CLUSTER",
+    usage: "CLUSTER [--allow-less-spread]",
     help: "moves the members to volumes of the class and size in spec.storage, one at a time",
-    run: (session, flags, [name]) =>
-      runTask(session, flags, name, "move-volumes", { moveVolumes: {} }),
+    flags: {
+      "allow-less-spread": flag.boolean(
+        false,
+        "moves even if more members then share a zone or a node",
+      ),
+    },
+    async run(session, flags, [name]) {
+      const moveVolumes = flags["allow-less-spread"] ? { allowLessSpread: true } : {};
+      await runTask(session, flags, name, "move-volumes", { moveVolumes });
+    },
   }),
   command({
     words: "recover",

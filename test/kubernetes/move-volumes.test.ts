@@ -56,7 +56,9 @@ describe("a cluster of three, under load", () => {
   });
 
   it("moves to such volumes, although the operator is killed and a node is drained", async () => {
-    await Promise.all([cluster.task("move", { moveVolumes: {} }, 3 * STEP_MS_MAX), disturb()]);
+    // While one of three nodes is cordoned, a new member has to share a node.
+    const moveVolumes = { allowLessSpread: true };
+    await Promise.all([cluster.task("move", { moveVolumes }, 3 * STEP_MS_MAX), disturb()]);
     await cluster.ready(STEP_MS_MAX);
     const { items } = await api.list(PERSISTENT_VOLUME_CLAIM, { namespace: cluster.namespace });
     assert.deepEqual(

@@ -62,8 +62,7 @@ export interface StorageSpec {
   readonly volumeAttributesClassName?: string;
   /**
    * Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created
-   * with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for
-   * others.
+   * with, which status.accessMode shows. Defaults to ReadWriteOnce, unless existing volumes have the other mode.
    */
   readonly accessMode?: "ReadWriteOncePod" | "ReadWriteOnce";
   /** Labels to add to the PersistentVolumeClaims. */
@@ -862,8 +861,7 @@ export interface DefaultedStorageSpec {
   readonly volumeAttributesClassName?: string;
   /**
    * Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created
-   * with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for
-   * others.
+   * with, which status.accessMode shows. Defaults to ReadWriteOnce, unless existing volumes have the other mode.
    */
   readonly accessMode: "ReadWriteOncePod" | "ReadWriteOnce";
   /** Labels to add to the PersistentVolumeClaims. */
@@ -2222,9 +2220,14 @@ export interface ReplaceMemberAction {
 /**
  * Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage.
  * The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if
- * it cannot, the task fails without removing anything. Set this field to {}.
+ * it cannot, the task fails without removing anything. For the defaults, set this field to {}.
  */
 export interface MoveVolumesAction {
+  /**
+   * Lets the move continue if it puts more members into one zone or onto one node than before. Otherwise the task
+   * fails.
+   */
+  readonly allowLessSpread?: boolean;
 }
 
 /**
@@ -2288,7 +2291,7 @@ export interface QuorateTaskSpec {
   /**
    * Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage.
    * The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if
-   * it cannot, the task fails without removing anything. Set this field to {}.
+   * it cannot, the task fails without removing anything. For the defaults, set this field to {}.
    */
   readonly moveVolumes?: MoveVolumesAction;
   /**
@@ -2329,7 +2332,7 @@ export interface DefaultedTaskSpec {
   /**
    * Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage.
    * The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if
-   * it cannot, the task fails without removing anything. Set this field to {}.
+   * it cannot, the task fails without removing anything. For the defaults, set this field to {}.
    */
   readonly moveVolumes?: MoveVolumesAction;
   /**

@@ -53,8 +53,12 @@ const ACTIONS: Readonly<Record<string, Node>> = {
   ),
   moveVolumes: object(
     "MoveVolumesAction",
-    "Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. Set this field to {}.",
-    {},
+    "Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. For the defaults, set this field to {}.",
+    {
+      allowLessSpread: boolean(
+        "Lets the move continue if it puts more members into one zone or onto one node than before. Otherwise the task fails.",
+      ),
+    },
   ),
   downgrade: object(
     "DowngradeAction",

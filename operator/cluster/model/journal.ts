@@ -31,7 +31,7 @@ export interface PinnedSettings {
   readonly clusterDomain: string;
   /** Whether the members' template has TLS, plaintext, or both. A member that restarts uses this transport. */
   readonly transport: Transport;
-  /** The database quota while the volumes are too small for the quota in the spec. If absent, the spec's quota applies. */
+  /** The database quota while the spec's quota is too large for the volumes, or too small for the data. Otherwise absent. */
   readonly quotaBytes?: number;
   /** Set if Kubernetes assigns the user and group IDs of pods, as OpenShift does. If absent, pods use the IDs of the image. */
   readonly assignsIds?: true;
@@ -323,6 +323,8 @@ export interface VolumeMove {
   /** UID of the QuorateTask. */
   readonly task: string;
   readonly startedAt: string;
+  /** The most members in one zone and on one node when the move began. Absent if 0.3.0 began the move. */
+  readonly crowding?: { readonly zones: number; readonly hosts: number };
 }
 
 export type AbandonedReplacement = OperationStates["ReplaceMember"];
@@ -384,6 +386,11 @@ export interface Journal {
   readonly reachedRevision?: number;
   /** The last compaction for the alarm NOSPACE. Absent if there was none. */
   readonly compacted?: { readonly revision: number; readonly at: string };
+  /**
+   * The UIDs of the claims that were larger than the size in the spec when that size was lowered, or when the journal was
+   * created. Any other large claim was enlarged on purpose, for example by an autoresizer.
+   */
+  readonly oversizedClaims?: readonly string[] | undefined;
   /** The records of tasks that destroy data, keyed by the task's name and a digest of its action. Absent if there are none. */
   readonly tasks?: Readonly<Record<string, TaskRecord>>;
   /** The last 20 finished operations, with the newest at the end. */

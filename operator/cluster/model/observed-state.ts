@@ -124,6 +124,13 @@ export interface ObservedState {
   readonly refusedClaimChanges: ReadonlyMap<string, string>;
   /** Claims with a volume on a node that does not exist any more. */
   readonly strandedClaims: ReadonlySet<string>;
+  /** Claims of pending pods whose volumes match no node, whatever the label. These include the stranded claims. */
+  readonly claimsWithoutNode: ReadonlySet<string>;
+  /**
+   * The number of zones and nodes in which the StorageClass of the newest spec may create volumes. Absent if no task asks for a
+   * move, if the class names no limit, or if the operator may not read the class.
+   */
+  readonly placesOfClass?: { readonly zones: number; readonly hosts: number } | undefined;
   /** Why cert-manager has not issued a Certificate yet, by the Certificate's name. */
   readonly issuance: ReadonlyMap<string, string>;
 

@@ -11,15 +11,17 @@
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
-import type { ClusterView, MemberSlot } from "./cluster-view.ts";
+import { type ClusterView, type MemberSlot, memberClaims } from "./cluster-view.ts";
 import type { Claim } from "./kube-types.ts";
 import { specOf } from "./observed-state.ts";
-import { SPACE_LOW_SHARE, isDiskLow } from "./space.ts";
+import { isDiskLow } from "./space.ts";
 import { isSurge } from "./surge.ts";
 import {
   type Storage,
   capacityOf,
   changeKey,
+  hasRoomIn,
+  largestDatabase,
   withStorageClass,
   withEarlierVolumes,
 } from "./volumes.ts";
@@ -139,12 +141,10 @@ export function isMoveWanted({ journal: { volumeMove }, observed }: ClusterView)
  * Returns the size of the largest database if it is too large for the quota in the newest spec, and otherwise null. It is too
  * large if that quota is lower than a member's current one, and would leave little space.
  */
-export function sizeOfExcessData({ observed, slots }: ClusterView): number | null {
-  const quota = quotaBackendBytes(specOf(observed.cluster));
-  const states = slots.flatMap(({ state }) => state ?? []);
-  const bytes = Math.max(0, ...states.map(({ dbSize, disk }) => disk?.quotaUsedBytes ?? dbSize));
-  const lowersQuota = states.some(({ dbSizeQuota }) => dbSizeQuota > quota);
-  return lowersQuota && bytes >= SPACE_LOW_SHARE * quota ? bytes : null;
+export function sizeOfExcessData(view: ClusterView): number | null {
+  const quota = quotaBackendBytes(specOf(view.observed.cluster));
+  const lowersQuota = view.slots.some(({ state }) => state !== null && state.dbSizeQuota > quota);
+  return lowersQuota && !hasRoomIn(view, quota) ? largestDatabase(view) : null;
 }
 
 /**
@@ -165,19 +165,49 @@ export function crampedMember(view: ClusterView): MemberSlot | undefined {
   });
 }
 
+/** Returns the journal's `oversizedClaims` for a size that is accepted anew. */
+export function oversizedClaimsOf(
+  claims: Iterable<Claim>,
+  size: string | number,
+): readonly string[] | undefined {
+  const larger = [...claims].filter((claim) => !meetsDemand(claim, { size }));
+  return larger.length === 0 ? undefined : larger.map(({ metadata }) => metadata.uid ?? "");
+}
+
+/** Returns the journal's `oversizedClaims` for the time when `size` is accepted. Only a smaller size adds claims. */
+export function nextOversizedClaims(
+  view: ClusterView,
+  size: string | number,
+): readonly string[] | undefined {
+  const claims = memberClaims(view).filter((claim) => mustNotExceed(view, claim, size));
+  return oversizedClaimsOf(claims, size);
+}
+
+/** Whether `size` is also an upper limit for the claim. That is so only if the user has lowered the size. */
+function mustNotExceed(view: ClusterView, { metadata }: Claim, size: string | number): boolean {
+  const isLowered = quantityOf(size) < quantityOf(view.spec.storage.size);
+  return isLowered || view.journal.oversizedClaims?.includes(metadata.uid ?? "") === true;
+}
+
+/** Whether the claim has the class of the newest spec, and is not too large for that spec. */
+export function suitsNewestSpec(view: ClusterView, claim: Claim): boolean {
+  const { size, storageClassName = view.spec.storage.storageClassName } = specOf(
+    view.observed.cluster,
+  ).storage;
+  return meetsDemand(claim, {
+    storageClassName,
+    size: mustNotExceed(view, claim, size) ? size : undefined,
+  });
+}
+
 /**
  * Returns the members whose volumes do not match the newest spec. Such a volume has another class, is too large, or is too small
  * and cannot grow.
  */
 export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
   const { cluster, refusedClaimChanges } = view.observed;
-  const asked = specOf(cluster).storage;
-  const storage = withStorageClass(
-    asked,
-    asked.storageClassName ?? view.spec.storage.storageClassName,
-  );
   const cannotGrow = (claim: Claim): boolean =>
-    capacityOf(claim) < quantityOf(storage.size) &&
+    capacityOf(claim) < quantityOf(specOf(cluster).storage.size) &&
     refusedClaimChanges.has(changeKey({ kind: "expandClaim", name: claim.metadata.name }));
   const memberCount = awakeMemberCount(view);
   return view.slots.filter(
@@ -185,6 +215,6 @@ export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
       slot.ordinal < memberCount &&
       !isSurge(view, slot) &&
       slot.claim?.status?.phase === "Bound" &&
-      (!meetsDemand(slot.claim, storage) || cannotGrow(slot.claim)),
+      (!suitsNewestSpec(view, slot.claim) || cannotGrow(slot.claim)),
   );
 }

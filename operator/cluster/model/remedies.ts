@@ -24,6 +24,7 @@ export const REMEDIES = {
   uncordonNode: (): string => "uncordon the node",
   raiseVolumeSize: (): string => "raise spec.storage.size",
   raiseQuota: (): string => "raise spec.server.quotaBackend",
+  awaitQuota: (): string => "wait until the members have the larger quota",
   repairAutomatically: (): string => "set spec.repair.mode to Automatic",
   createStorageClass: (name: string): string => `create the StorageClass ${name}`,
   createDefaultClass: (): string => "make a StorageClass the default",
@@ -35,6 +36,7 @@ export const REMEDIES = {
   forcePodDeletion: (pod: string): string => `kubectl delete pod ${pod} --force`,
   replaceMember: (cluster: string, member: string): string =>
     `kubectl quorate replace ${cluster} ${member}`,
+  addNodeForVolume: (): string => "bring back or add a node that can mount it",
   removeFinalizer: (): string => "remove this finalizer if its owner does not",
   createAgain: (): string => "Delete the cluster and create it again",
   createFromAnotherSource: (): string =>
@@ -87,6 +89,10 @@ export const REMEDIES = {
     "choose a larger size, or delete keys and defragment; then run the task again",
   makeRoomForMove: (): string =>
     "Add a node, or set spec.scheduling.hosts to Preferred and wait until the members have restarted; then run the task again",
+  chooseWiderClass: (): string =>
+    "Set storage.storageClassName to a class that more nodes have, and run the task again",
+  allowLessSpread: (cluster: string): string =>
+    `kubectl quorate move-volumes ${cluster} --allow-less-spread`,
   deleteClaimBeforeMove: (): string =>
     "delete that claim if you do not need it, and run the task again",
   setAttributesClass: (): string => "Set storage.volumeAttributesClassName to another class",

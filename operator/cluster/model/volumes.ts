@@ -9,7 +9,10 @@ import { quantityOf } from "../../api/quantity.ts";
 import { type ClusterView, memberClaims } from "./cluster-view.ts";
 import type { Journal, PinnedSettings, TemplateSource } from "./journal.ts";
 import { type Claim, type StatefulSet, isTerminating } from "./kube-types.ts";
+import { CONTAINER } from "./names.ts";
 import { specOf } from "./observed-state.ts";
+import { SPACE_LOW_SHARE } from "./space.ts";
+import { argumentsOf } from "./transport.ts";
 
 export const QUOTA_FLAG = "--quota-backend-bytes=";
 
@@ -191,9 +194,44 @@ export function withPinnedQuota(
   return { ...withoutOverride, quotaBytes: currentQuota === 0 ? defaultQuota : currentQuota };
 }
 
-/** Returns the result of `withPinnedQuota` for the volumes and the current quota of a running cluster. */
+/**
+ * Returns the result of `withPinnedQuota` for the volumes and the current quota of a running cluster. If that would lower the
+ * quota of a member too far for the data, the highest quota that a member has is pinned instead.
+ */
 export function withPossibleQuota(view: ClusterView, source: TemplateSource): PinnedSettings {
-  const { accepted, pinned } = view.journal;
+  const { accepted, pinned, clusterId } = view.journal;
   const current = quotaOf({ spec: accepted.spec, pinned });
-  return withPinnedQuota(source, smallestVolume(memberClaims(view)), current);
+  const forVolumes = withPinnedQuota(source, smallestVolume(memberClaims(view)), current);
+  const quota = quotaOf({ ...source, pinned: forVolumes });
+  if (view.slots.every(({ state }) => state === null)) {
+    // The size of the data is unknown, unless the cluster has never started.
+    return quota < current && clusterId !== null
+      ? { ...forVolumes, quotaBytes: current }
+      : forVolumes;
+  }
+  const highest = highestQuotaOfPods(view);
+  return quota < highest && !hasRoomIn(view, quota)
+    ? { ...forVolumes, quotaBytes: highest }
+    : forVolumes;
+}
+
+export function highestQuotaOfPods({ slots }: ClusterView): number {
+  return Math.max(0, ...slots.map(({ pod }) => quotaIn(pod ?? undefined)));
+}
+
+/** Returns the quota on the command line of a pod or a template, or 0 if there is none. */
+export function quotaIn(podOrTemplate: object | undefined): number {
+  const arg = argumentsOf(podOrTemplate, CONTAINER)?.find((each) => each.startsWith(QUOTA_FLAG));
+  return Number(arg?.slice(QUOTA_FLAG.length) ?? 0);
+}
+
+/** Returns the most bytes that a member counts toward its quota. */
+export function largestDatabase({ slots }: ClusterView): number {
+  const states = slots.flatMap(({ state }) => state ?? []);
+  return Math.max(0, ...states.map(({ dbSize, disk }) => disk?.quotaUsedBytes ?? dbSize));
+}
+
+/** Whether the data fits a quota without making space low. */
+export function hasRoomIn(view: ClusterView, quotaBytes: number): boolean {
+  return largestDatabase(view) < SPACE_LOW_SHARE * quotaBytes;
 }

@@ -52,7 +52,13 @@ import {
   valueOf,
 } from "../model/observed-state.ts";
 import { belongsTo } from "../model/drift.ts";
-import { CLUSTER_LABEL, claimOrdinalOf, clusterNames, ordinalOf } from "../model/names.ts";
+import {
+  CLUSTER_LABEL,
+  ZONE_LABEL,
+  claimOrdinalOf,
+  clusterNames,
+  ordinalOf,
+} from "../model/names.ts";
 import type { Claim, ConfigMap, Node, Pod, Secret, StatefulSet } from "../model/kube-types.ts";
 import type { BackupPorts } from "../model/backup-port.ts";
 import { SPACE_LOW_SHARE, shareOf } from "../model/space.ts";
@@ -64,7 +70,12 @@ import { findRefusedResizes } from "./resizes.ts";
 import { readRestore } from "./restore.ts";
 import { askSpace } from "./space.ts";
 import { findOrphanedUsers } from "./users.ts";
-import { refusedClaimChanges, strandedClaims } from "./volumes.ts";
+import {
+  countPlacesOfClass,
+  findClaimsWithoutNode,
+  nullIfForbidden,
+  refusedClaimChanges,
+} from "./volumes.ts";
 import { readIssuance } from "./issuance.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { parseJournal, JournalError } from "../model/stored-journal.ts";
@@ -167,7 +178,8 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet, document),
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
     hashes: await askHashes(admin, journal, access.members),
-    strandedClaims: await strandedClaims(kube, ownPods, ownClaims),
+    ...(await findClaimsWithoutNode(kube, ownPods, ownClaims)),
+    placesOfClass: await countPlacesOfClass(kube, { cluster, tasks, claims: ownClaims }),
     owned,
     served,
     issuance: await readIssuance(kube, namespace, owned),
@@ -304,7 +316,7 @@ async function readNodes(
   const cordonedNodes = new Set<string>();
   for (const name of names) {
     const node = await nullIfForbidden(kube.get<Node>(NODE, { namespace: null, name }));
-    const zone = node?.metadata.labels?.["topology.kubernetes.io/zone"];
+    const zone = node?.metadata.labels?.[ZONE_LABEL];
     if (zone !== undefined) zones.set(name, zone);
     if (node?.spec?.unschedulable === true) cordonedNodes.add(name);
     const conditions = node?.status?.conditions ?? [];
@@ -312,15 +324,6 @@ async function readNodes(
       readyNodes.add(name);
   }
   return { zones, readyNodes, cordonedNodes };
-}
-
-async function nullIfForbidden<T>(reading: Promise<T | null>): Promise<T | null> {
-  try {
-    return await reading;
-  } catch (thrown) {
-    if (thrown instanceof KubeError && thrown.code === "forbidden") return null;
-    throw thrown;
-  }
 }
 
 async function readBackups(

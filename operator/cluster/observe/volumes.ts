@@ -1,8 +1,20 @@
 /** Finds out which nodes can mount a volume, whether those nodes still exist, and which changes of volumes Kubernetes rejects. */
 import type { QuorateCluster } from "../../api/gen/types.ts";
-import { NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
+import {
+  NODE,
+  PERSISTENT_VOLUME,
+  PERSISTENT_VOLUME_CLAIM,
+  STORAGE_CLASS,
+} from "../../kube/resources.ts";
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeObject } from "../../kube/api.ts";
-import type { Claim, NodeSelector, NodeTerm, Pod, StatefulSet } from "../model/kube-types.ts";
+import type {
+  Claim,
+  NodeSelector,
+  NodeTerm,
+  Pod,
+  StatefulSet,
+  StorageClass,
+} from "../model/kube-types.ts";
 import {
   type ClaimChange,
   changeKey,
@@ -11,37 +23,63 @@ import {
   specForClaims,
 } from "../model/volumes.ts";
 import type { Journal } from "../model/journal.ts";
+import { HOSTNAME_LABEL, ZONE_LABEL } from "../model/names.ts";
+import type { ObservedState } from "../model/observed-state.ts";
+import { isOver } from "../model/task-status.ts";
 
 interface Volume extends KubeObject {
   readonly spec?: { readonly nodeAffinity?: { readonly required?: NodeSelector } };
 }
 
-const HOSTNAME_LABEL = "kubernetes.io/hostname";
 /** The errors of a dry run which mean that Kubernetes rejects the change. */
 const REFUSALS: ReadonlySet<KubeErrorCode> = new Set(["forbidden", "invalid", "notFound"]);
 
 /**
- * Resolves to the names of the claims whose volumes are on nodes that no longer exist. Only the claims of pending pods are
- * checked. The result is empty if the operator may not read volumes or nodes.
+ * Resolves to the names of the claims whose volumes no node can mount. Only the claims of pending pods are checked. The result is
+ * empty if the operator may not read volumes or nodes.
  */
-export async function strandedClaims(
+export async function findClaimsWithoutNode(
   kube: KubeApi,
   pods: ReadonlyMap<string, Pod>,
   claims: ReadonlyMap<string, Claim>,
-): Promise<ReadonlySet<string>> {
-  const found = new Set<string>();
+): Promise<Pick<ObservedState, "strandedClaims" | "claimsWithoutNode">> {
+  const strandedClaims = new Set<string>();
+  const claimsWithoutNode = new Set<string>();
   for (const [name, claim] of claims) {
     const volume = claim.spec?.volumeName;
     // The claim of the pod kv-0 is named data-kv-0.
     const pod = pods.get(name.slice("data-".length));
     if (volume === undefined || pod?.status?.phase !== "Pending") continue;
-    try {
-      if (await isStranded(kube, volume)) found.add(name);
-    } catch (thrown) {
-      if (!(thrown instanceof KubeError) || thrown.code !== "forbidden") throw thrown;
-    }
+    const terms = (await readVolumeNodeTerms(kube, volume)) ?? [];
+    if (await areHostsGone(kube, terms)) strandedClaims.add(name);
+    // A pod that has a node needs no list of nodes, which is long for a zone.
+    const isUnscheduled = pod.spec?.nodeName === undefined;
+    if (strandedClaims.has(name) || (isUnscheduled && (await listNodes(kube, terms))?.length === 0))
+      claimsWithoutNode.add(name);
   }
-  return found;
+  return { strandedClaims, claimsWithoutNode };
+}
+
+/** Resolves to `ObservedState.placesOfClass`. */
+export async function countPlacesOfClass(
+  kube: KubeApi,
+  { cluster, tasks, claims }: Pick<ObservedState, "cluster" | "tasks" | "claims">,
+): Promise<ObservedState["placesOfClass"]> {
+  if (!tasks.some((task) => task.spec.moveVolumes !== undefined && !isOver(task))) return undefined;
+  const [anyClaim] = claims.values();
+  const name = cluster.spec.storage.storageClassName ?? anyClaim?.spec?.storageClassName;
+  const classes = await nullIfForbidden(
+    kube.list<StorageClass>(STORAGE_CLASS, { namespace: null }),
+  );
+  const { allowedTopologies = [] } =
+    classes?.items.find(({ metadata }) => metadata.name === name) ?? {};
+  const terms = allowedTopologies.map(({ matchLabelExpressions = [] }) => ({
+    matchExpressions: matchLabelExpressions.map((each) => ({ ...each, operator: "In" })),
+  }));
+  const nodes = await listNodes(kube, terms);
+  if (nodes === null) return undefined;
+  const zones = new Set(nodes.flatMap(({ metadata }) => metadata.labels?.[ZONE_LABEL] ?? []));
+  return { zones: zones.size, hosts: new Set(nodes.map(({ metadata }) => metadata.name)).size };
 }
 
 /**
@@ -52,32 +90,48 @@ export async function readVolumeNodeTerms(
   kube: KubeApi,
   volume: string,
 ): Promise<readonly NodeTerm[] | null> {
+  const ref = { namespace: null, name: volume };
+  const object = await nullIfForbidden(kube.get<Volume>(PERSISTENT_VOLUME, ref));
+  return object === null ? null : (object.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []);
+}
+
+/** Whether the terms allow only certain hosts, and none of those hosts is a node any more. */
+async function areHostsGone(kube: KubeApi, terms: readonly NodeTerm[]): Promise<boolean> {
+  const hostTerms = terms.map(({ matchExpressions = [] }) => ({
+    matchExpressions: matchExpressions.filter(({ key }) => key === HOSTNAME_LABEL),
+  }));
+  return (await listNodes(kube, hostTerms))?.length === 0;
+}
+
+/**
+ * Resolves to the nodes that match each term. Only requirements with the operator In count, as CSI drivers write no others.
+ * Resolves to null if the terms set no such limit, or if the operator may not read nodes.
+ */
+async function listNodes(kube: KubeApi, terms: readonly NodeTerm[]): Promise<KubeObject[] | null> {
+  const selectors = terms.map(({ matchExpressions = [] }) =>
+    matchExpressions
+      .filter(({ operator }) => operator === "In")
+      .map(({ key, values = [] }) => `${key} in (${values.join(",")})`)
+      .join(","),
+  );
+  // A node needs to match only one of the terms.
+  if (selectors.length === 0 || selectors.includes("")) return null;
+  const nodes: KubeObject[] = [];
+  for (const labelSelector of selectors) {
+    const list = await nullIfForbidden(kube.list(NODE, { namespace: null, labelSelector }));
+    if (list === null) return null;
+    nodes.push(...list.items);
+  }
+  return nodes;
+}
+
+export async function nullIfForbidden<T>(reading: Promise<T | null>): Promise<T | null> {
   try {
-    const object = await kube.get<Volume>(PERSISTENT_VOLUME, { namespace: null, name: volume });
-    return object === null ? null : (object.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []);
+    return await reading;
   } catch (thrown) {
     if (thrown instanceof KubeError && thrown.code === "forbidden") return null;
     throw thrown;
   }
-}
-
-/** Whether the volume's node affinity allows only certain hosts, and none of those hosts is a node any more. */
-async function isStranded(kube: KubeApi, volume: string): Promise<boolean> {
-  const terms = (await readVolumeNodeTerms(kube, volume)) ?? [];
-  // A node needs to match only one of the terms, so every term must be limited to hosts that are gone.
-  const hostRequirements = terms.map(({ matchExpressions }) =>
-    matchExpressions?.find(({ key, operator }) => key === HOSTNAME_LABEL && operator === "In"),
-  );
-  if (hostRequirements.length === 0) return false;
-  for (const requirement of hostRequirements) {
-    if (requirement === undefined) return false;
-    for (const value of requirement.values ?? []) {
-      const labelSelector = `${HOSTNAME_LABEL}=${value}`;
-      const { items } = await kube.list(NODE, { namespace: null, labelSelector });
-      if (items.length > 0) return false;
-    }
-  }
-  return true;
 }
 
 /**

@@ -319,3 +319,8 @@ export function isStranded(view: ClusterView, { pod, claim }: MemberSlot): boole
   if (pod === null || pod.status?.phase !== "Pending" || claim === null) return false;
   return view.observed.strandedClaims.has(claim.metadata.name);
 }
+
+/** Whether the pod is waiting for a node, and no node matches its volume. */
+export function hasNoNodeForVolume(view: ClusterView, { claim }: MemberSlot): boolean {
+  return claim !== null && view.observed.claimsWithoutNode.has(claim.metadata.name);
+}

@@ -1,9 +1,9 @@
 import { type Action, wait } from "../model/action.ts";
 import { describePod } from "./pod-diagnosis.ts";
-import { willRolloutRaiseQuota } from "./repair/space-repair.ts";
+import { blockingAlarms } from "./repair/space-repair.ts";
 import { type ClusterView, isFencedByUser, hasOutdatedPod } from "../model/cluster-view.ts";
 
-/** Returns a wait unless every member is healthy and no alarm is raised. The later decisions of the plan need such a cluster. */
+/** Returns a wait unless every member is healthy and no alarm blocks. The later decisions of the plan need such a cluster. */
 export function planPreconditions(view: ClusterView): Action | null {
   const { observed } = view;
   const absent = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
@@ -17,9 +17,7 @@ export function planPreconditions(view: ClusterView): Action | null {
     return wait("AwaitMembers", `${first.name} is not healthy: ${describePod(view, first)}`, 5_000);
   if (!observed.alarms.known)
     return wait("AwaitAlarms", `the alarms cannot be read: ${observed.alarms.why}`);
-  const [alarm] = observed.alarms.value;
-  // A rollout that raises the quota will end this alarm.
-  if (alarm?.alarm === "NOSPACE" && willRolloutRaiseQuota(view)) return null;
+  const [alarm] = blockingAlarms(view);
   if (alarm !== undefined)
     return wait(
       "AwaitAlarms",

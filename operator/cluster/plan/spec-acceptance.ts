@@ -40,6 +40,7 @@ import { specOf } from "../model/observed-state.ts";
 import {
   awaitsProof,
   fallbackClassOf,
+  nextOversizedClaims,
   provingClaims,
   withProvenVolumes,
 } from "../model/proven-volumes.ts";
@@ -90,6 +91,7 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   return write(view, {
     pinned,
     accepted,
+    oversizedClaims: nextOversizedClaims(view, spec.storage.size),
     // A failed rollout is forgotten, unless the new spec results in the same template.
     ...rolloutStateFor(view, { spec, pinned }),
     // If the version changes, the journal remembers what the members ran before, for the checks of later version changes.

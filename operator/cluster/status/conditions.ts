@@ -296,14 +296,16 @@ function buildTopology(
       "the nodes have no zone labels, or the operator is not allowed to read nodes",
     );
   const [zone, count] = heaviest;
-  return voters > 2 && count >= quorumOf(voters)
+  if (voters < 3)
+    return condition("TopologySatisfied", true, "Spread", "there are too few voters to spread");
+  return voters - count < quorumOf(voters)
     ? condition(
         "TopologySatisfied",
         false,
         "ZoneHoldsMajority",
         `zone ${zone} has ${count} of ${voters} voters: if that zone fails, the cluster loses its quorum`,
       )
-    : condition("TopologySatisfied", true, "Spread", "no zone has a majority of the voters");
+    : condition("TopologySatisfied", true, "Spread", "a quorum remains if any one zone fails");
 }
 
 /**

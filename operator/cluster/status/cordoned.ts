@@ -6,7 +6,7 @@ import { durationMs } from "../../../src/process/duration.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { isStranded, unscheduledOf } from "../plan/pod-diagnosis.ts";
+import { hasNoNodeForVolume, unscheduledOf } from "../plan/pod-diagnosis.ts";
 
 /** The scheduler's words for cordoned nodes. */
 const CORDONED = "were unschedulable";
@@ -20,16 +20,16 @@ function schedulerMessage({ pod }: MemberSlot): string {
 /**
  * Whether the member's pod is waiting for a cordoned node. Two kinds of pods do not count, since they have no node to return to:
  * - A pod that has never had a member, such as the pod of a new surge member.
- * - A stranded pod, whose local volume is on a node that no longer exists.
+ * - A pod whose volume matches no node.
  */
 export function awaitsCordonedNode(view: ClusterView, slot: MemberSlot): boolean {
   // The journal remembers the member's ID even if the member list cannot be read.
   const hasJoined = slot.member !== null || view.journal.boot[slot.name]?.fence?.memberId != null;
-  return hasJoined && schedulerMessage(slot).includes(CORDONED) && !isStranded(view, slot);
+  return hasJoined && schedulerMessage(slot).includes(CORDONED) && !hasNoNodeForVolume(view, slot);
 }
 
 /** Whether the pod has waited longer than `repair.notReadyAfter`. A drained node usually restarts and is back within minutes. */
-export function isCordonedForLong({ observed, spec }: ClusterView, { pod }: MemberSlot): boolean {
+export function hasWaitedLong({ observed, spec }: ClusterView, { pod }: MemberSlot): boolean {
   const waitedMs = observed.now - Date.parse(pod?.metadata.creationTimestamp ?? "");
   return waitedMs >= durationMs(spec.repair.notReadyAfter);
 }

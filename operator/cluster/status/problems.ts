@@ -15,14 +15,16 @@ import { failedRolloutMessage } from "../plan/rollout/rollout-rollback.ts";
 import { whyAuthCannotBeEnabled } from "../plan/security/root-password.ts";
 import { spaceAdviceForAdmin } from "../plan/repair/space-repair.ts";
 import { volumeProblem } from "../plan/volumes/volume-problems.ts";
-import { awaitsCordonedNode, cordonedMessage, isCordonedForLong } from "./cordoned.ts";
+import { awaitsCordonedNode, cordonedMessage, hasWaitedLong } from "./cordoned.ts";
 import { expiredCertificatesMessage } from "./expired-certificates.ts";
 import {
   areFullDisksGrowing,
   largestPrefixClause,
   fullDisksMessage,
   hasSpaceAlarm,
+  keptQuotaMessage,
 } from "./space.ts";
+import { volumesWithoutNodeMessage } from "./volumes-without-node.ts";
 
 /** A disk may be full for some seconds, until the member has released its log or reclaimed space. */
 const DISK_FULL_MS = 30_000;
@@ -72,6 +74,7 @@ export function problemsOf(
     ...diskProblem(view),
     ...spaceProblem(view),
     ...cordonProblems(view),
+    ...stalling("NoNodeForVolume", volumesWithoutNodeMessage(view)),
 
     // What the operator cannot get done. The action may be the wait for deleted claims, which is not listed again.
     ...actionProblems.filter(({ reason }) => reason !== claimsWait?.reason),
@@ -182,7 +185,7 @@ function cordonProblems(view: ClusterView): Problem[] {
   return view.slots
     .filter((slot) => awaitsCordonedNode(view, slot))
     .flatMap((slot) =>
-      isCordonedForLong(view, slot)
+      hasWaitedLong(view, slot)
         ? stalling("NodeCordoned", cordonedMessage(view, slot))
         : transient("NodeCordoned", cordonedMessage(view, slot)),
     );
@@ -193,6 +196,7 @@ function unfulfilledSpec(view: ClusterView): string | null {
   const unfulfilled = [
     view.journal.accepted.refusal,
     volumeProblem(view),
+    keptQuotaMessage(view),
     whyAuthCannotBeEnabled(view),
     corruptionRepairFailure(view),
     fenceRefusal(view),

@@ -2,12 +2,13 @@
  * Finds out whether members have run out of space, or soon will. The results are the condition SpaceLow, and the problems that
  * make a cluster unready.
  */
+import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import { quantityOf, roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { SPACE_LOW_SHARE, isDiskLow } from "../model/space.ts";
-import { capacityOf } from "../model/volumes.ts";
+import { capacityOf, hasRoomIn } from "../model/volumes.ts";
 import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/repair/space-repair.ts";
 
 /**
@@ -69,6 +70,17 @@ export function largestPrefixClause({ observed: { largestPrefix } }: ClusterView
   const tenths = Math.round(largestPrefix.share * 10);
   const share = tenths === 0 ? "less than 10%" : `about ${tenths * 10}%`;
   return `; the largest prefix is ${largestPrefix.name}, with ${share} of the data`;
+}
+
+/** Returns why the members keep a larger quota than the spec asks for, or null if they do not. */
+export function keptQuotaMessage(view: ClusterView): string | null {
+  const asked = quotaBackendBytes(view.spec);
+  const { quotaBytes: kept = asked } = view.journal.pinned;
+  if (kept <= asked || hasRoomIn(view, asked)) return null;
+  return (
+    `the members keep the quota of ${roundedQuantity(kept, 4)}, because the data would fill ${SPACE_LOW_SHARE * 100}% or more of ` +
+    `the ${roundedQuantity(asked, 4)} that the spec allows: ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`
+  );
 }
 
 function slotsWithFullDisks({ slots }: ClusterView): MemberSlot[] {

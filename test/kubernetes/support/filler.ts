@@ -33,9 +33,20 @@ export async function fillUp(
   limitBytes: number,
   prefix: string | null = null,
 ): Promise<number> {
-  const times = Math.ceil(limitBytes / CHUNK_BYTES);
+  const written = await writeUpTo(box, endpoint, limitBytes, prefix);
+  if (written >= limitBytes) throw new Error(`${limitBytes} bytes were taken, and none refused`);
+  return written;
+}
+
+/** Resolves with the number of bytes written, which is below `bytes` only if a write was rejected. */
+export async function writeUpTo(
+  box: Toolbox,
+  endpoint: string,
+  bytes: number,
+  prefix: string | null,
+): Promise<number> {
+  const times = Math.ceil(bytes / CHUNK_BYTES);
   const operands = [endpoint, `${times}`, ...(prefix === null ? [] : [prefix])];
-  const told = await box.run("node", "--input-type=module", "-e", PROGRAM, ...operands);
-  if (Number(told) >= times) throw new Error(`${limitBytes} bytes were taken, and none refused`);
-  return Number(told) * CHUNK_BYTES;
+  const count = await box.run("node", "--input-type=module", "-e", PROGRAM, ...operands);
+  return Number(count) * CHUNK_BYTES;
 }

@@ -290,8 +290,13 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/membership/remove-member.ts",
-        "valueOf(view.observed.alarms)?.[0] ?? null",
-        "null",
+        "const [alarm] = blockingAlarms(view);",
+        "const [alarm] = [];",
+      ],
+      [
+        "operator/cluster/plan/membership/scaling.ts",
+        "return blockingAlarms(view).length > 0;",
+        "return false;",
       ],
     ],
     rule: /operator-9: \S+ was removed while the alarm/,

@@ -5,13 +5,16 @@ import {
   QUORATE_BACKUP,
   QUORATE_CLUSTER,
   QUORATE_TASK,
+  STATEFUL_SET,
 } from "../../../operator/kube/resources.ts";
 import type {
   QuorateBackup,
   QuorateCluster,
   QuorateTask,
 } from "../../../operator/api/gen/types.ts";
+import type { Pod, StatefulSet } from "../../../operator/cluster/model/kube-types.ts";
 import type { Seat } from "./consensus.ts";
+import { quotaOf } from "./pod-status.ts";
 import { isMuted } from "./soundness.ts";
 import { NAMESPACE, type World } from "./world.ts";
 
@@ -40,23 +43,22 @@ export class Holds {
     if (this.#isIll(seat)) return null;
     const tasks = this.#world.api.store.all(QUORATE_TASK) as unknown as QuorateTask[];
     const isAsked = tasks.some(({ spec }) => spec.replaceMember?.member === seat.name);
-    if (isAsked) return this.#known(since, /backup/);
-    // The rollout of a larger quota has to wait for this removal, because a restart would cost two voters their quorum.
-    const { seats = [] } =
-      [...this.#world.lineages.values()].find((one) => one.seats.includes(seat)) ?? {};
-    return seats.length === 2 ? this.ofRoll(seat, since) : this.#known(since, /./);
+    return isAsked ? this.#known(since, /backup/) : this.ofRoll(seat, since);
   }
 
-  /** A rollout with a larger quota is allowed during NOSPACE, because it may resolve the alarm. */
+  /** NOSPACE holds up nothing while a larger quota is on its way, because that quota may resolve the alarm. */
   ofRoll(seat: Seat, since: number): string | null {
     if (this.#isIll(seat)) return null;
     return this.#known(since, this.#isQuotaRaised() ? /CORRUPT|backup/ : /./);
   }
 
+  /** The template has a larger quota than the spec if the data is too large for the spec's quota. */
   #isQuotaRaised(): boolean {
     const { api, processes } = this.#world;
     const [cluster] = api.store.all(QUORATE_CLUSTER) as unknown as QuorateCluster[];
-    const wanted = cluster === undefined ? 0 : quotaBackendBytes(cluster.spec);
+    const [set] = api.store.all(STATEFUL_SET) as StatefulSet[];
+    const asked = cluster === undefined ? 0 : quotaBackendBytes(cluster.spec);
+    const wanted = Math.max(asked, set === undefined ? 0 : quotaOf(set.spec.template as Pod));
     return [...processes.values()].some(({ quotaBytes }) => quotaBytes < wanted);
   }
 

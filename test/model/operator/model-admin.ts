@@ -106,6 +106,9 @@ export class ModelAdmin implements Admin {
       const id = this.#world.newId();
       const seat = { id, url: peerUrl, learner: true, name: "" };
       lineage.reseat([...lineage.seats, seat], running);
+      // The learner gets a copy of the leader's database.
+      const size = this.#world.sizes.get(lineage.leader ?? "");
+      if (size !== undefined) this.#world.sizes.set(id, size);
       return id;
     });
   }

@@ -168,7 +168,11 @@ export const tooLargeToMove: Problem = {
 export const noNodeForMove: Problem = {
   spec: { scheduling: { hosts: "Required" } },
   atStart: (sandbox) => new Topology(sandbox, ["a1"]).start(),
-  later: shrinkAndMove,
+  later: async (sandbox) => {
+    shrinkAndMove(sandbox);
+    await sandbox.time.run(10_000);
+    sandbox.time.skip(10 * MINUTE);
+  },
 };
 
 export const retainedBeforeMove: Problem = {

@@ -26,6 +26,7 @@ import {
 } from "./problems.ts";
 import { CLUSTER } from "./sandbox.ts";
 import { MINUTE, lineageOf } from "./settled.ts";
+import * as storage from "./storage-problems.ts";
 import { deleteKeys } from "./theme-space.ts";
 
 type Remedies = typeof REMEDIES;
@@ -72,13 +73,13 @@ const replace =
 
 /** Runs the task `moveVolumes` in place of the one that has failed, after a step that prepares it. */
 const move =
-  (prepare: Step = () => {}): Step =>
+  (prepare: Step = () => {}, moveVolumes = {}): Step =>
   async (sandbox) => {
     await prepare(sandbox);
     if (sandbox.taskStatus("first") !== undefined)
       sandbox.api.store.delete(QUORATE_TASK, at("first"));
     await sandbox.time.run(MINUTE);
-    sandbox.task("move", { moveVolumes: {} });
+    sandbox.task("move", { moveVolumes });
     const isComplete = (): boolean => sandbox.taskStatus("move")?.phase === "Complete";
     await sandbox.time.until("the move", 10 * MINUTE, isComplete);
   };
@@ -127,6 +128,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
     ],
     shrinkKeys: [
       { problem: problems.manyKeys, follow: ({ world }) => void (world.memoryBytes /= 2) },
+      { problem: storage.quotaBelowData, follow: shrinkData },
     ],
     deleteKeys: [{ problem: problems.full(), follow: ({ world }) => void deleteKeys(world) }],
     removeOtherFiles: [{ problem: calls.fullDisks(), follow: endHindrances }],
@@ -151,7 +153,9 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
         problem: problems.full({ server: { quotaBackend: "1Gi" } }),
         follow: edit({ server: { quotaBackend: "2Gi" } }),
       },
+      { problem: storage.quotaBelowData, follow: edit({ server: { quotaBackend: "2Gi" } }) },
     ],
+    awaitQuota: [{ problem: storage.fullAndEnlarged, follow: () => {} }],
     repairAutomatically: [
       {
         problem: problems.full({ repair: { mode: "Manual" } }, 98),
@@ -175,7 +179,9 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: problems.deadNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
       { problem: calls.drainedNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
       { problem: calls.slowMember, about: ["kv", "kv-1"], follow: replace("kv-1") },
+      { problem: storage.lostNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
     ],
+    addNodeForVolume: [{ problem: storage.lostNode, follow: storage.bringBackNode }],
     removeFinalizer: [
       {
         problem: problems.keptPod,
@@ -399,6 +405,19 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       {
         problem: problems.noNodeForMove,
         follow: move(edit({ scheduling: { hosts: "Preferred" } })),
+      },
+    ],
+    chooseWiderClass: [
+      {
+        problem: storage.moveIntoOneZone,
+        follow: move(edit({ storage: { storageClassName: "wide" } })),
+      },
+    ],
+    allowLessSpread: [
+      {
+        problem: storage.moveIntoOneZone,
+        about: ["kv"],
+        follow: move(undefined, { allowLessSpread: true }),
       },
     ],
     deleteClaimBeforeMove: [

@@ -86,7 +86,8 @@ export async function runSchedule(
     theme.tidy?.(scene);
     operators.calm();
     await sandbox.time.run(5_000);
-    await sandbox.time.until("it settles", HEALED_MS, () => isOver(scene, theme));
+    const healingMs = HEALED_MS + (theme.waitingMs?.(scene) ?? 0);
+    await sandbox.time.until("it settles", healingMs, () => isOver(scene, theme));
     judges.sum();
   } catch (thrown) {
     breaches.push(`convergence: ${unsettled(scene, theme, thrown)}`);

@@ -8,6 +8,7 @@ import { backups } from "./theme-backups.ts";
 import { builds } from "./theme-builds.ts";
 import { corruption } from "./theme-corruption.ts";
 import { drains } from "./theme-drains.ts";
+import { ENVIRONMENT_THEMES, PAIR_THEMES } from "./theme-environments.ts";
 import { logins, namedLogins, passwords } from "./theme-logins.ts";
 import { certificates, fencing, pause, sleep, tasks } from "./themes-of-care.ts";
 import { issuers } from "./theme-issuers.ts";
@@ -41,6 +42,8 @@ export interface Theme {
   readonly finale?: (scene: Scene) => Promise<void>;
   /** Called after the faults have ended, to repair what only a user can. */
   readonly tidy?: (scene: Scene) => void;
+  /** Time that the operator is known to spend waiting after the last fault, which is added to the time to converge. */
+  readonly waitingMs?: (scene: Scene) => number;
   /** What has not converged although all members are healthy; null if everything has. */
   readonly missing?: (scene: Scene) => string | null;
 }
@@ -101,6 +104,7 @@ function both(one: Theme, other: Theme): Theme {
       one.tidy?.(scene);
       other.tidy?.(scene);
     },
+    waitingMs: (scene) => (one.waitingMs?.(scene) ?? 0) + (other.waitingMs?.(scene) ?? 0),
     missing: (scene) => one.missing?.(scene) ?? other.missing?.(scene) ?? null,
   };
 }
@@ -112,7 +116,9 @@ function bothSpecs(one: NonNullable<Theme["spec"]>, other: NonNullable<Theme["sp
 
 /** Throws if there is no theme with this name. */
 export function themeNamed(name: string): Theme {
-  const found = THEMES.find((theme) => theme.name === name);
+  const found = [...THEMES, ...ENVIRONMENT_THEMES, ...PAIR_THEMES].find(
+    (theme) => theme.name === name,
+  );
   if (found === undefined) throw new Error(`there is no theme ${name}`);
   return found;
 }

@@ -64,7 +64,7 @@ const CAUSES: Readonly<Record<string, Cause>> = {
   "the quota": {
     affected: ({ alarms }) => clusterIf([...alarms].some((each) => each.startsWith("NOSPACE"))),
     words: /has reached its quota|for lack of space/,
-    advice: [REMEDIES.raiseVolumeSize(), REMEDIES.raiseQuota()],
+    advice: [REMEDIES.raiseVolumeSize(), REMEDIES.raiseQuota(), REMEDIES.awaitQuota()],
     isExcused: saysUnreachable,
   },
   "a prefix limit": {

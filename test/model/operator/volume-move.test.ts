@@ -60,6 +60,12 @@ async function move(sandbox, meanwhile = async () => {}) {
   return `${status().phase}: ${status().message}`;
 }
 
+/** Lets the time pass for which a move waits for its additional member. */
+async function outwait({ time }) {
+  await time.run(10_000);
+  time.skip(10 * MINUTE);
+}
+
 const untilVolume = (sandbox, ordinal, wanted) =>
   sandbox.time.until(wanted, 5 * MINUTE, () => volumesOf(sandbox)[ordinal] === wanted);
 
@@ -127,7 +133,7 @@ describe("a move to other volumes", () => {
   it("fails and removes nothing if the class does not exist", () =>
     withEdit({ ...NEW, storageClassName: "missing" }, async (sandbox, lives) => {
       assert.match(
-        await move(sandbox),
+        await move(sandbox, () => outwait(sandbox)),
         /^Failed: .*kv-3 could not join.*StorageClass missing.*kv-0, kv-1, kv-2$/,
       );
       await atRest(sandbox);
@@ -140,6 +146,7 @@ describe("a move to other volumes", () => {
         await untilVolume(sandbox, 3, "missing 4Gi");
         const metadata = { annotations: { "volume.kubernetes.io/selected-node": "node-kv-3" } };
         sandbox.api.store.mergePatch(PERSISTENT_VOLUME_CLAIM, at("data-kv-3"), { metadata }, "k8s");
+        await outwait(sandbox);
       };
       assert.match(
         await move(sandbox, selectNode),

@@ -29,7 +29,7 @@ async function list(path) {
   return (await call("GET", path)).items;
 }
 
-async function provision({ metadata, spec }, provisioner, volumes) {
+async function provision({ metadata, spec }, { provisioner, parameters }, volumes) {
   const { namespace, name, uid, annotations } = metadata;
   const node = annotations?.["volume.kubernetes.io/selected-node"];
   const volume = `pvc-${uid}`;
@@ -38,7 +38,9 @@ async function provision({ metadata, spec }, provisioner, volumes) {
     throw new Error(`${namespace}/${name}: ${LOCAL} supports only ReadWriteOnce`);
   const path = join(folder, volume);
   mkdirSync(path, { recursive: true });
-  chmodSync(path, 0o777);
+  // The kubelet applies a pod's fsGroup to a local volume, as to a cloud's disk, but not to a host path.
+  const belongsToRoot = parameters?.owner === "root";
+  chmodSync(path, belongsToRoot ? 0o755 : 0o777);
   const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }];
   await call("POST", VOLUMES, {
     metadata: { name: volume, annotations: { "pv.kubernetes.io/provisioned-by": provisioner } },
@@ -47,7 +49,7 @@ async function provision({ metadata, spec }, provisioner, volumes) {
       accessModes: spec.accessModes.slice(0, 1),
       storageClassName: spec.storageClassName,
       persistentVolumeReclaimPolicy: "Retain",
-      hostPath: { path },
+      [belongsToRoot ? "local" : "hostPath"]: { path },
       claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid },
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
     },
@@ -64,13 +66,12 @@ async function grow({ metadata: { namespace, name }, spec, status }) {
 
 async function reconcile() {
   const classes = await list("/apis/storage.k8s.io/v1/storageclasses");
-  const provisioners = new Map(classes.map((each) => [each.metadata.name, each.provisioner]));
   const volumes = await list(VOLUMES);
   for (const claim of await list("/api/v1/persistentvolumeclaims")) {
-    const provisioner = provisioners.get(claim.spec.storageClassName);
-    if (provisioner !== CSI && provisioner !== LOCAL) continue;
+    const ofClaim = classes.find(({ metadata }) => metadata.name === claim.spec.storageClassName);
+    if (![CSI, LOCAL].includes(ofClaim?.provisioner)) continue;
     if (claim.status.phase === "Pending")
-      await provision(claim, provisioner, volumes).catch(console.error);
+      await provision(claim, ofClaim, volumes).catch(console.error);
     if (claim.status.phase === "Bound") await grow(claim).catch(console.error);
   }
   for (const { metadata, status } of volumes) {

@@ -133,7 +133,11 @@ spec:
                   description: Removes a member and its volume, and adds a new member in its place. The other members must have a quorum.
                 moveVolumes:
                   type: object
-                  description: Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. Set this field to {}.
+                  properties:
+                    allowLessSpread:
+                      type: boolean
+                      description: Lets the move continue if it puts more members into one zone or onto one node than before. Otherwise the task fails.
+                  description: Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. For the defaults, set this field to {}.
                 downgrade:
                   type: object
                   required:

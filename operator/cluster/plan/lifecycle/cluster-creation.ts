@@ -14,7 +14,7 @@ import { findContainer } from "../../model/containers.ts";
 import { acceptSpec, refuseVersion } from "../spec-acceptance.ts";
 import { type ObservedState, specOf } from "../../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../../model/journal.ts";
-import { type StatefulSet, isTerminating } from "../../model/kube-types.ts";
+import { isTerminating } from "../../model/kube-types.ts";
 import { CONTAINER, COPY_ANNOTATION, claimOrdinalOf } from "../../model/names.ts";
 import { hasImageIds } from "../../objects/pod-security.ts";
 import { layoutOf } from "../../objects/scheduling.ts";
@@ -22,20 +22,15 @@ import { ROTATE_ANNOTATION } from "../security/ca-rotation.ts";
 import { withPullPolicy } from "../rollout/pull-policy.ts";
 import { initialRestore, initialDataSource } from "../restore/restore.ts";
 import { type OperationStart, buildOperation } from "../../model/step.ts";
+import { type Transport, transportOf, wantedTransport } from "../../model/transport.ts";
 import {
-  type Transport,
-  argumentsOf,
-  transportOf,
-  wantedTransport,
-} from "../../model/transport.ts";
-import {
-  QUOTA_FLAG,
+  quotaIn,
   smallestVolume,
   templateOf,
   withStorageClass,
   withPinnedQuota,
 } from "../../model/volumes.ts";
-import { withProvenVolumes } from "../../model/proven-volumes.ts";
+import { oversizedClaimsOf, withProvenVolumes } from "../../model/proven-volumes.ts";
 import type { DefaultedClusterSpec } from "../../../api/gen/types.ts";
 
 /**
@@ -81,6 +76,7 @@ export function planClusterCreation(observed: ObservedState): Action {
     downgradeTo: null,
     // An existing request for a rotation counts as handled. Either an earlier journal has handled it, or the CA is new.
     rotated: observed.cluster.metadata.annotations?.[ROTATE_ANNOTATION] ?? null,
+    oversizedClaims: oversizedClaimsOf(observed.claims.values(), accepted.spec.storage.size),
     history: [],
   };
   return { kind: "journal", document };
@@ -115,7 +111,11 @@ function firstSpecAndSettings(
   const volumeBytes = smallestVolume(observed.claims.values());
   return {
     accepted: { ...accepted, spec },
-    pinned: withPinnedQuota({ spec, pinned }, volumeBytes, templateQuota(observed.statefulSet)),
+    pinned: withPinnedQuota(
+      { spec, pinned },
+      volumeBytes,
+      quotaIn(observed.statefulSet?.spec.template),
+    ),
   };
 }
 
@@ -218,13 +218,6 @@ function initialSettings(observed: ObservedState): PinnedSettings {
     transport: existingTransport(observed) ?? wantedTransport(specOf(cluster)),
     ...(assignsIds && !hasImageIds(observed.statefulSet) ? { assignsIds } : {}),
   };
-}
-
-/** The quota of existing members, in case the journal was lost; 0 if there are none. */
-function templateQuota(statefulSet: StatefulSet | null): number {
-  const template = statefulSet?.spec.template;
-  const arg = argumentsOf(template, CONTAINER)?.find((each) => each.startsWith(QUOTA_FLAG));
-  return Number(arg?.slice(QUOTA_FLAG.length) ?? 0);
 }
 
 /**

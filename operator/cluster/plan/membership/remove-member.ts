@@ -5,8 +5,7 @@
  * member list (`slot.member`).
  */
 import { type Action, stalled, awaitMemberList, wait } from "../../model/action.ts";
-import type { RaisedAlarm } from "../../../members/port.ts";
-import { isBackupReading, valueOf } from "../../model/observed-state.ts";
+import { isBackupReading } from "../../model/observed-state.ts";
 import { withBootFile, type Operation } from "../../model/journal.ts";
 import { isKeptByFinalizer, isTerminating } from "../../model/kube-types.ts";
 import { finish, isLate, proceed, write } from "../../model/step.ts";
@@ -19,7 +18,7 @@ import {
   leadershipCandidatesOf,
 } from "../../model/cluster-view.ts";
 import { describePod } from "../pod-diagnosis.ts";
-import { willRolloutRaiseQuota } from "../repair/space-repair.ts";
+import { blockingAlarms } from "../repair/space-repair.ts";
 import type { Exit } from "../../model/exit.ts";
 
 /** After this many attempts to transfer leadership, the leader is removed anyway. */
@@ -62,8 +61,8 @@ function leaveMemberList(
   if (member === null || member.isLearner) return { kind: "memberRemove", id: member?.id ?? "" };
   const { alarms } = view.observed;
   if (!alarms.known) return wait("AwaitAlarms", `the alarms cannot be read: ${alarms.why}`);
-  const alarm = alarmAgainstRemoval(view);
-  if (alarm !== null)
+  const [alarm] = blockingAlarms(view);
+  if (alarm !== undefined)
     return finish(view, "Abandoned", `the alarm ${alarm.alarm} must be handled first`);
   if (isBackupReading(view.observed))
     return wait("AwaitBackup", "a backup is reading from a member");
@@ -75,18 +74,6 @@ function leaveMemberList(
     );
   }
   return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };
-}
-
-/**
- * Returns the alarm that prevents a removal, or null if there is none.
- *
- * Every alarm prevents it, with one exception: the cluster has two voters, NOSPACE is the only alarm, and a pending rollout will
- * end that alarm by raising the quota. Two voters lose their quorum whenever one restarts, so the removal must go first.
- */
-export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
-  // `willRolloutRaiseQuota` is false if there is any alarm other than NOSPACE.
-  if (view.voters.length === 2 && willRolloutRaiseQuota(view)) return null;
-  return valueOf(view.observed.alarms)?.[0] ?? null;
 }
 
 /** Returns the next step of a leadership transfer away from this member, or null if the member can be removed now. */

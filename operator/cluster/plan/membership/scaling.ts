@@ -20,7 +20,7 @@ import { begin, write } from "../../model/step.ts";
 import { mayBlockReplacementPod, isSurge } from "../../model/surge.ts";
 import { isPartlyReplaced } from "./abandoned-replacement.ts";
 import { planAnnouncement } from "./add-member.ts";
-import { alarmAgainstRemoval } from "./remove-member.ts";
+import { blockingAlarms } from "../repair/space-repair.ts";
 import {
   type MemberSlot,
   type ClusterView,
@@ -90,7 +90,7 @@ export function planScalingWithAbsentMembers(view: ClusterView): Action | null {
   const { spec, journal, voters, observed } = view;
   if (view.memberList === null || view.learners.length > 0 || view.unknownMembers.length > 0)
     return null;
-  if (!observed.alarms.known || observed.alarms.value.length > 0) return null;
+  if (!observed.alarms.known || blockingAlarms(view).length > 0) return null;
   const missing = view.slots.filter(
     ({ ordinal, isHealthy }) => ordinal < journal.size && !isHealthy,
   );
@@ -146,9 +146,8 @@ function mustStay(view: ClusterView, slot: MemberSlot): boolean {
   // taken the only node on which pod 1 fits.
   const isStandIn = view.voters.length <= view.spec.replicas;
   if (isStandIn && !mayBlockReplacementPod(view, slot)) return true;
-  // An alarm makes `RemoveMember` give up, so the operation would begin and be abandoned forever. That would block other
-  // operations, such as a rollout that ends the alarm NOSPACE by raising the quota.
-  return alarmAgainstRemoval(view) !== null;
+  // An alarm makes `RemoveMember` give up, so the operation would begin and be abandoned forever, and block other operations.
+  return blockingAlarms(view).length > 0;
 }
 
 function beginRemoval(view: ClusterView, slot: MemberSlot): Action {

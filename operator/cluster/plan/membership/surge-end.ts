@@ -26,7 +26,7 @@ import { beginReplacement } from "../repair/member-repair.ts";
 import { planScaling } from "./scaling.ts";
 import { openTasks } from "../tasks/tasks.ts";
 
-/** Time for the pod of a surge member to get a node. */
+/** Time for the pod of a surge member to get a node. After that, a repair goes on without the surge member. */
 const SCHEDULING_TIMEOUT_MS = 60_000;
 /** Time from the start of a surge until the surge member must have begun its join. */
 const JOIN_START_TIMEOUT_MS = 180_000;
@@ -77,6 +77,8 @@ function shouldSurgeMemberStay(
     const isDone = view.voters.length >= view.journal.size && !hasReplacementsLeft(view);
     return !isDone && !mayBlockReplacementPod(view, slot);
   }
+  // A move cannot go on without its surge member, so it waits for an autoscaler. The move has a deadline of its own.
+  if (view.journal.volumeMove !== undefined) return true;
   const isInTime =
     unscheduledMs(view, slot) < SCHEDULING_TIMEOUT_MS &&
     view.observed.now - Date.parse(startedAt) < JOIN_START_TIMEOUT_MS;

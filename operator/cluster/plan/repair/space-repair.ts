@@ -5,6 +5,7 @@
  *
  * The operation Defragment, which only defragments, is planned here too.
  */
+import { quotaBackendBytes } from "../../../api/apply-defaults.ts";
 import { type Action, wait } from "../../model/action.ts";
 import type { FinishedOperation, Journal, Operation } from "../../model/journal.ts";
 import { revised, templateSource } from "../../model/journal.ts";
@@ -12,6 +13,7 @@ import { begin, finish } from "../../model/step.ts";
 import { isBackupReading, valueOf, isFollowing } from "../../model/observed-state.ts";
 import type { MemberState, RaisedAlarm } from "../../../members/port.ts";
 import { type MemberSlot, type ClusterView } from "../../model/cluster-view.ts";
+import { onOutdatedVolumes } from "../../model/proven-volumes.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { shareOf } from "../../model/space.ts";
 import { quotaOf } from "../../model/volumes.ts";
@@ -19,6 +21,7 @@ import { describePod } from "../pod-diagnosis.ts";
 import { corruptAlarms } from "./corruption-repair.ts";
 import { lostMember } from "./member-repair.ts";
 import { isWindowOpen } from "../rollout/update-windows.ts";
+import { volumeProblem } from "../volumes/volume-problems.ts";
 
 /** From this share of the quota on, a database counts as full, because the alarm would soon be raised again. */
 const FULL = 0.9;
@@ -191,14 +194,33 @@ export function quotaShare(
   return Math.max(0, ...shares);
 }
 
-/** Whether a rollout will raise the quota. Such a rollout may continue while NOSPACE is raised. False after a failed rollout. */
-export function willRolloutRaiseQuota({ observed, slots, journal }: ClusterView): boolean {
-  if (journal.failed !== null) return false;
-  if ((valueOf(observed.alarms) ?? []).some(({ alarm }) => alarm !== "NOSPACE")) return false;
-  const wanted = quotaOf(templateSource(journal));
-  return slots.some(
-    ({ state }) => state !== null && state.dbSizeQuota > 0 && state.dbSizeQuota < wanted,
+/** Whether a rollout will raise the quota. False after a failed rollout. */
+export function willRolloutRaiseQuota(view: ClusterView): boolean {
+  return view.journal.failed === null && hasQuotaBelow(view, quotaOf(templateSource(view.journal)));
+}
+
+/** Whether members are due to get a larger quota, either with a rollout, or after they have larger volumes. */
+function awaitsLargerQuota(view: ClusterView): boolean {
+  const { journal, spec } = view;
+  return (
+    willRolloutRaiseQuota(view) ||
+    (journal.failed === null && hasQuotaBelow(view, quotaBackendBytes(spec)))
   );
+}
+
+function hasQuotaBelow({ slots }: ClusterView, bytes: number): boolean {
+  return slots.some(
+    ({ state }) => state !== null && state.dbSizeQuota > 0 && state.dbSizeQuota < bytes,
+  );
+}
+
+/**
+ * Returns the known alarms that hold up rollouts, scaling, and moves to other volumes (rule operator-9 in DESIGN.md). NOSPACE
+ * holds up nothing while the members await a larger quota, because the way to that quota can lead through all three.
+ */
+export function blockingAlarms(view: ClusterView): readonly RaisedAlarm[] {
+  const alarms = valueOf(view.observed.alarms) ?? [];
+  return awaitsLargerQuota(view) ? alarms.filter(({ alarm }) => alarm !== "NOSPACE") : alarms;
 }
 
 /** What the administrator must do about space; null if nothing. */
@@ -214,12 +236,22 @@ export function spaceAdviceForAdmin(view: ClusterView): string | null {
       ? null
       : `the members get the larger quota only in the next update window. To apply the quota sooner, ${REMEDIES.restartPods()}`;
   }
-  return `live data fills the database: ${spaceRemedy(view)}. Alternatively, ${REMEDIES.deleteKeys()}`;
+  if (!awaitsLargerQuota(view))
+    return `live data fills the database: ${spaceRemedy(view)}. Alternatively, ${REMEDIES.deleteKeys()}`;
+  // `volumeProblem` has advice of its own.
+  const needsMove =
+    view.journal.volumeMove === undefined &&
+    onOutdatedVolumes(view).length > 0 &&
+    volumeProblem(view) === null;
+  return needsMove
+    ? `the larger quota needs new volumes: ${REMEDIES.moveVolumes(view.observed.cluster.metadata.name)}`
+    : null;
 }
 
 /** Returns the advice for getting more space. A quota that the spec sets explicitly does not grow with the volumes. */
-export function spaceRemedy({ spec }: ClusterView): string {
-  return spec.server.quotaBackend === undefined
+export function spaceRemedy(view: ClusterView): string {
+  if (awaitsLargerQuota(view)) return REMEDIES.awaitQuota();
+  return view.spec.server.quotaBackend === undefined
     ? REMEDIES.raiseVolumeSize()
     : REMEDIES.raiseQuota();
 }

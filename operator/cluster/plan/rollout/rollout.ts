@@ -44,9 +44,9 @@ import {
 import { planTemplateRollback, updatedLastGoodTemplate } from "./rollout-rollback.ts";
 import { needsReplacement } from "../repair/member-repair.ts";
 import { planResize } from "./resize.ts";
-import { willRolloutRaiseQuota, spaceAlarms } from "../repair/space-repair.ts";
+import { blockingAlarms, willRolloutRaiseQuota, spaceAlarms } from "../repair/space-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
-import { awaitLargerQuota } from "../volumes/volume-growth.ts";
+import { awaitLargerQuota, planQuotaForData } from "../volumes/volume-growth.ts";
 
 /** The minimum time between the two observations of a healthy member after its restart. */
 const STAY_HEALTHY_MS = 3_000;
@@ -132,6 +132,9 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
   const broken = view.slots.find((slot) => needsReplacement(view, slot) !== null);
   if (broken !== undefined)
     return finish(view, "Abandoned", `${broken.name} has to be replaced first`);
+  // The data may have outgrown a lower quota since the rollout began.
+  const quotaChange = planQuotaForData(view);
+  if (quotaChange !== null) return quotaChange;
   // A restart that has begun is completed first, even if the template has changed again.
   if (operation.current !== null) return planCurrentPod(view, operation, operation.current);
   if (revision !== operation.revision)
@@ -324,9 +327,8 @@ function planWaitBeforeRestart(view: ClusterView, next: MemberSlot): Action | nu
       `${impaired.name} is not healthy: ${describePod(view, impaired)}`,
     );
   if (view.learners.length > 0) return wait("AwaitLearner", "a learner has to be promoted first");
-  // Two alarms do not block a rollout: the alarm that marks a frozen cluster, and NOSPACE if the rollout raises the quota.
-  const isClear =
-    observed.alarms.known && (observed.alarms.value.every(isFreeze) || willRolloutRaiseQuota(view));
+  // The alarm that marks a frozen cluster does not block a rollout.
+  const isClear = observed.alarms.known && blockingAlarms(view).every(isFreeze);
   if (!isClear) return wait("AwaitAlarms", "an alarm is raised, or the alarms cannot be read");
   if (isBackupReading(observed)) return wait("AwaitBackup", "a backup is reading from a member");
   if (!isInUpdateWindow(view))

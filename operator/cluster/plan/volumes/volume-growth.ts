@@ -7,13 +7,20 @@
  * 3. The database quota is raised, once the volumes have actually grown.
  *
  * While the volumes are too small for the quota in the spec, the journal overrides it with a smaller one, `pinned.quotaBytes`.
+ * While the data is too large for a lower quota, the same field keeps the larger one.
  */
 import { quantityOf } from "../../../api/quantity.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import { type ClusterView, memberClaims } from "../../model/cluster-view.ts";
 import { isTerminating } from "../../model/kube-types.ts";
 import { begin, finish, write } from "../../model/step.ts";
-import { templateOf, withPossibleQuota } from "../../model/volumes.ts";
+import {
+  hasRoomIn,
+  highestQuotaOfPods,
+  quotaOf,
+  templateOf,
+  withPossibleQuota,
+} from "../../model/volumes.ts";
 import { rolloutStateFor } from "../rollout/rollout-rollback.ts";
 import { neededClaimChanges, pendingChange, refusalOf } from "./volume-problems.ts";
 import { REMEDIES } from "../../model/remedies.ts";
@@ -85,15 +92,21 @@ export function planVolumeGrowthStep(
 }
 
 /**
- * Raises the pinned quota, or removes it, once every volume has grown. The members then restart with the new quota. Does nothing
- * after a failed rollout (`journal.failed`).
+ * Changes the pinned quota when the volumes or the data allow or require it. The members then restart with the new quota. Does
+ * nothing after a failed rollout (`journal.failed`).
  */
 export function planQuota(view: ClusterView): Action | null {
   const { spec, journal } = view;
-  if (journal.pinned.quotaBytes === undefined || journal.failed !== null) return null;
+  if (journal.failed !== null) return null;
   const pinned = withPossibleQuota(view, { spec, pinned: journal.pinned });
   if (pinned.quotaBytes === journal.pinned.quotaBytes) return null;
   return write(view, { pinned, ...rolloutStateFor(view, { spec, pinned }) });
+}
+
+/** Like `planQuota`, but acts only if a restart would lower a member's quota too far for the data. */
+export function planQuotaForData(view: ClusterView): Action | null {
+  const quota = quotaOf({ spec: view.spec, pinned: view.journal.pinned });
+  return quota < highestQuotaOfPods(view) && !hasRoomIn(view, quota) ? planQuota(view) : null;
 }
 
 /**

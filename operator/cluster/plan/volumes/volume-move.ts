@@ -20,21 +20,23 @@ import { type Action, wait } from "../../model/action.ts";
 import { type ClusterView, type MemberSlot, healthyVoters } from "../../model/cluster-view.ts";
 import type { FinishedOperation, VolumeMove } from "../../model/journal.ts";
 import { claimName } from "../../model/names.ts";
-import { specOf, valueOf } from "../../model/observed-state.ts";
+import { specOf } from "../../model/observed-state.ts";
 import {
   awaitsProof,
   crampedMember,
   isMoveWanted,
-  meetsDemand,
   onOutdatedVolumes,
   sizeOfExcessData,
+  suitsNewestSpec,
 } from "../../model/proven-volumes.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { STEP_MS, endTask, write } from "../../model/step.ts";
 import { isSurge, withSurge } from "../../model/surge.ts";
 import { beginReplacement } from "../repair/member-repair.ts";
-import { describePod } from "../pod-diagnosis.ts";
+import { blockingAlarms } from "../repair/space-repair.ts";
+import { describePod, unscheduledOf } from "../pod-diagnosis.ts";
 import { TASK_DELETED } from "../restore/restore-cancel.ts";
+import { crowdingOf, lessSpreadText } from "./move-spread.ts";
 import { planUnboundClaims } from "./unbound-claims.ts";
 import { isTemplateOutdated } from "./volume-growth.ts";
 
@@ -55,11 +57,13 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
     return isIdleTooLong(view, task.metadata.creationTimestamp)
       ? end(view, move, "Failed", `nothing was changed, because ${obstacle}`)
       : null;
-  const failure = excessDataText(view) ?? retainedClaimText(view);
+  const volumeMove = { ...move, crowding: crowdingOf(view) };
+  const failure =
+    excessDataText(view) ?? retainedClaimText(view) ?? lessSpreadText(view, volumeMove);
   if (failure !== null) return end(view, move, "Failed", `nothing was changed, because ${failure}`);
   // The move begins. The journal gets the surge member, and the StorageClass that the members are leaving.
   const formerClass = onOutdatedVolumes(view)[0]?.claim?.spec?.storageClassName ?? "";
-  return write(view, { ...withSurge(view, { formerClass }), volumeMove: move });
+  return write(view, { ...withSurge(view, { formerClass }), volumeMove });
 }
 
 /** Creates the claim of the surge member before its pod, because the claim template has the earlier settings. */
@@ -109,6 +113,9 @@ export function describeVolumeMove(view: ClusterView): string {
   if (view.journal.volumeMove === undefined)
     return `waiting for the cluster${obstacle === null ? "" : `: ${obstacle}`}`;
   const outdated = namesOf(onOutdatedVolumes(view));
+  const surge = surgeSlotOf(view);
+  if (surge?.pod != null && surge.member === null && unscheduledOf(surge.pod) !== undefined)
+    return `the additional member ${surge.name} cannot start yet: ${describePod(view, surge)}`;
   if (awaitsProof(view))
     return "an additional member is joining, to test a volume with the new settings";
   const unbound = unboundText(view);
@@ -147,9 +154,11 @@ function obstacleOf(view: ClusterView): string | null {
   // All pods below `size` are healthy voters, so an unhealthy voter or a learner cannot be one of them.
   if (voters.length !== healthyVoters(view) || view.learners.length > 0)
     return "the cluster has a member without a pod";
-  const alarms = valueOf(observed.alarms);
-  if (alarms === null || alarms.length > 0)
-    return "an alarm is raised, or the alarms cannot be read";
+  if (!observed.alarms.known) return "the alarms cannot be read";
+  const [alarm] = blockingAlarms(view);
+  if (alarm?.alarm === "NOSPACE")
+    return "the alarm NOSPACE is raised, and the spec asks for no larger quota";
+  if (alarm !== undefined) return `the alarm ${alarm.alarm} is raised`;
   // Until the claim template has the new settings, the next member would get the old kind of volume again.
   const hasNewTemplate =
     !awaitsProof(view) && observed.statefulSet !== null && !isTemplateOutdated(view);
@@ -158,21 +167,24 @@ function obstacleOf(view: ClusterView): string | null {
 
 /** Returns why the move has failed, or null if it has not. Unlike a repair, a move never continues without its surge member. */
 function failureOf(view: ClusterView, move: VolumeMove): string | null {
-  const { journal, observed, spec } = view;
+  const { journal, spec } = view;
   const slot = surgeSlotOf(view);
   // The surge member has the first ordinal after the regular members: with 3 replicas, it has the ordinal 3.
   if (slot === null || spec.replicas !== slot.ordinal)
     return "the number of members has changed during the move";
   // During a move, the surge is over only if `surge-end.ts` has given up on the surge member.
   if (journal.surge?.isOver === true) return failedJoinText(view, slot);
-  if (slot.claim !== null && !meetsDemand(slot.claim, specOf(observed.cluster).storage))
-    return `spec.storage has changed, and no longer matches the volume of the additional member ${slot.name}`;
+  if (slot.claim !== null && !suitsNewestSpec(view, slot.claim))
+    return `the volume of the additional member ${slot.name} no longer matches spec.storage`;
   const excess = excessDataText(view);
   if (excess !== null) return excess;
   const obstacle = obstacleOf(view);
-  return obstacle !== null && isIdleTooLong(view, move.startedAt)
-    ? `the move has made no progress for ten minutes, because ${obstacle}`
-    : null;
+  if (obstacle === null)
+    return onOutdatedVolumes(view).length === 0 ? null : lessSpreadText(view, move);
+  if (!isIdleTooLong(view, move.startedAt)) return null;
+  return slot.member === null && view.memberList !== null
+    ? failedJoinText(view, slot)
+    : `the move has made no progress for ten minutes, because ${obstacle}`;
 }
 
 /** Returns why the surge member could not join. */
@@ -241,13 +253,13 @@ function namesOf(slots: readonly MemberSlot[]): string {
 
 function end(
   view: ClusterView,
-  move: VolumeMove,
+  { task, startedAt }: VolumeMove,
   outcome: FinishedOperation["outcome"],
   message: string,
 ): Action {
   return endTask(
     view,
-    { type: "MoveVolumes", ...move, outcome, message },
+    { type: "MoveVolumes", task, startedAt, outcome, message },
     { volumeMove: undefined },
   );
 }

@@ -1,0 +1,22 @@
+/**
+ * Reports members whose volumes no node can mount. The operator replaces such a member by itself only if the volume names a host
+ * that is gone. Any other label may stand for a zone, which can be without nodes for a while, so the user must decide.
+ */
+import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
+import { REMEDIES } from "../model/remedies.ts";
+import { hasNoNodeForVolume } from "../plan/pod-diagnosis.ts";
+import { hasWaitedLong } from "./cordoned.ts";
+
+export function volumesWithoutNodeMessage(view: ClusterView): string | null {
+  const messages = view.slots
+    .filter((slot) => hasNoNodeForVolume(view, slot) && hasWaitedLong(view, slot))
+    .map((slot) => messageOf(view, slot));
+  return messages.length === 0 ? null : messages.join("; ");
+}
+
+function messageOf(view: ClusterView, slot: MemberSlot): string {
+  const message = `no node matches the volume of ${slot.name}: ${REMEDIES.addNodeForVolume()}`;
+  if (!canRemove(view, slot)) return message;
+  const command = REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name);
+  return `${message}. If the volume was lost with its node, an empty member can take its place: ${command}`;
+}

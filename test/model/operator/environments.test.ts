@@ -1,0 +1,239 @@
+/** Moves, full databases, and lost nodes on the storage and the nodes that users have. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { findCondition } from "../../../operator/api/conditions.ts";
+import { PERSISTENT_VOLUME_CLAIM, QUORATE_TASK } from "../../../operator/kube/resources.ts";
+import * as environments from "./environments.ts";
+import { ObedientUser } from "./obedient-user.ts";
+import { at, claimUidOf } from "./problems.ts";
+import { MINUTE, lineageOf, started, voters } from "./settled.ts";
+import { fillQuota } from "./theme-environments.ts";
+
+const { autoresizer, autoscaler, classInOneZone, disksInOneZone, fixedClass } = environments;
+const FAST = { storage: { storageClassName: "fast" } };
+
+/** Runs `act` on a healthy cluster in the environment. */
+function within(environment, act, spec = {}) {
+  const enterAndAct = async (sandbox) => {
+    const nodes = environments.enter(sandbox, environment);
+    await untilHealthy(sandbox);
+    await act(sandbox, nodes);
+  };
+  return started(1, enterAndAct, { ...environment.spec, ...spec });
+}
+
+const untilHealthy = (sandbox) =>
+  sandbox.time.until(
+    "it is healthy",
+    20 * MINUTE,
+    () => sandbox.isSettled(sandbox.cluster.spec.replicas) && sandbox.world.alarms.size === 0,
+  );
+
+const conditionOf = ({ cluster }, type) => findCondition(cluster.status.conditions, type);
+const untilStalled = (sandbox, pattern) =>
+  sandbox.time.until(`${pattern}`, 10 * MINUTE, () => {
+    const { status, message } = conditionOf(sandbox, "Stalled");
+    return status === "True" && pattern.test(message);
+  });
+const claimsOf = ({ api }) => api.store.all(PERSISTENT_VOLUME_CLAIM);
+const uidsOf = (sandbox) => claimsOf(sandbox).map(({ metadata }) => metadata.uid);
+const quotasOf = ({ world }) => new Set([...world.processes.values()].map((it) => it.quotaBytes));
+
+/** Lets time pass in which the cluster only waits. */
+async function pass({ time }, milliseconds) {
+  await time.run(10_000);
+  time.skip(milliseconds);
+  await time.run(10_000);
+}
+
+function setData(sandbox, percent) {
+  for (const { id } of lineageOf(sandbox).seats) sandbox.world.sizes.set(id, percent);
+}
+
+/** Resolves with "PHASE: MESSAGE" of the task. */
+async function move(sandbox, moveVolumes = {}, meanwhile = async () => {}) {
+  const name = `move-${sandbox.time.now()}`;
+  sandbox.task(name, { moveVolumes });
+  await meanwhile();
+  const status = () => sandbox.taskStatus(name);
+  await sandbox.time.until("the task ends", 30 * MINUTE, () => status()?.completedAt !== undefined);
+  return `${status().phase}: ${status().message}`;
+}
+
+describe("a full cluster on a class that cannot expand", () => {
+  const fullWithLargerSize = async (sandbox, storage = {}) => {
+    fillQuota(sandbox);
+    await untilStalled(sandbox, /raise spec.storage.size/);
+    sandbox.edit({ storage: { size: "16Gi", ...storage } });
+    await untilStalled(sandbox, /move-volumes kv/);
+  };
+
+  for (const replicas of [1, 3])
+    it(`of ${replicas} takes writes again after the two steps that its status prints`, () =>
+      within(
+        fixedClass,
+        async (sandbox) => {
+          fillQuota(sandbox);
+          const user = new ObedientUser(sandbox);
+          user.start();
+          await untilHealthy(sandbox);
+          assert.deepEqual(user.steps, ["raises the size", "moves the volumes"]);
+        },
+        { replicas },
+      ));
+
+  it("is told to move to another class too, and not to raise the size again", () =>
+    within(fixedClass, async (sandbox) => {
+      await fullWithLargerSize(sandbox, FAST.storage);
+      assert.doesNotMatch(JSON.stringify(sandbox.cluster.status), /raise spec/);
+      assert.match(await move(sandbox), /^Complete/);
+      await untilHealthy(sandbox);
+    }));
+
+  it("loses the additional member of a canceled move, so that another move can begin", () =>
+    within(fixedClass, async (sandbox) => {
+      await fullWithLargerSize(sandbox);
+      sandbox.task("canceled", { moveVolumes: {} });
+      await sandbox.time.until("it votes", 5 * MINUTE, () => voters(sandbox) === 4);
+      sandbox.api.store.delete(QUORATE_TASK, at("canceled"));
+      assert.match(await move(sandbox), /^Complete/);
+      await untilHealthy(sandbox);
+    }));
+});
+
+describe("a lower quota", () => {
+  it("is taken back if the data outgrows it in the middle of a move", () =>
+    within(fixedClass, async (sandbox) => {
+      const before = quotasOf(sandbox);
+      sandbox.edit({ storage: { size: "4Gi" } });
+      const grow = async () => {
+        await sandbox.time.until("four vote", 5 * MINUTE, () => voters(sandbox) === 4);
+        await sandbox.time.until("one has left", 5 * MINUTE, () => voters(sandbox) === 3);
+        setData(sandbox, 60);
+      };
+      assert.match(await move(sandbox, {}, grow), /^Failed: .*too little room/);
+      await sandbox.time.run(2 * MINUTE);
+      assert.deepEqual(quotasOf(sandbox), before);
+      assert.match(conditionOf(sandbox, "Stalled").message, /keep the quota .* delete keys/);
+    }));
+
+  for (const [when, restarts] of [
+    ["before", 0],
+    ["during", 1],
+  ])
+    it(`waits for data that has outgrown it ${when} its rollout`, () =>
+      within(
+        fixedClass,
+        async (sandbox) => {
+          const deletions = () => sandbox.actions.filter(({ kind }) => kind === "deletePod").length;
+          sandbox.edit({ server: { quotaBackend: "1Gi" } });
+          await sandbox.time.until(
+            "restarts",
+            MINUTE,
+            () => quotasOf(sandbox).size === restarts + 1,
+          );
+          setData(sandbox, 60);
+          await sandbox.time.run(MINUTE);
+          assert.deepEqual(quotasOf(sandbox), new Set([2 * 2 ** 30]));
+          // A member that already has the lower quota restarts once more.
+          assert.equal(deletions(), 2 * restarts);
+          setData(sandbox, 10);
+          await sandbox.time.run(10_000);
+          await untilHealthy(sandbox);
+          assert.deepEqual(quotasOf(sandbox), new Set([2 ** 30]));
+        },
+        { server: { quotaBackend: "2Gi" } },
+      ));
+});
+
+describe("a move to volumes that only one zone has", () => {
+  it("changes nothing if the class names its zone, unless the task accepts the risk", () =>
+    within(classInOneZone, async (sandbox, nodes) => {
+      const before = uidsOf(sandbox);
+      sandbox.edit(FAST);
+      assert.match(await move(sandbox), /^Failed: nothing was .* 3 of 3 members in one zone/);
+      assert.deepEqual(uidsOf(sandbox), before);
+      assert.match(await move(sandbox, { allowLessSpread: true }), /^Complete/);
+      await untilHealthy(sandbox);
+      assert.deepEqual(nodes.taken, ["a1", "a1", "a1"]);
+    }));
+
+  it("otherwise stops at the first crowded member, and a move back spreads them again", () =>
+    within(disksInOneZone, async (sandbox, nodes) => {
+      sandbox.edit(FAST);
+      assert.match(await move(sandbox), /^Failed: .* 2 of 3 members in one zone/);
+      await untilHealthy(sandbox);
+      sandbox.edit({ storage: { storageClassName: "standard" } });
+      assert.match(await move(sandbox), /^Complete/);
+      await untilHealthy(sandbox);
+      assert.deepEqual(nodes.taken.toSorted(), ["a1", "b2", "c3"]);
+    }));
+
+  it("is made if the spec ignores zones and nodes", () =>
+    within(
+      classInOneZone,
+      async (sandbox) => {
+        sandbox.edit(FAST);
+        assert.match(await move(sandbox), /^Complete/);
+      },
+      { scheduling: { zones: "Ignored", hosts: "Ignored" } },
+    ));
+});
+
+it("TopologySatisfied is False while one zone has two of four voters", () =>
+  within(fixedClass, async (sandbox) => {
+    const seen = new Set();
+    sandbox.onAction = () => seen.add(conditionOf(sandbox, "TopologySatisfied").message);
+    sandbox.edit(FAST);
+    assert.match(await move(sandbox), /^Complete/);
+    await untilHealthy(sandbox);
+    assert.match([...seen].join("\n"), /zone a has 2 of 4 voters/);
+    assert.equal(sandbox.condition("TopologySatisfied"), "True");
+  }));
+
+it("a move waits for an autoscaler, and says why", () =>
+  within(autoscaler, async (sandbox) => {
+    sandbox.edit(FAST);
+    const readTask = async () => {
+      await pass(sandbox, 3 * MINUTE);
+      const [{ status }] = sandbox.api.store.all(QUORATE_TASK);
+      assert.match(`${status.phase}: ${status.message}`, /^Running: .*kv-3 .* not scheduled/);
+      await pass(sandbox, MINUTE);
+    };
+    assert.match(await move(sandbox, {}, readTask), /^Complete/);
+  }));
+
+it("a volume that no node matches is reported with the command to replace it, and is kept", () =>
+  within(fixedClass, async (sandbox, nodes) => {
+    const uid = claimUidOf(sandbox, "kv-1");
+    nodes.deleteNode(sandbox.world.podOf("kv-1").spec.nodeName);
+    await pass(sandbox, 4 * MINUTE);
+    assert.equal(sandbox.condition("Stalled"), "False");
+    await pass(sandbox, MINUTE);
+    await untilStalled(sandbox, /no node matches the volume of kv-1.* quorate replace kv kv-1$/);
+    await pass(sandbox, 60 * MINUTE);
+    assert.equal(claimUidOf(sandbox, "kv-1"), uid);
+  }));
+
+describe("claims that an autoresizer has enlarged", () => {
+  it("are not outdated, even after the size in the spec was raised a little", () =>
+    within(autoresizer, async (sandbox) => {
+      await pass(sandbox, 3 * MINUTE);
+      assert.equal(claimsOf(sandbox)[0].status.capacity.storage, String(16 * 2 ** 30));
+      assert.equal(sandbox.cluster.status.outdatedVolumes, undefined);
+      sandbox.edit({ storage: { size: "10Gi" } });
+      await untilHealthy(sandbox);
+      assert.equal(sandbox.cluster.status.outdatedVolumes, undefined);
+    }));
+
+  it("are moved once for a smaller size, although the new ones are enlarged too", () =>
+    within(autoresizer, async (sandbox) => {
+      await pass(sandbox, 3 * MINUTE);
+      const before = uidsOf(sandbox);
+      sandbox.edit({ storage: { size: "6Gi" } });
+      assert.match(await move(sandbox), /^Complete/);
+      await pass(sandbox, 3 * MINUTE);
+      assert.ok(uidsOf(sandbox).every((uid) => !before.includes(uid)));
+      assert.equal(sandbox.cluster.status.outdatedVolumes, undefined);
+    }));
+});

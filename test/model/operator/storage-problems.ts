@@ -1,0 +1,46 @@
+/** Problems with storage and nodes about which the operator gives advice. `problems.ts` has the others. */
+import { classInOneZone, enter, fixedClass } from "./environments.ts";
+import { type Problem, type Step, full, sizeOf } from "./problems.ts";
+import { MINUTE, lineageOf } from "./settled.ts";
+import type { Topology } from "./topology.ts";
+
+const THREE = { replicas: 3 };
+
+export const moveIntoOneZone: Problem = {
+  spec: THREE,
+  atStart: (sandbox) => void enter(sandbox, classInOneZone),
+  later: (sandbox) => {
+    sandbox.edit({ storage: { size: "8Gi", storageClassName: "fast" } });
+    sandbox.task("first", { moveVolumes: {} });
+  },
+};
+
+let nodes: Topology;
+
+/** The node b2 has the volume of kv-1. */
+export const lostNode: Problem = {
+  spec: THREE,
+  atStart: (sandbox) => void (nodes = enter(sandbox, fixedClass)),
+  later: async ({ time }) => {
+    nodes.deleteNode("b2");
+    await time.run(10_000);
+    time.skip(5 * MINUTE);
+  },
+};
+
+export const bringBackNode: Step = () => nodes.restoreNode("b2");
+
+export const fullAndEnlarged: Problem = {
+  later: async (sandbox) => {
+    await full().later?.(sandbox);
+    sandbox.edit(sizeOf("16Gi"));
+  },
+};
+
+export const quotaBelowData: Problem = {
+  spec: { server: { quotaBackend: "2Gi" } },
+  later: (sandbox) => {
+    for (const { id } of lineageOf(sandbox).seats) sandbox.world.sizes.set(id, 60);
+    sandbox.edit({ server: { quotaBackend: "1Gi" } });
+  },
+};
