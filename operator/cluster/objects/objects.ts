@@ -1,6 +1,6 @@
 /**
- * Builds the Kubernetes objects of a QuorateCluster as they should be now. `plan/lifecycle/owned-objects.ts` compares them with the live
- * objects, and applies them.
+ * Builds the Kubernetes objects of a QuorateCluster as they should be now. `plan/lifecycle/owned-objects.ts` compares them with
+ * the live objects, and applies them.
  */
 import type { AppliedObject } from "../model/action.ts";
 import { liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";

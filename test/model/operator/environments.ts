@@ -1,4 +1,4 @@
-/** The storage and the nodes that users have. Each environment has three zones, and the classes `standard`, `fast`, and `wide`. */
+/** The storage and the nodes that users have. Each environment has three zones and three classes. */
 import type { QuorateClusterSpec } from "../../../operator/api/gen/types.ts";
 import { quantityOf } from "../../../operator/api/quantity.ts";
 import type { Claim } from "../../../operator/cluster/model/kube-types.ts";
