@@ -4,12 +4,13 @@
  */
 import type { QuorateBackup } from "../../api/gen/types.ts";
 import type { KubeApi } from "../../kube/api.ts";
-import { POD } from "../../kube/resources.ts";
+import { JOB, POD } from "../../kube/resources.ts";
 import type { Pod } from "../model/kube-types.ts";
 import { JOB_NAME_LABEL } from "../model/transfer-pod.ts";
 
 /**
- * A backup always counts as reading for this long after it starts, so that no member restarts just as the backup's pod starts.
+ * A backup always counts as reading for this long after it starts, and after its Job is created, so that no member restarts just
+ * as the backup's pod starts. The Job may come much later, for example if the operator was down in between.
  */
 const START_MS = 60_000;
 
@@ -20,14 +21,15 @@ export async function findIdleBackups(
   now: number,
 ): Promise<ReadonlySet<string>> {
   const idle = new Set<string>();
+  const isRecent = (time: string = ""): boolean => now - Date.parse(time) < START_MS;
   for (const { metadata, status } of backups) {
     if (status?.phase !== "Running" || status.jobName === undefined) continue;
-    if (now - Date.parse(status.startedAt ?? "") < START_MS) continue;
+    if (isRecent(status.startedAt)) continue;
+    const { namespace = "" } = metadata;
+    const job = await kube.get(JOB, { namespace, name: status.jobName });
+    if (isRecent(job?.metadata.creationTimestamp)) continue;
     const labelSelector = `${JOB_NAME_LABEL}=${status.jobName}`;
-    const { items } = await kube.list<Pod>(POD, {
-      namespace: metadata.namespace ?? "",
-      labelSelector,
-    });
+    const { items } = await kube.list<Pod>(POD, { namespace, labelSelector });
     if (!items.some((pod) => pod.status?.phase === "Running")) idle.add(metadata.name);
   }
   return idle;

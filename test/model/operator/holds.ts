@@ -1,6 +1,7 @@
 /** operator-9: conditions that forbid the operator to stop or remove a healthy member, and since when each has held. */
 import { quotaBackendBytes } from "../../../operator/api/apply-defaults.ts";
 import {
+  JOB,
   PERSISTENT_VOLUME_CLAIM,
   QUORATE_BACKUP,
   QUORATE_CLUSTER,
@@ -30,12 +31,21 @@ export class Holds {
   look(now: number): void {
     const { alarms, api } = this.#world;
     const backups = api.store.all(QUORATE_BACKUP) as unknown as QuorateBackup[];
-    const reading = backups.filter(({ status }) => status?.phase === "Running");
+    const reading = backups.filter((backup) => this.#isReading(backup));
     const holds = [
       ...[...alarms].map((raised) => `the alarm ${raised} was raised`),
       ...reading.map(({ metadata }) => `the backup ${metadata.name} read`),
     ];
     this.#since = new Map(holds.map((hold) => [hold, this.#since.get(hold) ?? now]));
+  }
+
+  /** After its first minute, a backup holds only while its pod runs. The pod of a modeled Job exists only once it has ended. */
+  #isReading({ status }: QuorateBackup): boolean {
+    if (status?.phase !== "Running") return false;
+    const { api, time } = this.#world;
+    const job = api.store.get(JOB, { namespace: NAMESPACE, name: status.jobName ?? "" });
+    const starts = [status.startedAt, job?.metadata.creationTimestamp];
+    return starts.some((start = "") => time.wall() - Date.parse(start) < 60_000);
   }
 
   /** The condition that forbade removing this healthy voter when the reconcile began; null if there was none. */
