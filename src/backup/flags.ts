@@ -197,6 +197,10 @@ export const ARCHIVER = {
   ),
   "base-every": flag.duration("6h", "time between two snapshots", POSITIVE),
   window: flag.duration("168h", "how far back a restore can go", POSITIVE),
+  dismiss: flag.list(
+    "",
+    "IDs of other clusters in the archive whose last state need not be kept beyond --window",
+  ),
   port: flag.integer(
     8080,
     "port that serves /status, /metrics, and /healthz; 0 turns these endpoints off",

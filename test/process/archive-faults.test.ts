@@ -16,6 +16,8 @@ import type { Client } from "../../src/client/client.ts";
 import { timeText } from "../../src/base/time-text.ts";
 import { until } from "../support/tools.ts";
 import { Archiver, putMany, withArchiver } from "../support/archiver.ts";
+import { StoredHistory } from "../support/stored-archive.ts";
+import { MachineFixture } from "../unit/src/state-machine/fixture.ts";
 import { withLibrary } from "./client/support.ts";
 import { withMembers } from "./support.ts";
 
@@ -217,6 +219,29 @@ describe("an archiver", { concurrency: 3 }, () => {
       const { status } = await archiver.open();
       await until("the new log is archived", WITHIN_MS, () => status().gaps.length === 1);
       assert.equal(readdirSync(join(archiver.root, "kv")).length, 2);
+    });
+  });
+
+  it("goes on after a restore in place, although a copy of the cluster is archived in its folder", async () => {
+    await withArchiver([], async (archiver) => {
+      const copy = await archiver.open();
+      await awaitRestorable(copy.status);
+      new StoredHistory(archiver.root, "kv", await MachineFixture.open(), Date.now(), 0xabn).write(
+        1,
+      );
+      await withMembers(1, [], async (cluster) => {
+        const original = new Archiver(cluster, archiver.root);
+        try {
+          const { status } = await original.start({ replaced: ["ab"] });
+          await until(
+            "it is archived",
+            WITHIN_MS,
+            async () => (await status()).restorableFrom !== null,
+          );
+        } finally {
+          await original.stop();
+        }
+      });
     });
   });
 

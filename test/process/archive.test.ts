@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { parseHistoryName } from "../../src/backup/archiver/layout.ts";
 import { LogGoneError } from "../../src/client/client.ts";
 import { commandOf } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
@@ -175,7 +176,7 @@ describe("an archiver", { concurrency: 2 }, () => {
       await until("the new log is archived", 60_000, () => status().revision === after);
       await until("both can be restored", 30_000, async () => {
         const { restorableFrom, gaps } = status();
-        const histories = readdirSync(join(archiver.root, "kv"));
+        const histories = readdirSync(join(archiver.root, "kv")).filter(parseHistoryName);
         return restorableFrom !== null && histories.length === 2 && gaps.length === 1;
       });
       const old = await archiver.extract("--prefix=a", `--to-revision=${before}`);

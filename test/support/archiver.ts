@@ -7,6 +7,8 @@ import { openAgent } from "../../src/backup/archiver/serve.ts";
 import { transferOptions, captured } from "./transfer-commands.ts";
 import { runArchive } from "../../src/backup/archiver/commands.ts";
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
+import type { Lineage } from "../../src/backup/succession.ts";
+import { LINEAGE_VARIABLE } from "../../src/backup/succession-notes.ts";
 import { type Time, systemTime } from "../../src/process/time.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { Client } from "../../src/client/client.ts";
@@ -78,17 +80,18 @@ export class Archiver {
     return [...this.flags, `--endpoints=${endpoints}`, "--interval=1s"];
   }
 
-  #spawn(args: readonly string[], timeoutMs = 60_000): Running {
+  #spawn(args: readonly string[], timeoutMs = 60_000, lineage: Lineage = {}): Running {
     const program = this.#bucket === null ? commandOf("quorate") : [process.execPath, OPERATOR];
-    const env = this.#bucket?.environment ?? {};
+    const env = { ...this.#bucket?.environment, [LINEAGE_VARIABLE]: JSON.stringify(lineage) };
     return new Running([...program, "archive", ...args], { stdin: "", timeoutMs, env });
   }
 
   /** Starts `archive run` as a process, without waiting for it. Returns a function that kills it. */
-  launch(port = 0): () => Promise<void> {
+  launch(port = 0, lineage: Lineage = {}): () => Promise<void> {
     const running = this.#spawn(
       ["run", ...this.#run, "--host=127.0.0.1", `--port=${port}`],
       LIFETIME_MS,
+      lineage,
     );
     const kill = async (): Promise<void> => {
       running.child.kill("SIGKILL");
@@ -99,9 +102,9 @@ export class Archiver {
   }
 
   /** Like `launch`, but waits until the process answers. */
-  async start(): Promise<Started<Promise<ArchiveStatus>>> {
+  async start(lineage: Lineage = {}): Promise<Started<Promise<ArchiveStatus>>> {
     const [port = 0] = await freePorts(1);
-    const kill = this.launch(port);
+    const kill = this.launch(port, lineage);
     const status = async (): Promise<ArchiveStatus> =>
       (await (await fetch(`http://127.0.0.1:${port}/status`)).json()) as ArchiveStatus;
     await until("the archiver answers", 30_000, () => status().then(Boolean, () => false));

@@ -49,6 +49,8 @@ export interface AgentOptions {
   readonly cluster: string;
   readonly source: Omit<SourceOptions, "signal">;
   readonly intervalMs: number;
+  /** The IDs that the cluster had before it was restored or recovered in place. */
+  readonly replaced: readonly string[];
   readonly upkeep: Upkeep;
   readonly state: ArchiveState;
   readonly time: Time;
@@ -340,7 +342,7 @@ export class ArchiveAgent {
     await this.#writer?.flush();
     await this.#writer?.storeTail();
     const { folder, history } = await findPlace(archive, clusterId, signal);
-    if (history === null)
+    if (history === null && !(await this.#hasPredecessorHere()))
       await assertFolderIsFree(archive, this.#archived?.folder ?? null, time, signal);
     const archived = { clusterId, folder };
     const resume = history === null ? null : await findResume(archive, history, signal);
@@ -357,6 +359,13 @@ export class ArchiveAgent {
     this.#writer = resume === null ? null : this.#writerAfter(archived, resume);
     this.#archived = archived;
     return archived;
+  }
+
+  /** If so, the folder is this cluster's, even if a copy of the cluster has begun to write there. */
+  async #hasPredecessorHere(): Promise<boolean> {
+    const { archive, replaced, signal } = this.#options;
+    if (replaced.length === 0) return false;
+    return (await archive.inventory(signal)).some(({ clusterId }) => replaced.includes(clusterId));
   }
 
   /** Begins a history, or continues it after a gap. */

@@ -9,6 +9,8 @@
 import { randomBytes } from "node:crypto";
 import { encodeManifest, type Manifest, manifestKey } from "../layout.ts";
 import { coldErrorOf, lookUp } from "../store.ts";
+import type { Lineage } from "../succession.ts";
+import { updateNotes } from "../succession-notes.ts";
 import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type SourceOptions, openSource } from "../transfer/source.ts";
@@ -18,9 +20,9 @@ import { type ArchiveStore, isRetentionError, nullIfDamaged } from "./archive-st
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History } from "./inventory.ts";
 import { baseFolder } from "./layout.ts";
-import { lineageOf } from "./lineage.ts";
+import { readContents } from "./lineage.ts";
 import { firstMark } from "./restorable.ts";
-import { type Anchor, type Batch, anchorsOf, planRemoval } from "./window.ts";
+import { type Anchor, type Batch, anchorsOf, keptEnds, planRemoval, planTrims } from "./window.ts";
 
 /** A new snapshot is due after this many entries, which take some minutes to replay. */
 const REPLAY_ENTRIES_MAX = 5_000_000;
@@ -33,6 +35,7 @@ export interface BasesOptions {
   /** The time between two snapshots. */
   readonly everyMs: number;
   readonly windowMs: number;
+  readonly lineage: Lineage;
   readonly signal: AbortSignal;
   /** Milliseconds since 1970. */
   readonly now: () => number;
@@ -166,15 +169,24 @@ export class Bases {
     const histories = await archive.inventory(signal);
     // The lineage lists the restorable periods of this cluster and of the clusters that it has replaced, the oldest first.
     // Nothing is deleted until this cluster has such a period itself.
-    const lineage = await lineageOf(archive, histories, clusterId, signal);
-    if (lineage.at(-1)?.history.clusterId !== clusterId) return 0;
+    const { lineage, periods } = await readContents(archive, histories, clusterId, signal);
+    const own = periods.findLast((period) => period.clusterId === clusterId)?.name;
+    if (own === undefined) return 0;
+    // The notes come first, because the deletion may remove the snapshot which shows that the revision fell.
+    const writer = { own, lineage: this.#options.lineage, periods };
+    const kept = keptEnds(await updateNotes(archive.objects, archive.folder, writer, signal), own);
     // An anchor is a snapshot that is older than the window. Take the newest usable one, and delete what precedes it.
     for (const anchor of anchorsOf(lineage, { windowMs, everyMs, nowMs: now() })) {
-      const batches = planRemoval(histories, lineage, anchor);
-      if (batches.length === 0) break;
+      const batches = planRemoval(histories, lineage, anchor, kept);
+      const trims = planTrims(lineage, anchor, kept);
+      if (batches.length + trims.length === 0) break;
       if (!(await this.#restoresWindow(anchor))) continue;
       let deleted = 0;
       for (const keys of batches) deleted += await this.#delete(keys);
+      for (const trim of trims) {
+        if (!(await this.#restoresWindow(trim.anchor))) continue;
+        for (const keys of trim.batches) deleted += await this.#delete(keys);
+      }
       return deleted;
     }
     return 0;

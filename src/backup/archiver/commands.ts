@@ -34,6 +34,8 @@ import {
   type TransferIo,
   transferIo,
 } from "../program.ts";
+import { leftBehindBy } from "../succession.ts";
+import { lastStateOf, readNotes } from "../succession-notes.ts";
 import {
   archiveIn,
   openStore,
@@ -55,6 +57,7 @@ import {
 import { fetchSnapshot } from "../transfer/stored-snapshot.ts";
 import { fetchArchive } from "./fetch.ts";
 import { findSpans } from "./find-restore.ts";
+import { periodOf } from "./lineage.ts";
 import { listSources } from "./list.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import { outcomeText } from "./outcome-text.ts";
@@ -122,6 +125,11 @@ const status = command(
     // Treats the last span as current, so that the status takes its revision and the lag from that span.
     const isCurrent = true;
     state.onSpans(spans, isCurrent);
+    const periods = spans.map(periodOf);
+    const notes = await readNotes(store, archive.folder, signal);
+    state.leftBehind = leftBehindBy({ periods, notes }, periods.at(-1)?.name ?? "").map(
+      lastStateOf,
+    );
     // `run` is the span's range of log indexes.
     state.index = lastSpan?.run.last ?? 0;
     state.onProof(
@@ -178,6 +186,7 @@ const fetch = command(
     const fetched = await timed(io, () =>
       fetchArchive(fetchOptionsOf(options, archive, io), folder),
     );
+    const { base, log, bytes, seconds } = fetched;
     // The value of --to-time may contain spaces, so it is quoted for the shell. It cannot contain quotes itself.
     const flags = targetFlags(options).map((flag) =>
       flag.includes(" ") ? ` '${flag}'` : ` ${flag}`,
@@ -185,7 +194,7 @@ const fetch = command(
     io.log(
       `next: quorate snapshot restore ${fetched.base} --log=${fetched.log}${flags.join("")} ${nextFlags}`,
     );
-    return { kind: "archiveFetch", ...fetched };
+    return { kind: "archiveFetch", base, log, bytes, seconds };
   },
 );
 

@@ -25,6 +25,8 @@ export interface Fetched {
   readonly log: string;
   /** The total size of the snapshot, uncompressed, and of the log, compressed. */
   readonly bytes: number;
+  /** The cluster whose data this is. */
+  readonly clusterId: string;
 }
 
 /** The number of parallel requests, since the log consists of many small objects. */
@@ -68,7 +70,7 @@ export async function fetchFound(
       await withVolumeFullError(path, () => writeFile(path, logFile.bytes, { mode: 0o600 }));
       bytes += logFile.bytes.length;
     }
-    return { base: file, log: logFolder, bytes };
+    return { base: file, log: logFolder, bytes, clusterId: found.span.history.clusterId };
   } catch (thrown) {
     for (const name of await readdir(folder))
       await rm(join(folder, name), { recursive: true, force: true });

@@ -11,14 +11,16 @@
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Manifest } from "../layout.ts";
+import { endsWith } from "../succession.ts";
+import { readNotes } from "../succession-notes.ts";
 import { readManifest } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History, StoredBase } from "./inventory.ts";
 import { originKey } from "./layout.ts";
-import { lineageOf, rivalsOf } from "./lineage.ts";
-import { type Span, firstMark } from "./restorable.ts";
+import { periodOf, readContents, rivalsOf } from "./lineage.ts";
+import { type Span, firstMark, restorableSpans } from "./restorable.ts";
 
 export interface Wanted {
   readonly archive: ArchiveStore;
@@ -58,7 +60,8 @@ export async function findSpans(
       "NotFound",
       `${archive.objects.uri(archive.folder)} has no archive of the cluster ${clusterId}, only of ${ids.join(", ")}: if that is the data that you want, ${SPECIFY_CLUSTER_HINT}`,
     );
-  return await lineageOf(archive, histories, clusterId, signal);
+  if (clusterId === null) return await restorableSpans(archive, histories, signal);
+  return (await readContents(archive, histories, clusterId, signal)).lineage;
 }
 
 /**
@@ -70,7 +73,11 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   const all = await archive.inventory(signal);
   const histories = isOwnOnly ? all.filter((history) => history.clusterId === clusterId) : all;
   const spans = await findSpans(archive, histories, clusterId, signal);
-  const containing = spans.filter((each) => contains(each, target));
+  const open = await openHistories(wanted, spans);
+  const isOpen = ({ history }: Span): boolean => open.includes(history);
+  // The newest state is that of a history that nothing has continued, even if a dismissed one began later.
+  const candidates = target.kind === "end" && open.length > 0 ? spans.filter(isOpen) : spans;
+  const containing = candidates.filter((each) => contains(each, target));
   const span = containing.at(-1);
   if (span === undefined) throw outsideSpansError(wanted, spans, histories);
   // Clusters that were archived at the same time are unrelated, so the user has to choose one.
@@ -80,6 +87,8 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
       wanted,
       `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${SPECIFY_CLUSTER_HINT}`,
     );
+  const other = containing.findLast((each) => isOpen(each) && each.history !== span.history);
+  if (other !== undefined) throw unrelatedHistoriesError(wanted, other, span);
   // If the log continues after the last span, the end of that span is not the newest state.
   if (target.kind === "end" && (await hasNewerLog(wanted, span, histories)))
     throw notRestorableError(
@@ -98,6 +107,34 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   if (found === null)
     throw notRestorableError(wanted, "its snapshots were deleted in the meantime");
   return found;
+}
+
+/**
+ * Returns the histories whose data no other history has continued, as far as the target leaves a choice between them. A time
+ * selects a history by itself, and a cluster's ID excludes the histories of other clusters.
+ */
+async function openHistories(
+  { archive, target, clusterId = null, isOwnOnly = false, signal }: Wanted,
+  spans: readonly Span[],
+): Promise<readonly History[]> {
+  const periods = spans
+    .map(periodOf)
+    .filter((each) => (clusterId ?? each.clusterId) === each.clusterId);
+  const hasChoice = new Set(periods.map(({ name }) => name)).size > 1;
+  if (target.kind === "time" || isOwnOnly || !hasChoice) return [];
+  const notes = await readNotes(archive.objects, archive.folder, signal);
+  return endsWith("open", { periods, notes }).map(({ history }) => history);
+}
+
+function unrelatedHistoriesError(wanted: Wanted, earlier: Span, later: Span): TransferError {
+  const describe = ({ history, toMs, revision }: Span): string =>
+    `${history.clusterId} (until ${timeText(toMs)}, revision ${revision})`;
+  const hint =
+    earlier.history.clusterId === later.history.clusterId ? "specify a time" : SPECIFY_CLUSTER_HINT;
+  return notRestorableError(
+    wanted,
+    `the cluster ${describe(later)} did not get its data from the cluster ${describe(earlier)}: ${hint}`,
+  );
 }
 
 /** Returns the error for a target that cannot be restored. */

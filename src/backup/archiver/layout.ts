@@ -8,6 +8,7 @@
  * PATH/CLUSTER/HISTORY/log/FIRST-LAST.qlog                 a segment, or part of the log: see src/archive/segment.ts
  * PATH/CLUSTER/HISTORY/tail/INDEX-TIME[-UID].qlog          a tail: the cluster stayed idle after this entry until TIME
  * PATH/CLUSTER/HISTORY/proof/TIME-UID.json                 a proof: a test restore was compared with the cluster
+ * PATH/CLUSTER/succession/                                 what has become of each history: see ../succession-notes.ts
  * ```
  *
  * No key is written twice, since a bucket with a retention policy rejects that. Earlier releases overwrote HISTORY/tail.qlog and

@@ -1,34 +1,89 @@
 /**
- * Finds the lineage of a cluster in an archive: its own histories (archived logs), and those of its predecessors.
+ * Finds the lineage of a cluster in an archive: its own histories (archived logs), and those that were archived before it.
  *
  * A restore, a recovery, or a switch to a standby gives the same data a new cluster ID, so one folder of an archive can have the
- * histories of several clusters. A successor's history begins after that of its predecessor has ended. Clusters whose histories
- * overlap in time are therefore unrelated, and are called rivals.
+ * histories of several clusters. Clusters whose histories overlap in time are called rivals. A time selects one cluster unless it
+ * has rivals. Whether a later cluster has the data of an earlier one is decided in `../succession.ts`.
  */
+import { basename } from "node:path/posix";
+import type { Period } from "../succession.ts";
+import { readManifest } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
-import type { ArchiveStore } from "./archive-store.ts";
+import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History } from "./inventory.ts";
 import { type Span, restorableSpans } from "./restorable.ts";
 
-/**
- * Returns the spans (restorable periods) of a cluster and of its predecessors, the oldest first. `clusterId` is hexadecimal, or
- * null for the spans of all clusters.
- */
-export async function lineageOf(
+export interface ArchivedPeriod extends Period {
+  readonly history: History;
+  /** Null if the history cannot be decrypted. */
+  readonly span: Span | null;
+}
+
+export interface ArchiveContents {
+  /** The spans (restorable periods) of the cluster and of those before it, without its rivals, the oldest first. */
+  readonly lineage: readonly Span[];
+  /** The periods of all clusters. */
+  readonly periods: readonly ArchivedPeriod[];
+}
+
+/** Reads an archive for the cluster with the hexadecimal ID `clusterId`. */
+export async function readContents(
   archive: ArchiveStore,
   histories: readonly History[],
-  clusterId: string | null,
+  clusterId: string,
   signal: AbortSignal,
-): Promise<readonly Span[]> {
-  if (clusterId === null) return await restorableSpans(archive, histories, signal);
-  const ownHistories = histories.filter((history) => history.clusterId === clusterId);
-  const allSpans = await restorableSpans(archive, histories, signal).catch((thrown: unknown) => {
-    // Another cluster may use other encryption keys. If so, only this cluster's own histories are read.
+): Promise<ArchiveContents> {
+  try {
+    const spans = await restorableSpans(archive, histories, signal);
+    return { lineage: lineageAmong(spans, clusterId), periods: spans.map(periodOf) };
+  } catch (thrown) {
     if (!(thrown instanceof TransferError && thrown.reason === "Misconfigured")) throw thrown;
-    return restorableSpans(archive, ownHistories, signal);
-  });
-  const ownSpans = allSpans.filter(({ history }) => ownHistories.includes(history));
+  }
+  // Another cluster may use other encryption keys. Its manifests are not encrypted, and show that it has data to keep.
+  const isOwn = (history: History): boolean => history.clusterId === clusterId;
+  const lineage = await restorableSpans(archive, histories.filter(isOwn), signal);
+  const others: ArchivedPeriod[] = [];
+  for (const history of histories.filter((each) => !isOwn(each)))
+    others.push(...(await periodFromManifest(archive, history, signal)));
+  const periods = [...others.toSorted((a, b) => a.fromMs - b.fromMs), ...lineage.map(periodOf)];
+  return { lineage, periods };
+}
+
+export function periodOf(span: Span): ArchivedPeriod {
+  const { history, fromMs, toMs, firstRevision, revision } = span;
+  const { folder, clusterId } = history;
+  return {
+    name: basename(folder),
+    clusterId,
+    fromMs,
+    toMs,
+    firstRevision,
+    revision,
+    history,
+    span,
+  };
+}
+
+/** Estimates the last period of a history from its newest snapshot. Returns none if there is no snapshot. */
+async function periodFromManifest(
+  archive: ArchiveStore,
+  history: History,
+  signal: AbortSignal,
+): Promise<ArchivedPeriod[]> {
+  const { folder, clusterId, bases, modifiedMs } = history;
+  const base = bases.findLast(({ isComplete }) => isComplete);
+  if (base === undefined) return [];
+  const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
+  if (manifest === null) return [];
+  const { revision } = manifest;
+  const fromMs = Date.parse(manifest.created);
+  const times = { fromMs, toMs: modifiedMs ?? fromMs, firstRevision: revision, revision };
+  return [{ name: basename(folder), clusterId, ...times, history, span: null }];
+}
+
+function lineageAmong(allSpans: readonly Span[], clusterId: string): readonly Span[] {
+  const ownSpans = allSpans.filter(({ history }) => history.clusterId === clusterId);
   const rivals = new Set(ownSpans.flatMap((span) => rivalsOf(span, allSpans)));
   const lastOwn = ownSpans.at(-1);
   // Later spans cannot belong to a predecessor. If the cluster has no span yet, any span can.

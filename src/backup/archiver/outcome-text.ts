@@ -48,6 +48,10 @@ function statusText(status: ArchiveStatus): string {
       ? "Nothing can be restored: the archive has no snapshot with the log after it."
       : `Restorable from ${restorableFrom} to ${restorableTo}, revision ${revision}.`,
     ...gapLines(gaps),
+    ...(status.leftBehind ?? []).map(
+      ({ clusterID, time, revision: last }) =>
+        `No cluster has continued the data of the cluster ${clusterID}, which ends at ${time} with revision ${last}.`,
+    ),
     provedAt === null ? "Never proved." : `Last proved at ${provedAt}.`,
     ...(problem === null ? [] : [`Problem: ${problem.message}`]),
   ].join("\n");

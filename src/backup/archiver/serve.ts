@@ -11,6 +11,7 @@ import { prefixed } from "../../process/metrics.ts";
 import { type Probes, serveProbes } from "../../process/probes.ts";
 import { type Time, systemTime } from "../../process/time.ts";
 import { ARCHIVER, PLACE, SOURCE, STORE } from "../flags.ts";
+import { readLineage } from "../succession-notes.ts";
 import { archiveIn, openStore, required, sourceOf } from "../transfer/options.ts";
 import { ArchiveAgent } from "./agent.ts";
 import { Bases } from "./bases.ts";
@@ -47,6 +48,7 @@ export async function openAgent(
   readonly close: () => void;
 }> {
   const { time, logger, signal } = context;
+  const lineage = readLineage(options.dismiss);
   const state = new ArchiveState(time);
   // `progress` tracks the requests to the object store, so that the liveness probe fails if one is stuck.
   const archive = archiveIn(state.progress.watch(await openStore(options)), options);
@@ -58,17 +60,19 @@ export async function openAgent(
     source,
     everyMs: options["base-every"],
     windowMs: options.window,
+    lineage,
     signal,
     now: () => time.wall(),
     log: (line) => logger.info({}, line),
   });
   const intervalMs = options.interval;
-  const upkeep = new Upkeep({ archive, bases, state, intervalMs, ...context });
+  const upkeep = new Upkeep({ archive, bases, state, lineage, intervalMs, ...context });
   const agent = new ArchiveAgent({
     archive,
     cluster,
     source,
     intervalMs,
+    replaced: lineage.replaced ?? [],
     upkeep,
     state,
     ...context,
@@ -111,6 +115,11 @@ export function metricsOf(state: ArchiveState): Registry {
     "proved_timestamp_seconds",
     "When the archive was last restored and found equal to the cluster.",
     () => (state.provedAtMs === null ? null : state.provedAtMs / 1000),
+  );
+  gauge(
+    "histories_left_behind",
+    "Other clusters in the archive's folder whose data this cluster did not get.",
+    () => state.leftBehind.length,
   );
   collectDefaultMetrics({ register: registry });
   return registry;

@@ -13,6 +13,7 @@
 import type { Mark } from "../../archive/segment.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Time } from "../../process/time.ts";
+import type { LeftBehind } from "../succession.ts";
 import { type TransferFailure, toFailure } from "../transfer/result.ts";
 import { Progress } from "./progress.ts";
 import type { Span } from "./restorable.ts";
@@ -31,6 +32,8 @@ export interface ArchiveStatus {
   readonly gaps: readonly { readonly from: string; readonly to: string }[];
   /** When the archive was last restored and found equal to the cluster; null if never. */
   readonly provedAt: string | null;
+  /** The other clusters in the folder whose data this one did not get. Absent if there are none. */
+  readonly leftBehind?: readonly LeftBehind[];
   /** Why the archive does not proceed; null if it does. */
   readonly problem: Pick<TransferFailure, "reason" | "message"> | null;
 }
@@ -93,6 +96,7 @@ export class ArchiveState {
   /** The last revision that is stored; 0 until it is known. */
   revision = 0;
   provedAtMs: number | null = null;
+  leftBehind: readonly LeftBehind[] = [];
   uploadedBytes = 0;
   failures = 0;
   /**
@@ -199,6 +203,7 @@ export class ArchiveState {
       lagSeconds: Math.round(lagSeconds * 10) / 10,
       gaps: gapsBetween(this.#timedSpans),
       provedAt: provedAtMs === null ? null : timeText(provedAtMs),
+      ...(this.leftBehind.length === 0 ? {} : { leftBehind: this.leftBehind }),
       problem: problem === null ? null : { reason: problem.reason, message: problem.message },
     };
   }

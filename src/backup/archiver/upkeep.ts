@@ -3,7 +3,7 @@
  * its other chores. Each runs separately, so that a failure of one does not block the others.
  *
  * - "snapshot" stores a snapshot, which the archive calls a base.
- * - "review" lists the archive to find the periods that can be restored.
+ * - "review" lists the archive to find the periods that can be restored, and notes what has become of other clusters there.
  * - "deletion" removes the files that have become too old. It is due after a review that finds the newest entry restorable.
  * - "tail" records how long the cluster has been idle.
  * - "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
@@ -13,14 +13,17 @@
  * Of the log writer's two indexes, `storedIndex` is the last entry in the archive, and `markedIndex` is the last one whose time
  * (its mark) is there too.
  */
+import { basename } from "node:path/posix";
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { Time } from "../../process/time.ts";
+import { type Lineage, leftBehindBy } from "../succession.ts";
+import { lastStateOf, updateNotes } from "../succession-notes.ts";
 import type { ArchiveStore } from "./archive-store.ts";
 import type { Bases } from "./bases.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import type { History } from "./inventory.ts";
-import { lineageOf } from "./lineage.ts";
+import { readContents } from "./lineage.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { findPlace } from "./place.ts";
 import type { Span } from "./restorable.ts";
@@ -32,6 +35,7 @@ export interface UpkeepOptions {
   readonly archive: ArchiveStore;
   readonly bases: Bases;
   readonly state: ArchiveState;
+  readonly lineage: Lineage;
   /** The time between two uploads of the log. */
   readonly intervalMs: number;
   readonly time: Time;
@@ -177,13 +181,17 @@ export class Upkeep {
    * log.
    */
   async #review({ folder, clusterId, storedIndex, markedIndex }: LogWriter): Promise<void> {
-    const { archive, state, signal } = this.#options;
+    const { archive, state, lineage, signal } = this.#options;
     // This review covers all that are due. If it fails, it makes another one due.
     for (const index of this.#reviewAtIndexes)
       if (index <= markedIndex) this.#reviewAtIndexes.delete(index);
     try {
       const histories = await archive.inventory(signal);
-      const spans = await lineageOf(archive, histories, clusterId.toString(16), signal);
+      const id = clusterId.toString(16);
+      const { lineage: spans, periods } = await readContents(archive, histories, id, signal);
+      const writer = { own: basename(folder), lineage, periods };
+      const succession = await updateNotes(archive.objects, archive.folder, writer, signal);
+      state.leftBehind = leftBehindBy(succession, writer.own).map(lastStateOf);
       const lastSpan = spans.at(-1);
       // The span must belong to the log that is being written, and its gapless run of entries must include the newest one.
       const reachesLogEnd = lastSpan?.history.folder === folder && lastSpan.run.last >= storedIndex;

@@ -13,8 +13,10 @@
  * A span is a period of a history that can be restored without a gap. Its `run` is the stretch of the log that covers it.
  */
 import { manifestKey } from "../layout.ts";
+import { CLUSTERS_KEPT, type Succession, endsWith } from "../succession.ts";
 import type { History, StoredBase, StoredFile } from "./inventory.ts";
 import { originKey, segmentKey } from "./layout.ts";
+import type { ArchivedPeriod } from "./lineage.ts";
 import type { Span } from "./restorable.ts";
 
 export interface Window {
@@ -66,6 +68,21 @@ export function anchorsOf(lineage: readonly Span[], window: Window): readonly An
 }
 
 /**
+ * Returns the last period of each history whose last state is kept beyond the window. The two kinds are counted separately, so
+ * that histories which were restored do not push out one that was not.
+ */
+export function keptEnds(
+  folder: Succession<ArchivedPeriod>,
+  own: string,
+): readonly ArchivedPeriod[] {
+  return (["open", "restored"] as const).flatMap((fate) =>
+    endsWith(fate, folder)
+      .filter(({ name }) => name !== own)
+      .slice(-CLUSTERS_KEPT),
+  );
+}
+
+/**
  * Returns the keys to delete, in batches from old to new. If the object store's retention policy protects a key, only the rest of
  * that batch has to wait. The caller must have read the anchor, and found that it restores the beginning of the window. The plan
  * does not depend on the files that it deletes, so after an interruption the next plan continues the work.
@@ -74,15 +91,39 @@ export function planRemoval(
   histories: readonly History[],
   lineage: readonly Span[],
   anchor: Anchor,
+  kept: readonly ArchivedPeriod[],
 ): readonly Batch[] {
-  const anchorAt = lineage.indexOf(anchor.span);
-  const neededFolders = new Set(lineage.slice(anchorAt).map(({ history }) => history.folder));
-  const obsoleteHistories = histories.filter(
-    (history) =>
-      !neededFolders.has(history.folder) && wasLastWrittenBy(history, anchor.storedSinceMs),
-  );
-  const batches = obsoleteHistories.map(({ folder, keys }) => inDeletionOrder(keys, folder));
+  const batches = histories
+    .filter((history) => isBeforeWindow(history, lineage, anchor))
+    .filter((history) => !kept.some((end) => end.history === history))
+    .map(({ folder, keys }) => inDeletionOrder(keys, folder));
   return [...batches, ...removalWithin(anchor)].filter((keys) => keys.length > 0);
+}
+
+/**
+ * Plans to reduce each kept history that lies before the window to its last snapshot and the log after it. Each of these
+ * snapshots is an anchor of its own, which the caller must read before it deletes the batches.
+ */
+export function planTrims(
+  lineage: readonly Span[],
+  windowAnchor: Anchor,
+  kept: readonly ArchivedPeriod[],
+): readonly { readonly anchor: Anchor; readonly batches: readonly Batch[] }[] {
+  return kept.flatMap(({ history, span }) => {
+    const base = span?.run.bases.at(-1);
+    if (span === null || base === undefined || !isBeforeWindow(history, lineage, windowAnchor))
+      return [];
+    const anchor = { ...windowAnchor, span, base, sinceMs: span.toMs };
+    const batches = removalWithin(anchor).filter((keys) => keys.length > 0);
+    return batches.length === 0 ? [] : [{ anchor, batches }];
+  });
+}
+
+function isBeforeWindow(history: History, lineage: readonly Span[], anchor: Anchor): boolean {
+  const isNeeded = lineage
+    .slice(lineage.indexOf(anchor.span))
+    .some((span) => span.history === history);
+  return !isNeeded && wasLastWrittenBy(history, anchor.storedSinceMs);
 }
 
 function wasLastWrittenBy({ modifiedMs }: Pick<StoredFile, "modifiedMs">, timeMs: number): boolean {

@@ -49,7 +49,12 @@ export interface StoredLog {
   readonly fetch: (
     folder: string,
     checkSpace: (bytes: number) => Promise<void>,
-  ) => Promise<{ readonly base: string; readonly log: string; readonly bytes: number }>;
+  ) => Promise<{
+    readonly base: string;
+    readonly log: string;
+    readonly bytes: number;
+    readonly clusterId: string;
+  }>;
   /** Flags for `quorate`, in addition to `--log`: the time or the revision to restore. */
   readonly flags: readonly string[];
 }
@@ -83,6 +88,8 @@ export interface SnapshotInfo {
   readonly expected: ExpectedHashes;
   /** Size of the uncompressed snapshot; null if unknown. */
   readonly sizeBytes: number | null;
+  /** The cluster that was backed up. Null if the file has no manifest, and absent for a running cluster. */
+  readonly clusterId?: string | null;
 }
 
 interface Marker {
@@ -190,7 +197,8 @@ async function build(options: RestoreOptions): Promise<RestoreResult> {
   await syncDirectory(work);
   await syncDirectory(dirname(dataDir));
   const seconds = Math.ceil((options.now() - began) / 1000);
-  return { kind: "restore", ...restored, sizeBytes: source.bytes, seconds };
+  const origin = source.clusterId === undefined ? {} : { sourceClusterId: source.clusterId };
+  return { kind: "restore", ...restored, ...origin, sizeBytes: source.bytes, seconds };
 }
 
 /**
@@ -227,6 +235,7 @@ interface SourceFiles {
   /** What can be deleted once the member is built. */
   readonly folder: string;
   readonly bytes: number;
+  readonly clusterId?: string | null | undefined;
 }
 
 /** Checks the free space, and downloads what the member is built from. A copied volume needs no download. */
@@ -242,7 +251,13 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
     const fetched = await snapshot.fetch(folder, (bytes) => checkSpace(dataDir, bytes));
     log(`fetched ${fetched.bytes} bytes`);
     const flags = [`--log=${fetched.log}`, ...snapshot.flags];
-    return { path: fetched.base, flags, folder, bytes: fetched.bytes };
+    return {
+      path: fetched.base,
+      flags,
+      folder,
+      bytes: fetched.bytes,
+      clusterId: fetched.clusterId,
+    };
   }
   const info = await snapshot.describe();
   await checkSpace(dataDir, info.sizeBytes);
@@ -251,7 +266,7 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
   const { store, key } = snapshot;
   const bytes = await downloadSnapshot(store, key, info.expected, file, signal);
   log(`fetched ${bytes} bytes`);
-  return { path: file, flags: [], folder, bytes };
+  return { path: file, flags: [], folder, bytes, clusterId: info.clusterId };
 }
 
 /**

@@ -4,6 +4,7 @@
  * transfer. The commands of `quorate archive` use the same types. "Store" means the object store that holds the backups.
  */
 import { StoreError, type StoreErrorKind } from "../store.ts";
+import type { LeftBehind, Lineage } from "../succession.ts";
 
 /** Why a transfer failed; also the reason of conditions and events. */
 export type FailureReason =
@@ -40,6 +41,8 @@ export interface BackupResult {
   /** SHA-256 of the stored file. */
   readonly sha256: string;
   readonly verified: boolean;
+  /** The other clusters in the folder whose data this one did not get. Absent if the folder could not be read. */
+  readonly leftBehind?: readonly LeftBehind[];
   /** Duration of this attempt. */
   readonly seconds: number;
 }
@@ -49,6 +52,8 @@ export interface RestoreResult {
   /** Id of the restored cluster, hexadecimal. */
   readonly clusterId: string;
   readonly memberId: string;
+  /** The cluster whose data was restored. Null for a file without a manifest, and absent if the source is no file. */
+  readonly sourceClusterId?: string | null;
   /** First revision of the restored cluster. */
   readonly revision: number;
   readonly sizeBytes: number;
@@ -62,6 +67,14 @@ export interface VerifyResult {
   readonly storedBytes: number;
   readonly sha256: string;
   readonly seconds: number;
+}
+
+export interface NewestResult {
+  readonly kind: "newest";
+  /** Null if the folder has no files of an earlier cluster. */
+  readonly newest: LeftBehind | null;
+  /** The other clusters whose data was continued, according to the notes in the folder. */
+  readonly continued: NonNullable<Lineage["restoredFrom"]>;
 }
 
 export interface DeleteResult {
@@ -144,6 +157,7 @@ export type TransferResult =
   | BackupResult
   | RestoreResult
   | VerifyResult
+  | NewestResult
   | DeleteResult
   | ExistsResult
   | ArchiveVerifyResult
@@ -183,6 +197,7 @@ const KINDS: ReadonlySet<string> = new Set([
   "backup",
   "restore",
   "verify",
+  "newest",
   "delete",
   "exists",
   "archiveVerify",
@@ -236,7 +251,14 @@ const PERMANENT: ReadonlySet<FailureReason> = new Set([
  * file a second time (`verify.ts`), so a retry of the Job would only keep a stopped cluster waiting.
  */
 const PERMANENT_FOR_READERS: ReadonlySet<FailureReason> = new Set(["NotFound", "SnapshotDamaged"]);
-const READERS: ReadonlySet<string> = new Set(["restore", "restore-copy", "replace", "verify"]);
+const READERS: ReadonlySet<string> = new Set([
+  "restore",
+  "restore-copy",
+  "replace",
+  "verify",
+  "newest-archived",
+  "newest-backup",
+]);
 
 const EXIT_FAILURE = 1;
 /** Exit code of permanent failures. The failure policy of the Jobs does not retry after it. */

@@ -19,10 +19,12 @@ export async function snapshotInfoOf(
   const folder = dirname(key);
   const manifest = folder === "." ? null : await readManifest(store, folder, signal);
   const hasManifest = manifest !== null && key === `${folder}/${manifest.file}`;
-  if (!hasManifest) return { expected: { sha256, plainSha256: null }, sizeBytes: null };
+  if (!hasManifest)
+    return { expected: { sha256, plainSha256: null }, sizeBytes: null, clusterId: null };
   return {
     expected: { sha256: sha256 ?? manifest.storedSha256, plainSha256: manifest.sha256 },
     sizeBytes: manifest.sizeBytes,
+    clusterId: manifest.clusterId,
   };
 }
 

@@ -5,6 +5,7 @@
 import { writeFileSync } from "node:fs";
 import type { FlagValues } from "../../process/flag.ts";
 import { checkRestore, fetchArchive } from "../archiver/fetch.ts";
+import { type BackupFolder, reviewBackups } from "../backup-succession.ts";
 import { ClaimStore } from "../claim.ts";
 import {
   ARCHIVER,
@@ -39,9 +40,11 @@ import {
 import { startRelay } from "../relay.ts";
 import { untilAborted } from "../store-attempt.ts";
 import type { ObjectStore } from "../store.ts";
+import { readLineage } from "../succession-notes.ts";
 import { runBackup } from "./backup.ts";
 import { runDelete } from "./delete.ts";
 import { runExists } from "./exists.ts";
+import { findNewestArchived, findNewestBackup } from "./newest.ts";
 import {
   archiveIn,
   openRestoreStore,
@@ -60,7 +63,13 @@ import {
   runReplace,
   runRestore,
 } from "./restore.ts";
-import { type TransferResult, encodeResult, exitCodeOf, toFailure } from "./result.ts";
+import {
+  type BackupResult,
+  type TransferResult,
+  encodeResult,
+  exitCodeOf,
+  toFailure,
+} from "./result.ts";
 import { RunningCluster } from "./running.ts";
 import { snapshotInfoOf } from "./stored-snapshot.ts";
 import { verifySnapshot, retryIfDamaged } from "./verify.ts";
@@ -68,6 +77,10 @@ import { verifySnapshot, retryIfDamaged } from "./verify.ts";
 /** The flags that name the data to restore or verify: a snapshot, or a point in an archive. */
 const STORED_DATA_FLAGS = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE, ...RELAYED };
 type StoredDataOptions = FlagValues<typeof STORED_DATA_FLAGS>;
+
+const BACKUP_FOLDER_FLAGS = { ...PLACE, "backup-namespace": BACKUP["backup-namespace"] };
+/** How long a backup may take to look at the other backups in its folder. */
+const REVIEW_MS_MAX = 60_000;
 
 const ABORT_MESSAGES = {
   Interrupted: "the transfer was interrupted by a signal",
@@ -82,7 +95,7 @@ const backup = command(
   },
   async (options, { signal, now, log }) => {
     using store = await openStore(options);
-    return await runBackup({
+    const result = await runBackup({
       store,
       path: options.path,
       backup: {
@@ -99,6 +112,34 @@ const backup = command(
       now,
       log,
     });
+    return {
+      ...result,
+      ...(await leftBehindOf(store, options, result.clusterId, { signal, log })),
+    };
+  },
+);
+
+const newestArchived = command(
+  {
+    words: "newest-archived",
+    help: "finds the newest state in an archive",
+    flags: { ...PLACE, ...ONE_TIME, ...STORE },
+  },
+  async (options, { signal }) => {
+    using store = await openStore(options);
+    return await findNewestArchived(archiveIn(store, options), signal);
+  },
+);
+
+const newestBackup = command(
+  {
+    words: "newest-backup",
+    help: "finds the newest backup of a cluster",
+    flags: { ...BACKUP_FOLDER_FLAGS, ...ONE_TIME, ...STORE },
+  },
+  async (options, { signal }) => {
+    using store = await openStore(options);
+    return await findNewestBackup(store, backupFolderOf(options), signal);
   },
 );
 
@@ -217,6 +258,8 @@ const relay = command(
 
 export const SUBCOMMANDS: readonly Runnable<TransferResult>[] = [
   backup,
+  newestArchived,
+  newestBackup,
   restore,
   verify,
   remove,
@@ -250,6 +293,28 @@ export async function runTransfer(
   if (resultFile !== null) writeFileSync(resultFile, text);
   io.print(text);
   return exitCodeOf(result, name);
+}
+
+function backupFolderOf(options: FlagValues<typeof BACKUP_FOLDER_FLAGS>): BackupFolder {
+  const namespace = required(options, "backup-namespace");
+  return { path: options.path, namespace, cluster: required(options, "cluster") };
+}
+
+/** Looks for backups of other clusters in the folder. The backup is complete by then, so a failure is only logged. */
+async function leftBehindOf(
+  store: ObjectStore,
+  options: FlagValues<typeof BACKUP_FOLDER_FLAGS>,
+  own: string,
+  { signal, log }: Pick<TransferIo, "signal" | "log">,
+): Promise<Pick<BackupResult, "leftBehind">> {
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(REVIEW_MS_MAX)]);
+  try {
+    const writer = { own, lineage: readLineage() };
+    return { leftBehind: await reviewBackups(store, backupFolderOf(options), writer, limited) };
+  } catch (thrown) {
+    log(`warning: cannot look for backups of earlier clusters: ${toFailure(thrown).message}`);
+    return {};
+  }
 }
 
 /** Without the key of a snapshot, the source is the archive of a cluster. */

@@ -1,12 +1,18 @@
 /** What an archiver deletes. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { existsSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { Sealer, type SealingKey, parseSealingKeys } from "../../../../../src/archive/sealing.ts";
 import { ArchiveStore } from "../../../../../src/backup/archiver/archive-store.ts";
+import { findRestore } from "../../../../../src/backup/archiver/find-restore.ts";
 import { Bases } from "../../../../../src/backup/archiver/bases.ts";
 import { ClaimStore } from "../../../../../src/backup/claim.ts";
-import { StoreError } from "../../../../../src/backup/store.ts";
+import { SealedStore } from "../../../../../src/backup/sealed-store.ts";
+import { type ObjectStore, StoreError } from "../../../../../src/backup/store.ts";
+import type { Lineage } from "../../../../../src/backup/succession.ts";
+import { timeText } from "../../../../../src/base/time-text.ts";
 import { StoredHistory } from "../../../../support/stored-archive.ts";
 import { scratch } from "../../../node/cli/offline/fixture.ts";
 import { MachineFixture } from "../../../src/state-machine/fixture.ts";
@@ -42,11 +48,17 @@ describe("the window of an archive", () => {
   after(() => folder[Symbol.dispose]());
 
   /** A snapshot every ten seconds, from `fromSeconds` after noon on. */
-  async function written(name: string, id: bigint, snapshots: number, fromSeconds = 0) {
+  async function written(
+    name: string,
+    id: bigint,
+    snapshots: number,
+    fromSeconds = 0,
+    machine?: MachineFixture,
+  ) {
     const history = new StoredHistory(
       root,
       name,
-      await MachineFixture.open(),
+      machine ?? (await MachineFixture.open()),
       NOON + fromSeconds * 1000,
       id,
     );
@@ -61,13 +73,19 @@ describe("the window of an archive", () => {
   }
 
   /** As the archiver of the cluster 5 does, with a window of 25 seconds. */
-  function clean(name: string, nowMs: number, store = new ClaimStore(root)): Promise<number> {
+  function clean(
+    name: string,
+    nowMs: number,
+    store: ObjectStore = new ClaimStore(root),
+    lineage: Lineage = {},
+  ): Promise<number> {
     const bases = new Bases({
       archive: new ArchiveStore(store, name),
       cluster: name,
       source: { endpoints: [], tlsDir: null, serverNames: [], passwordsFile: null, policy: "Any" },
       everyMs: 10_000,
       windowMs: 25_000,
+      lineage,
       signal: new AbortController().signal,
       now: () => nowMs,
       log: () => {},
@@ -118,8 +136,9 @@ describe("the window of an archive", () => {
   });
 
   it("keeps an earlier cluster while it is needed, and then deletes it in spite of failures", async () => {
-    const earlier = await written("line", 4n, 2);
-    const { history } = await written("line", 5n, 2, 20);
+    const machine = await MachineFixture.open();
+    const earlier = await written("line", 4n, 2, 0, machine);
+    const { history } = await written("line", 5n, 2, 20, machine);
     await clean("line", history.nowMs);
     assert.deepEqual(earlier.left(), [0, 1]);
     for (let at = 0; at < 2; at++) {
@@ -133,6 +152,93 @@ describe("the window of an archive", () => {
     const files = readdirSync(join(root, "line"), { recursive: true, withFileTypes: true });
     const kept = files.filter((file) => file.isFile() && file.parentPath.includes("line/4"));
     assert.deepEqual(kept, []);
+  });
+
+  /** Returns the revision of the newest state of the cluster 4. */
+  async function lastOfEarlier(name: string): Promise<number> {
+    const archive = new ArchiveStore(new ClaimStore(root), name);
+    const { signal } = new AbortController();
+    return (await findRestore({ archive, target: { kind: "end" }, clusterId: "4", signal })).span
+      .revision;
+  }
+
+  it("keeps the last state of a cluster after which the revision fell, until it is dismissed", async () => {
+    const earlier = await written("fell", 4n, 3);
+    earlier.history.write(5);
+    // The empty cluster overtakes the revision, and its first snapshots expire.
+    const { history } = await written("fell", 5n, 9, 60);
+    await clean("fell", history.nowMs);
+    await clean("fell", history.nowMs);
+    assert.deepEqual(earlier.left(), [2]);
+    assert.equal(await lastOfEarlier("fell"), earlier.history.revision);
+    await clean("fell", history.nowMs, undefined, { dismissed: ["4"] });
+    assert.deepEqual(earlier.left(), []);
+  });
+
+  const restoredFrom = [{ clusterID: "4", time: timeText(NOON + 40_000) }];
+  for (const [name, what, lineage, kept] of [
+    [
+      "empty",
+      "keeps the last state of a cluster whose data this one did not get",
+      { isComplete: true },
+      [1],
+    ],
+    [
+      "copy",
+      "keeps the last state of the original of a copy",
+      { isComplete: true, restoredFrom },
+      [1],
+    ],
+    [
+      "place",
+      "deletes a cluster that was restored in place",
+      { isComplete: true, replaced: ["4"] },
+      [],
+    ],
+  ] as const)
+    it(`${what}, although the revision has risen`, async () => {
+      const machine = await MachineFixture.open();
+      const earlier = await written(name, 4n, 2, 0, machine);
+      const { history } = await written(name, 5n, 6, 60, machine);
+      await clean(name, history.nowMs, undefined, lineage);
+      // The notes are enough for an archiver that knows nothing.
+      await clean(name, history.nowMs);
+      assert.deepEqual(earlier.left(), kept);
+    });
+
+  it("keeps the last state of only ten such clusters", async () => {
+    const earlier = [];
+    for (let at = 0; at < 11; at++) {
+      earlier.push(await written("many", BigInt(0x10 + at), 1, at * 30));
+      earlier.at(-1)?.history.write(1);
+    }
+    const { history } = await written("many", 5n, 6, 400);
+    await clean("many", history.nowMs);
+    assert.deepEqual(
+      earlier.map(({ left }) => left().length),
+      [0, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1],
+    );
+  });
+
+  it("keeps a cluster that it cannot decrypt", async () => {
+    const earlier = await written("sealed", 4n, 3);
+    const sealer = new Sealer(
+      parseSealingKeys(randomBytes(32).toString("base64"))[0] as SealingKey,
+    );
+    const log = join(root, earlier.history.folder, "log");
+    for (const file of readdirSync(log)) {
+      writeFileSync(join(log, file), Buffer.concat([sealer.head, Buffer.alloc(64)]));
+      utimesSync(join(log, file), new Date(NOON), new Date(NOON));
+    }
+    const { history, left } = await written("sealed", 5n, 6, 60);
+    await clean("sealed", history.nowMs, new SealedStore(new ClaimStore(root), null));
+    assert.deepEqual(
+      [earlier.left(), left()],
+      [
+        [0, 1, 2],
+        [2, 3, 4, 5],
+      ],
+    );
   });
 
   it("deletes what a retention that is longer than the window has released, and waits for the rest", async () => {

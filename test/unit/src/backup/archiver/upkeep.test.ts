@@ -36,6 +36,7 @@ async function deletions(isDue) {
       clean: async () => ++count,
     },
     state: new ArchiveState(time),
+    lineage: {},
     intervalMs: 5_000,
     time,
     logger: { info: () => {}, warn: () => {} },
@@ -67,6 +68,7 @@ describe("a snapshot that is due", () => {
       archive: new ArchiveStore(new ClaimStore(folder.path), "kv"),
       bases: { isDue: () => true, make: async () => ++count },
       state: new ArchiveState(time),
+      lineage: {},
       intervalMs: 5_000,
       time,
       logger: { info: () => {}, warn: () => {} },
@@ -97,10 +99,19 @@ describe("a snapshot that a lifecycle rule has taken away", () => {
     const { signal } = new AbortController();
     const day = 86_400_000;
     const now = () => history.nowMs;
-    const bases = new Bases({ archive, everyMs: day, windowMs: day, signal, now });
+    const bases = new Bases({ archive, everyMs: day, windowMs: day, signal, now, lineage: {} });
     const state = new ArchiveState(time);
     const logger = { info: () => {}, warn: () => {} };
-    const upkeep = new Upkeep({ archive, bases, state, intervalMs: 0, time, logger, signal });
+    const upkeep = new Upkeep({
+      archive,
+      bases,
+      state,
+      lineage: {},
+      intervalMs: 0,
+      time,
+      logger,
+      signal,
+    });
     const indexes = { storedIndex: 20, markedIndex: 20 };
     const writer = { folder: "kv/5", clusterId: 5n, ...indexes, storeTail: async () => null };
     // A frozen cluster gets no snapshot, so one that has become due stays due.

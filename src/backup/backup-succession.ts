@@ -1,0 +1,74 @@
+/** Applies the rules of `succession.ts` to a folder of backups. */
+import { dirname } from "node:path/posix";
+import { listBackups } from "./list-backups.ts";
+import type { ObjectStore } from "./store.ts";
+import { type LeftBehind, type Lineage, type Period, leftBehindBy } from "./succession.ts";
+import { lastStateOf, updateNotes } from "./succession-notes.ts";
+
+/** The backups of all clusters that have had one name. Clusters with other names or namespaces may share the folder. */
+export interface BackupFolder {
+  /** Null for the root of the store. */
+  readonly path: string | null;
+  readonly namespace: string;
+  readonly cluster: string;
+}
+
+interface BackupPeriod extends Period {
+  readonly key: string;
+}
+
+export interface FolderContents {
+  /** The path without extra slashes. */
+  readonly folder: string;
+  readonly periods: readonly BackupPeriod[];
+  /** Describes the other files that may be from an earlier cluster with this name. */
+  readonly doubts: readonly string[];
+}
+
+/** The most clusters that a backup reports. Their keys must fit into a termination message. */
+const REPORTED_MAX = 3;
+
+export async function readBackupFolder(
+  store: ObjectStore,
+  { path, namespace, cluster }: BackupFolder,
+  signal: AbortSignal,
+): Promise<FolderContents> {
+  const folder = (path ?? "")
+    .split("/")
+    .filter((part) => part !== "")
+    .join("/");
+  const { backups, broken } = await listBackups(store, path, signal);
+  const named = backups.filter(({ manifest }) => manifest.cluster === cluster);
+  const own = named.filter(
+    (each) => each.path === folder && each.manifest.backup.namespace === namespace,
+  );
+  const periods = own.toReversed().map(({ snapshot: { key }, manifest }): BackupPeriod => {
+    const { clusterId, revision, created } = manifest;
+    const times = { fromMs: Date.parse(created), toMs: Date.parse(created) };
+    return { name: clusterId, clusterId, ...times, firstRevision: revision, revision, key };
+  });
+  const doubts = [
+    ...named
+      .filter((each) => !own.includes(each))
+      .map(
+        ({ snapshot, manifest }) =>
+          `${snapshot.key} is from the namespace ${manifest.backup.namespace} or from a folder below this one`,
+      ),
+    ...broken
+      .filter((each) => dirname(each.folder) === (folder || "."))
+      .map(({ message }) => message),
+  ];
+  return { folder, periods, doubts };
+}
+
+/** Updates the notes for the cluster with the ID `own`, and returns the newest backup of each that it has left behind. */
+export async function reviewBackups(
+  store: ObjectStore,
+  wanted: BackupFolder,
+  { own, lineage }: { readonly own: string; readonly lineage: Lineage },
+  signal: AbortSignal,
+): Promise<LeftBehind[]> {
+  const { folder, periods } = await readBackupFolder(store, wanted, signal);
+  const succession = await updateNotes(store, folder, { own, lineage, periods }, signal);
+  return leftBehindBy(succession, own).slice(-REPORTED_MAX).map(lastStateOf);
+}

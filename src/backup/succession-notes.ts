@@ -1,0 +1,84 @@
+/**
+ * Stores the notes of `succession.ts`. The key says everything, so a listing reads all notes, and no key is written twice:
+ *
+ * ```
+ * FOLDER/succession/NAME.FATE.UNTIL.json
+ * ```
+ */
+import { timeText } from "../base/time-text.ts";
+import type { ObjectStore } from "./store.ts";
+import {
+  type Fate,
+  type LeftBehind,
+  type Lineage,
+  type Note,
+  type Period,
+  type Succession,
+  planNotes,
+} from "./succession.ts";
+import { misconfigured } from "./transfer/result.ts";
+
+/**
+ * The variable in which the operator passes a `Lineage` as JSON. A flag would be rejected by the program of an earlier release,
+ * which `jobTemplate` can select.
+ */
+export const LINEAGE_VARIABLE = "CLUSTER_LINEAGE";
+
+const NOTE_PATTERN = /^([0-9a-f-]+)\.(replaced|restored|open)\.(\d+)\.json$/;
+
+/** Returns the lineage from the environment, with the clusters that --dismiss names. */
+export function readLineage(dismissed: readonly string[] = []): Lineage {
+  let lineage: Lineage;
+  try {
+    lineage = { ...(JSON.parse(process.env[LINEAGE_VARIABLE] ?? "{}") as Lineage) };
+  } catch {
+    return misconfigured(`the variable ${LINEAGE_VARIABLE} is not JSON: remove it`);
+  }
+  return { ...lineage, dismissed: [...(lineage.dismissed ?? []), ...dismissed] };
+}
+
+/** `folder` is "" for the root of the store. */
+export async function readNotes(
+  store: ObjectStore,
+  folder: string,
+  signal: AbortSignal,
+): Promise<readonly Note[]> {
+  const prefix = notePrefix(folder);
+  const notes: Note[] = [];
+  for await (const { key } of store.list(prefix, signal)) {
+    const [, name, fate, until] = NOTE_PATTERN.exec(key.slice(prefix.length)) ?? [];
+    if (name !== undefined) notes.push({ name, fate: fate as Fate, untilMs: Number(until) });
+  }
+  return notes;
+}
+
+/** Stores the notes that the cluster with the name `own` has to add, and returns the folder's contents with them. */
+export async function updateNotes<Each extends Period>(
+  store: ObjectStore,
+  folder: string,
+  writer: { readonly own: string; readonly lineage: Lineage; readonly periods: readonly Each[] },
+  signal: AbortSignal,
+): Promise<Succession<Each>> {
+  const { own, lineage, periods } = writer;
+  const notes = await readNotes(store, folder, signal);
+  const added = planNotes({ periods, notes }, own, lineage);
+  for (const { name, fate, untilMs } of added) {
+    const key = `${notePrefix(folder)}${name}.${fate}.${Math.ceil(untilMs)}.json`;
+    await store.put(key, asJson({ writtenBy: own }), { owner: "succession", signal });
+  }
+  return { periods, notes: [...notes, ...added] };
+}
+
+/** Describes the end of a period for a status. */
+export function lastStateOf(period: Period & { readonly key?: string }): LeftBehind {
+  const { clusterId: clusterID, toMs, revision, key } = period;
+  return { clusterID, time: timeText(toMs), revision, ...(key === undefined ? {} : { key }) };
+}
+
+function notePrefix(folder: string): string {
+  return folder === "" ? "succession/" : `${folder}/succession/`;
+}
+
+async function* asJson(value: object): AsyncGenerator<Uint8Array, void, undefined> {
+  yield Buffer.from(`${JSON.stringify(value)}\n`);
+}

@@ -1,0 +1,166 @@
+/** Which state counts as the newest in a folder that several clusters have used. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { runArchive } from "../../../../../src/backup/archiver/commands.ts";
+import { reviewBackups } from "../../../../../src/backup/backup-succession.ts";
+import { ClaimStore } from "../../../../../src/backup/claim.ts";
+import { encodeManifest } from "../../../../../src/backup/layout.ts";
+import type { LeftBehind, Lineage } from "../../../../../src/backup/succession.ts";
+import { runTransfer } from "../../../../../src/backup/transfer/transfer.ts";
+import { timeText } from "../../../../../src/base/time-text.ts";
+import { StoredHistory } from "../../../../support/stored-archive.ts";
+import { captured } from "../../../../support/transfer-commands.ts";
+import { scratch } from "../../../node/cli/offline/fixture.ts";
+import { MachineFixture } from "../../../src/state-machine/fixture.ts";
+
+const NOON = Date.UTC(2026, 11, 19, 12);
+const HOUR_MS = 3_600_000;
+
+const folder = scratch();
+const root = folder.path;
+after(() => folder[Symbol.dispose]());
+
+/** Returns the ID of the newest cluster, null if there is none, or else the error. */
+async function newest(...args: readonly string[]): Promise<string | null> {
+  const { result } = await captured(runTransfer, [...args, `--store-dir=${root}`]);
+  if (result["kind"] === "failure") return `error: ${String(result["message"])}`;
+  return (result["newest"] as LeftBehind | null)?.clusterID ?? null;
+}
+
+describe("the newest state of an archive", () => {
+  const search = (name: string) => newest("newest-archived", `--cluster=${name}`);
+
+  async function archived(name: string, id: bigint, hour: number, machine?: MachineFixture) {
+    const data = machine ?? (await MachineFixture.open());
+    const history = new StoredHistory(root, name, data, NOON + hour * HOUR_MS, id);
+    history.write(1);
+    await history.snapshot();
+    history.write(5);
+  }
+
+  it("is none only if there are no files", async () => {
+    assert.equal(await search("first"), null);
+    new StoredHistory(root, "first", await MachineFixture.open(), NOON).write(1);
+    assert.match((await search("first")) ?? "", /^error: .*nothing to restore yet/);
+  });
+
+  it("is that of the successor in an archive without notes", async () => {
+    const machine = await MachineFixture.open();
+    await archived("rose", 0xan, 0, machine);
+    await archived("rose", 0xbn, 1, machine);
+    assert.equal(await search("rose"), "b");
+  });
+
+  it("is not chosen silently if the revision fell", async () => {
+    await archived("fell", 0xan, 0);
+    await archived("fell", 0xbn, 1);
+    const choice = /the cluster b .* did not get its data from the cluster a .*--cluster-id/;
+    const archive = async (...args: readonly string[]) =>
+      (await captured(runArchive, [...args, `--store-dir=${root}`, "--cluster=fell"])).result;
+    const fetch = (dir: string, ...flags: readonly string[]) =>
+      archive("fetch", `--dir=${join(root, dir)}`, ...flags);
+    assert.match(String((await fetch("end"))["message"]), choice);
+    assert.match(String((await fetch("revision", "--to-revision=4"))["message"]), choice);
+    assert.match((await search("fell")) ?? "", choice);
+    assert.equal((await fetch("id", "--cluster-id=a"))["kind"], "archiveFetch");
+    assert.equal(
+      (await fetch("time", `--to-time=${timeText(NOON + 3_000)}`))["kind"],
+      "archiveFetch",
+    );
+    assert.deepEqual((await archive("status"))["leftBehind"], [
+      { clusterID: "a", time: "2026-12-19T12:00:06Z", revision: 7 },
+    ]);
+  });
+});
+
+describe("the newest backup", () => {
+  const search = (path: string) =>
+    newest("newest-backup", `--path=${path}/`, "--cluster=kv", "--backup-namespace=data");
+
+  /** Stores the files of a backup, and returns their folder. */
+  function store(
+    path: string,
+    clusterId: string,
+    hour: number,
+    revision: number,
+    changes = {},
+  ): string {
+    const uid = randomUUID();
+    const dir = join(root, path, `b-${uid}`);
+    mkdirSync(dir, { recursive: true });
+    writeFileSync(join(dir, "snapshot.db"), "data");
+    const hash = "0".repeat(64);
+    const manifest = encodeManifest({
+      formatVersion: 1,
+      backup: { namespace: "data", name: "b", uid },
+      cluster: "kv",
+      clusterId,
+      serverVersion: "0.3.0",
+      member: "kv-0",
+      revision,
+      authEnabled: false,
+      created: timeText(NOON + hour * HOUR_MS),
+      file: "snapshot.db",
+      compression: "None",
+      sizeBytes: 4,
+      sha256: hash,
+      storedBytes: 4,
+      storedSha256: hash,
+      ...changes,
+    });
+    writeFileSync(join(dir, "manifest.json"), manifest);
+    return dir;
+  }
+
+  /** As the Job of a backup does at its end. Returns the IDs that it reports. */
+  async function review(path: string, own: string, lineage: Lineage): Promise<string[]> {
+    const wanted = { path, namespace: "data", cluster: "kv" };
+    const { signal } = new AbortController();
+    const found = await reviewBackups(new ClaimStore(root), wanted, { own, lineage }, signal);
+    return found.map(({ clusterID }) => clusterID);
+  }
+
+  it("is none if only clusters with other names have backups", async () => {
+    store("shared", "a", 0, 9, { cluster: "other" });
+    assert.equal(await search("shared"), null);
+  });
+
+  it("is unknown if there are files that may be from an earlier cluster", async () => {
+    rmSync(join(store("unfinished", "a", 0, 9), "manifest.json"));
+    writeFileSync(join(store("damaged", "a", 0, 9), "manifest.json"), "{");
+    store("parent/kv", "a", 0, 9);
+    store("moved", "a", 0, 9, { backup: { namespace: "old", name: "b", uid: "u" } });
+    for (const path of ["unfinished", "damaged", "parent", "moved"])
+      assert.match((await search(path)) ?? "", /^error: .* has no newest backup of kv/, path);
+  });
+
+  it("is not that of an empty start with a higher revision, until the earlier one is dismissed", async () => {
+    store("empty", "a", 0, 9);
+    store("empty", "b", 1, 20);
+    assert.deepEqual(await review("empty", "b", { isComplete: true }), ["a"]);
+    assert.match((await search("empty")) ?? "", /^error: .*unrelated clusters/);
+    assert.deepEqual(await review("empty", "b", { isComplete: true, dismissed: ["a"] }), []);
+    assert.equal(await search("empty"), "b");
+  });
+
+  it("is that of a copy only as long as the original stores nothing", async () => {
+    const copy = {
+      isComplete: true,
+      restoredFrom: [{ clusterID: "a", time: timeText(NOON + HOUR_MS) }],
+    };
+    store("copied", "a", 0, 9);
+    store("copied", "c", 2, 1e12);
+    assert.deepEqual(await review("copied", "c", copy), []);
+    assert.equal(await search("copied"), "c");
+    store("copied", "a", 3, 10);
+    assert.deepEqual(await review("copied", "a", { isComplete: true }), ["c"]);
+    store("copied", "c", 4, 1e12);
+    assert.deepEqual(await review("copied", "c", copy), ["a"]);
+    assert.match((await search("copied")) ?? "", /^error: .*unrelated clusters/);
+    await review("copied", "a", { isComplete: true, dismissed: ["c"] });
+    assert.equal(await search("copied"), "a");
+  });
+});
