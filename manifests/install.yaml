@@ -318,6 +318,36 @@ spec:
                     - time
                     - missing
                   type: object
+                leftBehind:
+                  description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
+                  items:
+                    description: The last state of another cluster.
+                    properties:
+                      clusterID:
+                        description: ID of the other cluster, in hexadecimal.
+                        maxLength: 16
+                        type: string
+                      key:
+                        description: The file of its newest backup. Not set for an archive.
+                        maxLength: 1024
+                        type: string
+                      revision:
+                        description: The etcd revision of its last state.
+                        format: int64
+                        minimum: 0
+                        type: integer
+                      time:
+                        description: The time of its last state.
+                        format: date-time
+                        type: string
+                    required:
+                      - clusterID
+                      - time
+                      - revision
+                    type: object
+                  maxItems: 10
+                  type: array
+                  x-kubernetes-list-type: atomic
                 member:
                   description: The member that the snapshot was taken from.
                   maxLength: 253
@@ -1392,7 +1422,7 @@ spec:
                     - rootSecretRef
                   type: object
                 bootstrap:
-                  description: Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.
+                  description: Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster, create a QuorateTask.
                   properties:
                     restoreFrom:
                       description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
@@ -1589,9 +1619,60 @@ spec:
                       x-kubernetes-validations:
                         - message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
                           rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
-                  required:
-                    - restoreFrom
+                    restoreNewest:
+                      description: Restores the newest state from the archive in spec.archive or from backups, whichever is later. The cluster starts empty only if they have no files of an earlier cluster with this name. While they cannot be read, the cluster waits.
+                      properties:
+                        backups:
+                          description: The directory with the cluster's backups, as in the destination of its QuorateBackupSchedule. Set exactly one of storeRef and pvc. If omitted, only the archive is searched.
+                          properties:
+                            path:
+                              description: Directory in the bucket or on the volume. Defaults to the root.
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: must be a path without a leading slash, of letters, digits and !_.*()-
+                                  rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
+                                - message: 'must not have "." or ".." as a part: write the path out'
+                                  rule: "!self.split('/').exists(part, part == '..' || part == '.')"
+                            pvc:
+                              description: A PersistentVolumeClaim in the same namespace that holds the backups.
+                              properties:
+                                claimName:
+                                  description: Name of the PersistentVolumeClaim.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                    - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
+                                      rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              required:
+                                - claimName
+                              type: object
+                            storeRef:
+                              description: The QuorateBackupStore that holds the backups.
+                              properties:
+                                name:
+                                  description: Name of the referenced object, which must be in the same namespace.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                  x-kubernetes-validations:
+                                    - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
+                                      rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              required:
+                                - name
+                              type: object
+                              x-kubernetes-map-type: atomic
+                          type: object
+                          x-kubernetes-validations:
+                            - message: "exactly one of backups.storeRef and backups.pvc must be set: keep one and remove the other"
+                              rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
+                      type: object
                   type: object
+                  x-kubernetes-validations:
+                    - message: "exactly one of bootstrap.restoreNewest and bootstrap.restoreFrom must be set: keep one, or remove bootstrap to start empty"
+                      rule: "[has(self.restoreNewest), has(self.restoreFrom)].filter(given, given).size() == 1"
                 clientService:
                   default:
                     type: ClusterIP
@@ -2842,8 +2923,8 @@ spec:
                   message: "image.digest needs version, by which the operator checks upgrades: set it to the version in that image"
                   rule: "!has(self.image.digest) || has(self.version)"
                 - fieldPath: .bootstrap
-                  message: "bootstrap is read when the cluster is created, and cannot be added, changed or removed: to restore an existing cluster, create a QuorateTask with restore"
-                  rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
+                  message: "bootstrap.restoreNewest has nowhere to look: set archive, or bootstrap.restoreNewest.backups"
+                  rule: "!has(self.bootstrap) || !has(self.bootstrap.restoreNewest) || has(self.bootstrap.restoreNewest.backups) || has(self.archive)"
             status:
               default:
                 observedGeneration: 0
@@ -2892,6 +2973,36 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    leftBehind:
+                      description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
+                      items:
+                        description: The last state of another cluster.
+                        properties:
+                          clusterID:
+                            description: ID of the other cluster, in hexadecimal.
+                            maxLength: 16
+                            type: string
+                          key:
+                            description: The file of its newest backup. Not set for an archive.
+                            maxLength: 1024
+                            type: string
+                          revision:
+                            description: The etcd revision of its last state.
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          time:
+                            description: The time of its last state.
+                            format: date-time
+                            type: string
+                        required:
+                          - clusterID
+                          - time
+                          - revision
+                        type: object
+                      maxItems: 10
+                      type: array
+                      x-kubernetes-list-type: atomic
                     message:
                       description: A description of the archive's current problem, if it has one.
                       maxLength: 32768
@@ -2940,7 +3051,7 @@ spec:
                   maxLength: 253
                   type: string
                 conditions:
-                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), and Following (only with spec.follow)."
+                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
                   items:
                     description: One condition of the object.
                     properties:
@@ -3068,6 +3179,42 @@ spec:
                   description: Name of the member that is the Raft leader.
                   maxLength: 253
                   type: string
+                lineage:
+                  description: Where the cluster's data came from. The archiver and the backups use it to tell the cluster's predecessors from other clusters in their directory.
+                  properties:
+                    isComplete:
+                      description: Whether the cluster has no data from any cluster besides those listed here.
+                      type: boolean
+                    replaced:
+                      description: The IDs that the cluster had before it was restored or recovered.
+                      items:
+                        description: ID of a cluster, in hexadecimal.
+                        maxLength: 16
+                        type: string
+                      maxItems: 10
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    restoredFrom:
+                      description: Other clusters whose data was restored into this one, directly or through a predecessor.
+                      items:
+                        description: A restore of another cluster's data.
+                        properties:
+                          clusterID:
+                            description: ID of the other cluster, in hexadecimal.
+                            maxLength: 16
+                            type: string
+                          time:
+                            description: When the restore ended.
+                            format: date-time
+                            type: string
+                        required:
+                          - clusterID
+                          - time
+                        type: object
+                      maxItems: 10
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  type: object
                 members:
                   description: The members, in the order of their pods' numbers.
                   items:

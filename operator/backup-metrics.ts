@@ -39,6 +39,7 @@ export class BackupMetrics implements BackupGauges {
   readonly #clusterSuccess: GaugeByObject;
   readonly #clusterHealthy: GaugeByObject;
   readonly #clusterArchived: GaugeByObject;
+  readonly #clusterLeftBehind: GaugeByObject;
   readonly #scheduleSuccess: GaugeByObject;
   readonly #scheduleInterval: GaugeByObject;
 
@@ -63,6 +64,12 @@ export class BackupMetrics implements BackupGauges {
       "1 if a cluster can go back to any moment up to the last minute, else 0. Absent without an archive.",
       cluster,
     );
+    this.#clusterLeftBehind = new GaugeByObject(
+      registry,
+      "cluster_history_left_behind",
+      "1 if a cluster's archive or folder of backups has the data of another cluster, which this one did not get, else 0.",
+      cluster,
+    );
     this.#scheduleSuccess = new GaugeByObject(
       registry,
       "schedule_last_success_timestamp_seconds",
@@ -83,6 +90,7 @@ export class BackupMetrics implements BackupGauges {
     this.#clusterSuccess.set(key, labels, backups?.lastSuccessSeconds ?? null);
     this.#clusterHealthy.set(key, labels, toZeroOrOne(backups?.healthy));
     this.#clusterArchived.set(key, labels, toZeroOrOne(backups?.archived));
+    this.#clusterLeftBehind.set(key, labels, toZeroOrOne(backups?.hasLeftHistoryBehind));
   }
 
   schedule({ namespace, name }: ObjectRef, backups: ScheduleBackups | null): void {

@@ -271,6 +271,36 @@ spec:
                 verified:
                   type: boolean
                   description: Whether the stored file was read back and verified.
+                leftBehind:
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  maxItems: 10
+                  items:
+                    type: object
+                    required:
+                      - clusterID
+                      - time
+                      - revision
+                    properties:
+                      clusterID:
+                        type: string
+                        maxLength: 16
+                        description: ID of the other cluster, in hexadecimal.
+                      time:
+                        type: string
+                        format: date-time
+                        description: The time of its last state.
+                      revision:
+                        type: integer
+                        format: int64
+                        minimum: 0
+                        description: The etcd revision of its last state.
+                      key:
+                        type: string
+                        maxLength: 1024
+                        description: The file of its newest backup. Not set for an archive.
+                    description: The last state of another cluster.
+                  description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
                 lastCheck:
                   type: object
                   required:

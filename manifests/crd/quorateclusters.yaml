@@ -962,9 +962,57 @@ spec:
                     onQuorumLoss: Manual
                 bootstrap:
                   type: object
-                  required:
-                    - restoreFrom
                   properties:
+                    restoreNewest:
+                      type: object
+                      properties:
+                        backups:
+                          type: object
+                          properties:
+                            storeRef:
+                              type: object
+                              x-kubernetes-map-type: atomic
+                              required:
+                                - name
+                              properties:
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  description: Name of the referenced object, which must be in the same namespace.
+                                  x-kubernetes-validations:
+                                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                      message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
+                              description: The QuorateBackupStore that holds the backups.
+                            pvc:
+                              type: object
+                              required:
+                                - claimName
+                              properties:
+                                claimName:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                  description: Name of the PersistentVolumeClaim.
+                                  x-kubernetes-validations:
+                                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                      message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
+                              description: A PersistentVolumeClaim in the same namespace that holds the backups.
+                            path:
+                              type: string
+                              minLength: 1
+                              maxLength: 512
+                              description: Directory in the bucket or on the volume. Defaults to the root.
+                              x-kubernetes-validations:
+                                - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
+                                  message: must be a path without a leading slash, of letters, digits and !_.*()-
+                                - rule: "!self.split('/').exists(part, part == '..' || part == '.')"
+                                  message: 'must not have "." or ".." as a part: write the path out'
+                          description: The directory with the cluster's backups, as in the destination of its QuorateBackupSchedule. Set exactly one of storeRef and pvc. If omitted, only the archive is searched.
+                          x-kubernetes-validations:
+                            - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
+                              message: "exactly one of backups.storeRef and backups.pvc must be set: keep one and remove the other"
+                      description: Restores the newest state from the archive in spec.archive or from backups, whichever is later. The cluster starts empty only if they have no files of an earlier cluster with this name. While they cannot be read, the cluster waits.
                     restoreFrom:
                       type: object
                       properties:
@@ -1160,7 +1208,10 @@ spec:
                       x-kubernetes-validations:
                         - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
                           message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
-                  description: Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.
+                  description: Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster, create a QuorateTask.
+                  x-kubernetes-validations:
+                    - rule: "[has(self.restoreNewest), has(self.restoreFrom)].filter(given, given).size() == 1"
+                      message: "exactly one of bootstrap.restoreNewest and bootstrap.restoreFrom must be set: keep one, or remove bootstrap to start empty"
                 archive:
                   type: object
                   properties:
@@ -1681,8 +1732,8 @@ spec:
                 - rule: "!has(self.image.digest) || has(self.version)"
                   message: "image.digest needs version, by which the operator checks upgrades: set it to the version in that image"
                   fieldPath: .version
-                - rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
-                  message: "bootstrap is read when the cluster is created, and cannot be added, changed or removed: to restore an existing cluster, create a QuorateTask with restore"
+                - rule: "!has(self.bootstrap) || !has(self.bootstrap.restoreNewest) || has(self.bootstrap.restoreNewest.backups) || has(self.archive)"
+                  message: "bootstrap.restoreNewest has nowhere to look: set archive, or bootstrap.restoreNewest.backups"
                   fieldPath: .bootstrap
             status:
               type: object
@@ -1979,6 +2030,42 @@ spec:
                     maxLength: 253
                     description: Name of an etcd user.
                   description: The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.
+                lineage:
+                  type: object
+                  properties:
+                    isComplete:
+                      type: boolean
+                      description: Whether the cluster has no data from any cluster besides those listed here.
+                    replaced:
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 10
+                      items:
+                        type: string
+                        maxLength: 16
+                        description: ID of a cluster, in hexadecimal.
+                      description: The IDs that the cluster had before it was restored or recovered.
+                    restoredFrom:
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 10
+                      items:
+                        type: object
+                        required:
+                          - clusterID
+                          - time
+                        properties:
+                          clusterID:
+                            type: string
+                            maxLength: 16
+                            description: ID of the other cluster, in hexadecimal.
+                          time:
+                            type: string
+                            format: date-time
+                            description: When the restore ended.
+                        description: A restore of another cluster's data.
+                      description: Other clusters whose data was restored into this one, directly or through a predecessor.
+                  description: Where the cluster's data came from. The archiver and the backups use it to tell the cluster's predecessors from other clusters in their directory.
                 archive:
                   type: object
                   properties:
@@ -2024,6 +2111,36 @@ spec:
                       type: string
                       format: date-time
                       description: When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests.
+                    leftBehind:
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 10
+                      items:
+                        type: object
+                        required:
+                          - clusterID
+                          - time
+                          - revision
+                        properties:
+                          clusterID:
+                            type: string
+                            maxLength: 16
+                            description: ID of the other cluster, in hexadecimal.
+                          time:
+                            type: string
+                            format: date-time
+                            description: The time of its last state.
+                          revision:
+                            type: integer
+                            format: int64
+                            minimum: 0
+                            description: The etcd revision of its last state.
+                          key:
+                            type: string
+                            maxLength: 1024
+                            description: The file of its newest backup. Not set for an archive.
+                        description: The last state of another cluster.
+                      description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
                     message:
                       type: string
                       maxLength: 32768
@@ -2113,7 +2230,7 @@ spec:
                         maxLength: 32768
                         description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), and Following (only with spec.follow)."
+                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
               description: The observed state of the cluster.
               default:
                 observedGeneration: 0

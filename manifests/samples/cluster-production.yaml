@@ -1,4 +1,5 @@
 # Five members on separate nodes and in separate zones, updates only on Saturday night, certificates from cert-manager.
+# Every change is archived in the QuorateBackupStore prod-s3. After a disaster, this manifest brings the data back.
 apiVersion: quorate.io/v1alpha1
 kind: QuorateCluster
 metadata:
@@ -33,6 +34,15 @@ spec:
   auth:
     rootSecretRef:
       name: orders-root
+  archive:
+    storeRef:
+      name: prod-s3
+  bootstrap:
+    restoreNewest:
+      backups:
+        storeRef:
+          name: prod-s3
+        path: orders/
   scheduling:
     hosts: Required
     zones: Required
@@ -41,7 +51,6 @@ spec:
       labels:
         team: orders
     spec:
-      priorityClassName: system-cluster-critical
       nodeSelector:
         disk: nvme
       tolerations:

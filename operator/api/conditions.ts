@@ -6,6 +6,7 @@ import type { EVENT_REASONS } from "./event-reasons.ts";
 import type { Condition, QuorateBackupStatus } from "./gen/types.ts";
 import type { OperationType } from "./operations.ts";
 import type * as reasons from "./reasons.ts";
+import type * as resourceReasons from "./resource-reasons.ts";
 
 /**
  * Examples that stand for any reason that Kubernetes gives for a Job or its pod. With the type `string` instead, a misspelled
@@ -13,18 +14,21 @@ import type * as reasons from "./reasons.ts";
  */
 export type KubernetesReason = "OOMKilled" | "Evicted" | "BackoffLimitExceeded";
 /** Why a transfer failed. A transfer is a Job that copies, checks, restores, or deletes a snapshot. */
-export type TransferReason = keyof typeof reasons.TRANSFER_REASONS | "NodeLost" | KubernetesReason;
+export type TransferReason =
+  | keyof typeof resourceReasons.TRANSFER_REASONS
+  | "NodeLost"
+  | KubernetesReason;
 export type WaitReason =
   | keyof typeof reasons.WAIT_REASONS
   | keyof typeof reasons.STALLED_REASONS
   | TransferReason;
 export type BackupReason =
-  | keyof typeof reasons.BACKUP_REASONS
+  | keyof typeof resourceReasons.BACKUP_REASONS
   | NonNullable<QuorateBackupStatus["phase"]>
   | TransferReason;
 /** The reasons of a QuorateBackupStore. */
-export type StoreReason = keyof typeof reasons.STORE_REASONS;
-export type UserReason = keyof typeof reasons.USER_REASONS;
+export type StoreReason = keyof typeof resourceReasons.STORE_REASONS;
+export type UserReason = keyof typeof resourceReasons.USER_REASONS;
 
 export type ClusterConditionType = keyof typeof reasons.CLUSTER_CONDITIONS;
 /**
@@ -44,7 +48,7 @@ export type Reason =
   | BackupReason
   | StoreReason
   | UserReason
-  | keyof typeof reasons.SCHEDULE_REASONS
+  | keyof typeof resourceReasons.SCHEDULE_REASONS
   | keyof typeof EVENT_REASONS;
 
 export type ConditionType = ClusterConditionType | "Complete" | "Failed";

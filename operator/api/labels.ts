@@ -32,6 +32,13 @@ export const KEY_DOCS: readonly KeyDoc[] = [
       "Members, separated by commas, that serve nothing while their pods and volumes stay. Set by kubectl quorate fence.",
   },
   {
+    name: "quorate.io/dismissed-clusters",
+    kind: "annotation",
+    on: "QuorateCluster",
+    means:
+      "IDs of other clusters, separated by commas, whose data you no longer need. Their archives expire with the window, and HistoryLeftBehind ignores them.",
+  },
+  {
     name: "quorate.io/allow-repeat",
     kind: "annotation",
     on: "QuorateTask that destroys data",

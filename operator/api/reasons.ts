@@ -17,8 +17,8 @@ export function info(means: string, remedy = ""): ReasonDoc {
 }
 
 // Remedies that several reasons share. `QUORUM` is the remedy for a missing quorum.
-const FIX_SNAPSHOT = "Specify another snapshot, or correct the name.";
-const QUORUM = "Check the pods of the members that do not answer.";
+export const FIX_SNAPSHOT = "Specify another snapshot, or correct the name.";
+export const QUORUM = "Check the pods of the members that do not answer.";
 const CHECK_POD = "Check the pod that the message names.";
 
 const NO_PROBLEM = info("No action is needed.");
@@ -67,7 +67,7 @@ const FOREIGN_OBJECT = info(
   "Delete or rename the object.",
 );
 
-const SNAPSHOTS_NOT_SERVED = info(
+export const SNAPSHOTS_NOT_SERVED = info(
   "This Kubernetes cluster does not support VolumeSnapshots.",
   "Install the snapshot controller and its CustomResourceDefinitions, or use a file in a store.",
 );
@@ -463,6 +463,32 @@ export const CLUSTER_CONDITIONS = {
       Following: info("The cluster follows another one. Its archive begins when it takes writes."),
     },
   },
+  BootstrapApplied: {
+    means: "The cluster got its first data as spec.bootstrap says.",
+    onlyWith: "spec.bootstrap",
+    reasons: {
+      Restored: info("The cluster was created from a backup or an archive."),
+      NothingToRestore: info(
+        "No earlier cluster had left any files, so the cluster started empty.",
+      ),
+      Pending: info("The cluster has no data yet. Ready says what it is waiting for."),
+      Ignored: info(
+        "The cluster or its volumes already had data, or it follows another cluster. Nothing was changed.",
+        "To replace the data, run kubectl quorate restore.",
+      ),
+    },
+  },
+  HistoryLeftBehind: {
+    means:
+      "The cluster's archive or its folder of backups has the data of another cluster, which this cluster did not get.",
+    onlyWith: "such data",
+    reasons: {
+      HistoryLeftBehind: info(
+        "The cluster has probably started empty after a disaster, or a copy of it has used the same folder. The last state of the other cluster is kept.",
+        "Restore that state, or dismiss it. The message has both commands.",
+      ),
+    },
+  },
   Following: {
     means:
       "The cluster is up to date with the cluster that it follows. False once it takes writes.",
@@ -490,115 +516,3 @@ export const CLUSTER_CONDITIONS = {
     },
   },
 } satisfies Record<string, ConditionRow>;
-
-/** The reasons for the failure of a transfer, which is a Job that copies, checks, restores, or deletes a snapshot. */
-export const TRANSFER_REASONS = {
-  ClusterUnavailable: info("No quorum answers, or no member has all acknowledged writes.", QUORUM),
-  DeadlineExceeded: info(
-    "The Job exceeded its deadline.",
-    "For a backup, raise activeDeadlineSeconds.",
-  ),
-  Interrupted: info("The Job was stopped before it had finished."),
-  Misconfigured: info("The Job has an invalid setting.", "The message says which."),
-  NotFound: info("The bucket or the file does not exist.", FIX_SNAPSHOT),
-  SnapshotDamaged: info("The stored file differs from what was written.", FIX_SNAPSHOT),
-  StoreConflict: info("Another object has the name in the store.", "Choose another path."),
-  StoreCredentials: info("The store rejects the credentials.", "Correct the Secret of the store."),
-  StoreDenied: info("The credentials lack the permission.", "Correct the policy of the bucket."),
-  StoreFailed: info("The store answers with an error.", "The message has the error."),
-  StoreFull: info("The store has no space left.", "Make room, or delete old backups."),
-  StoreUnreachable: info("The store does not answer.", "Check its endpoint and the network."),
-  VolumeFull: info("The member's volume has no room for the snapshot.", "Raise storage.size."),
-  VolumeInUse: info("The volume holds data that the restore may not replace."),
-  Failed: info("Any other error.", "The message has the error."),
-};
-
-/** Reasons of QuorateBackup, in addition to its phases and the reasons of transfers. */
-export const BACKUP_REASONS = {
-  ClusterBusy: info("The cluster is being created, restored, recovered, stopped or started."),
-  ClusterDeleted: info("The cluster is being deleted."),
-  ClusterNotFound: info(
-    "There is no QuorateCluster of that name.",
-    "Create it, or a backup with the right name.",
-  ),
-  ClaimNotFound: info("There is no PersistentVolumeClaim of that name.", "Create it."),
-  StoreNotFound: info("There is no QuorateBackupStore of that name.", "Create it."),
-  Hibernating: info("The cluster has no members: spec.replicas is 0.", "Wake the cluster."),
-  JobExists: info(
-    "A Job with the name that the backup needs has another owner.",
-    "Delete the Job.",
-  ),
-  SnapshotExists: info(
-    "A VolumeSnapshot with the name of the backup does not belong to it.",
-    "Delete it, or name the backup differently.",
-  ),
-  SnapshotsNotServed: SNAPSHOTS_NOT_SERVED,
-  SourceReplaced: info(
-    "The member lost its volume while the VolumeSnapshot was taken.",
-    "Create another backup.",
-  ),
-  Refused: info(
-    "Kubernetes rejects the Job or the VolumeSnapshot.",
-    "Correct jobTemplate of the cluster, or the quota or admission policy that the message names.",
-  ),
-  NodeLost: info(
-    "The Job's pod was deleted and is stuck terminating, usually because its machine is off.",
-    "Create another backup.",
-  ),
-  NotRepeated: info(
-    "The object was recreated, and was not run again. It has failed, unless it is the copy of a complete backup. A QuorateTask has this reason too.",
-    "To do it again, use another name, or create the task with the annotation quorate.io/allow-repeat.",
-  ),
-  NotReady: info("The cluster or the store does not exist."),
-};
-
-export const SCHEDULE_REASONS = {
-  Scheduled: info("The schedule works."),
-  Suspended: info("spec.suspend is true.", "Set it to false."),
-  Hibernating: info(
-    "The cluster is hibernating. A backup that becomes due runs when the cluster wakes.",
-  ),
-  LastBackupFailed: info("The newest backup failed.", "Its status says why."),
-  InvalidSchedule: info("spec.schedule or spec.timeZone is invalid.", "Correct it."),
-};
-
-export const STORE_REASONS = {
-  Reachable: info("The operator can read the bucket."),
-  CredentialsNotSeen: info(
-    "The credentials belong to a ServiceAccount that the operator cannot use.",
-    "Create a backup to test them.",
-  ),
-  SecretNotFound: info("A Secret or one of its keys is missing.", "Create it."),
-  CredentialsRefused: info("The store rejects the credentials.", "Correct the Secret."),
-  AccessDenied: info(
-    "The credentials lack the permission to read the bucket.",
-    "Correct the bucket's policy. If it is limited to a folder, name that as the path of a backup, schedule or archive.",
-  ),
-  BucketNotFound: info("The bucket does not exist.", "Create it, or correct its name."),
-  Misconfigured: info("The store rejects a setting, such as its region.", "Correct the one named."),
-  Unreachable: info("The store does not answer.", "Check its endpoint and the network."),
-  Full: info("The store has no space left.", "Make room."),
-  Failed: info("The store answers with an error.", "The message has the error."),
-};
-
-export const USER_REASONS = {
-  CanLogIn: info("The cluster knows the user, and its Secret is complete."),
-  NotEnforced: info(
-    "The user is there, but authentication is off: every client has full access.",
-    "Set spec.auth of the QuorateCluster.",
-  ),
-  ClusterNotFound: info("There is no QuorateCluster of that name.", "Create it."),
-  ClusterNotReady: info("The cluster has not started yet, or hibernates."),
-  NotIssued: info("The certificate authority of the cluster cannot sign yet."),
-  MembersRefused: info("The members do not answer, or refuse the change. The message says why."),
-  NameTaken: info("Two QuorateUsers manage the same user.", "Delete one of them."),
-  NoCertificates: info(
-    "The cluster does not request client certificates.",
-    "Set credential to Password, or tls.client.mode of the cluster to Mutual.",
-  ),
-  SecretNotFound: info("The Secret with the password is missing.", "Create it."),
-  ForeignObject: info(
-    "The user's Secret, or the ConfigMap that records deleted users, has another owner.",
-    "Delete that object. For the Secret, you can set spec.secretName instead.",
-  ),
-};

@@ -102,11 +102,12 @@ function judge(facts: ArchiveFacts): Judgment {
   const problem = report.known ? report.value.problem : null;
   if (problem !== null && !TRANSIENT_PROBLEMS.has(problem.reason))
     return ["False", "StoreFails", problem.message];
-  return (
-    judgeLag(facts) ??
-    judgeGaps(facts) ??
-    judgeProof(facts) ?? ["True", "UpToDate", "every change is stored"]
+  // A gap that is over can stay for as long as an earlier cluster is kept, so it must not hide a failed proof.
+  const judgments = [judgeLag(facts), judgeGaps(facts), judgeProof(facts)].filter(
+    (each) => each !== null,
   );
+  const fault = judgments.find(([status]) => status === "False");
+  return fault ?? judgments[0] ?? ["True", "UpToDate", "every change is stored"];
 }
 
 /** Reports an archive that has no full snapshot yet, or that is too far behind the cluster. */
@@ -175,12 +176,21 @@ function judgeProof({
 
 /** Converts the archiver's report to the cluster's `status.archive`. */
 export function statusOf(report: ArchiveReport): ArchiveStatus {
-  const { restorableFrom, restorableTo, revision, lagSeconds, gaps, provedAt } = report;
+  const {
+    restorableFrom,
+    restorableTo,
+    revision,
+    lagSeconds,
+    gaps,
+    provedAt,
+    leftBehind = [],
+  } = report;
   return {
     ...(restorableFrom === null ? {} : { restorableFrom }),
     ...(restorableTo === null ? {} : { restorableTo, revision }),
     lagSeconds: Math.round(lagSeconds),
     ...(gaps.length === 0 ? {} : { gaps: gaps.slice(-GAPS_MAX) }),
     ...(provedAt === null ? {} : { provedAt }),
+    ...(leftBehind.length === 0 ? {} : { leftBehind: [...leftBehind] }),
   };
 }

@@ -16,6 +16,7 @@ export function parseReport(text: string): ArchiveReport {
     lagSeconds: given.lagSeconds ?? 0,
     gaps: given.gaps ?? [],
     provedAt: given.provedAt ?? null,
+    leftBehind: given.leftBehind ?? [],
     problem: given.problem ?? null,
   };
 }

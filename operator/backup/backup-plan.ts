@@ -24,6 +24,7 @@ import {
 } from "./observed-backup.ts";
 import { deadlineSecondsOf } from "./deadline.ts";
 import { type SourceMember, buildBackupJob } from "./jobs/job.ts";
+import { attachLineage } from "./jobs/lineage.ts";
 import { CLAIM_ROOT } from "./jobs/storage.ts";
 import { FILE_FINALIZER } from "./names.ts";
 import { type JobOutcome, isFinished, jobOutcome } from "./outcome.ts";
@@ -89,6 +90,7 @@ function planStart(observed: ObservedBackup, spec: DefaultedBackupSpec): BackupD
     backup: identityOf(backup),
     spec,
     place,
+    lineage: attachLineage(cluster),
     cluster: {
       name: cluster.metadata.name,
       namespace: backup.metadata.namespace ?? "",
@@ -209,6 +211,7 @@ function complete(
     uri: uriOf(spec, result.uri),
     authEnabled: result.authEnabled,
     verified: result.verified,
+    ...(result.leftBehind === undefined ? {} : { leftBehind: [...result.leftBehind] }),
     completedAt: timeText(observed.now),
   });
   return { status, action: NO_ACTION, afterMs: null };

@@ -1,11 +1,12 @@
 /**
  * Implements what the cluster controller needs from backups: the conditions of backups and archives, and the Jobs of a restore. A
- * restore has up to three kinds of Jobs. Each kind has one method that creates the Job, and one that reads its progress:
+ * restore has up to four kinds of Jobs. Each kind has one method that creates the Job, and one that reads its progress:
  *
+ * - The search (`search`, `searchProgress`) looks for the newest state of a new cluster.
  * - The check (`check`, `checkProgress`) verifies the snapshot before the members stop.
  * - The restore itself (`start`, `progress`) writes the data to the first member's volume.
  * - The relay (`relay`, `relayProgress`) serves the files of a backup claim (a PersistentVolumeClaim that holds backups) to the
- *   other two, if their nodes cannot mount the claim.
+ *   check and the restore, if their nodes cannot mount the claim.
  *
  * In these methods, `source` is what the user has asked to restore, such as the name of a backup. `origin` is where that data is
  * stored, or null if it has not been looked up yet. `BackupPort` documents the results.
@@ -15,6 +16,7 @@ import { spaceShortage } from "../../src/backup/transfer/space.ts";
 import type { ClusterCondition } from "../api/conditions.ts";
 import { JOB, QUORATE_BACKUP_SCHEDULE, SECRET } from "../kube/resources.ts";
 import type {
+  ArchivedMoment,
   DefaultedImageSpec,
   QuorateBackup,
   QuorateBackupSchedule,
@@ -32,6 +34,8 @@ import type {
   RestoreRequest,
   BackupPort,
   RestoreProgress,
+  SearchProgress,
+  SearchRequest,
 } from "../cluster/model/backup-port.ts";
 import type { KubeApi, ObjectRef } from "../kube/api.ts";
 import { archiveState } from "./archive-health.ts";
@@ -46,7 +50,8 @@ import { buildRelayJob, buildRelayObjects, pinToNode } from "./jobs/relay.ts";
 import type { Job } from "./objects.ts";
 import { jobOutcome, runningJob } from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
-import { findSnapshot } from "./find-snapshot.ts";
+import { buildSearchJob, readSearch } from "./jobs/search.ts";
+import { findInArchive, findSnapshot } from "./find-snapshot.ts";
 
 /** The deadline of the Jobs. It is enough for a large snapshot from a slow store. */
 const DEADLINE_SECONDS = 6 * 3_600;
@@ -58,6 +63,22 @@ export class BackupService implements BackupPort {
   constructor(kube: KubeApi, ask: AskArchive = askArchive) {
     this.#kube = kube;
     this.#askArchive = ask;
+  }
+
+  async searchProgress(
+    job: ObjectRef,
+    folder: ArchivedMoment,
+    now: number,
+  ): Promise<SearchProgress> {
+    const progress = await readSearch(this.#kube, job, now);
+    if (progress !== null) return progress;
+    const found = await findInArchive(this.#kube, job.namespace ?? "", folder);
+    return found.kind === "found" ? { kind: "absent", origin: found.origin } : found;
+  }
+
+  async search(request: SearchRequest): Promise<void> {
+    const image = { image: request.image, ...pullSettingsOf(request.pull) };
+    await this.#kube.create(JOB, buildSearchJob(request, image));
   }
 
   /** Reads the progress of the restore Job. If there is no Job, the result says where the snapshot is, for use with `start`. */

@@ -15,7 +15,7 @@ import type {
   RestoreSource,
 } from "../api/gen/types.ts";
 import type { KubeApi, ObjectRef } from "../kube/api.ts";
-import type { BackupStorage, FoundSnapshot } from "../cluster/model/backup-port.ts";
+import type { ArchivedState, BackupStorage, FoundSnapshot } from "../cluster/model/backup-port.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { pathOf } from "./jobs/job.ts";
@@ -138,11 +138,11 @@ async function findVolumeSnapshot(kube: KubeApi, ref: ObjectRef): Promise<FoundS
   return { kind: "volume", copy: { name: ref.name, bytes: restoreBytes(snapshot) } };
 }
 
-async function findInArchive(
+export async function findInArchive(
   kube: KubeApi,
   namespace: string,
   { storeRef, pvc, path, cluster = "", clusterID, encryptionKeySecretRef, at }: ArchivedMoment,
-): Promise<FoundSnapshot> {
+): Promise<{ readonly kind: "found"; readonly origin: ArchivedState } | Missing> {
   const found =
     pvc === undefined
       ? await findStore(kube, { namespace, name: storeRef?.name ?? "" })
@@ -169,10 +169,10 @@ function snapshotFileIn(
   return { kind: "found", origin: { place: found.place, key, sha256, authEnabled } };
 }
 
+type Missing = Extract<FoundSnapshot, { readonly kind: "missing" }>;
+
 /** The bucket or the claim that holds the files, or the reason why it was not found. */
-type FoundPlace =
-  | { readonly kind: "place"; readonly place: BackupStorage }
-  | Extract<FoundSnapshot, { readonly kind: "missing" }>;
+type FoundPlace = { readonly kind: "place"; readonly place: BackupStorage } | Missing;
 
 async function findStore(kube: KubeApi, ref: ObjectRef): Promise<FoundPlace> {
   const store = await kube.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, ref);

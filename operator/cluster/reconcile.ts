@@ -19,6 +19,7 @@ import type { ObservedState } from "./model/observed-state.ts";
 import { type Observation, type Observer, observe } from "./observe/observe.ts";
 import { frozenWait } from "./plan/lifecycle/frozen.ts";
 import { planWithinBudget } from "./plan/evictions.ts";
+import { buildHistoryLeftBehind } from "./status/data-origin.ts";
 import { eventsOf } from "./status/events.ts";
 import { operationEvents } from "./status/operation-events.ts";
 import { buildStatus } from "./status/status.ts";
@@ -149,7 +150,8 @@ function failureOf(action: Action, thrown: unknown): Failure {
   return { thrown };
 }
 
-function backupsOf({ backups, backupHealth, archive }: ObservedState): ClusterBackups {
+function backupsOf(observed: ObservedState): ClusterBackups {
+  const { backups, backupHealth, archive } = observed;
   const completionTimes = backups.flatMap(({ status }) =>
     status?.phase === "Complete" ? Date.parse(status.completedAt ?? "") : [],
   );
@@ -159,6 +161,7 @@ function backupsOf({ backups, backupHealth, archive }: ObservedState): ClusterBa
     lastSuccessSeconds: completionTimes.length === 0 ? null : Math.max(...completionTimes) / 1000,
     healthy: holds(backupHealth),
     archived: holds(archive?.condition),
+    hasLeftHistoryBehind: buildHistoryLeftBehind(observed) !== null,
   };
 }
 

@@ -18,6 +18,8 @@ const PROBLEM_STATUS: Readonly<Record<ClusterConditionType, ConditionStatus | nu
   SpaceLow: "True",
   ArchiveReady: "False",
   Following: "False",
+  BootstrapApplied: null,
+  HistoryLeftBehind: "True",
 };
 
 /**

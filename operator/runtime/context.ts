@@ -14,6 +14,8 @@ export interface ClusterBackups {
   readonly healthy: boolean | null;
   /** Whether the archive is up to date; null: there is none, or the cluster hibernates. */
   readonly archived: boolean | null;
+  /** Whether the cluster has the condition HistoryLeftBehind. */
+  readonly hasLeftHistoryBehind: boolean;
 }
 
 /** The state of a schedule's backups, for the operator's metrics. */

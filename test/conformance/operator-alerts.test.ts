@@ -248,6 +248,7 @@ describe("on Kubernetes, Prometheus reports", () => {
 const HOUR = 3_600;
 const HEALTHY = "quorate_operator_cluster_backup_healthy";
 const ARCHIVED = "quorate_operator_cluster_archive_ready";
+const LEFT_BEHIND = "quorate_operator_cluster_history_left_behind";
 const SUCCESS = "quorate_operator_schedule_last_success_timestamp_seconds";
 const INTERVAL = "quorate_operator_schedule_interval_seconds";
 
@@ -275,6 +276,14 @@ const BACKUP_CASES: Readonly<Record<string, BackupCase>> = {
     series: [
       [ARCHIVED, { namespace: "data", cluster: "kv" }, "1x5 0x60"],
       [ARCHIVED, { namespace: "other", cluster: "kv" }, "1x60"],
+    ],
+  },
+  QuorateHistoryLeftBehind: {
+    at: "30m",
+    labels: { namespace: "data", cluster: "kv" },
+    series: [
+      [LEFT_BEHIND, { namespace: "data", cluster: "kv" }, "0x5 1x60"],
+      [LEFT_BEHIND, { namespace: "other", cluster: "kv" }, "1x5 0x60"],
     ],
   },
   QuorateBackupOld: {

@@ -160,7 +160,7 @@ describe("a cluster with a store and a claim for backups", { skip: NO_S3 }, () =
       assert.ok(expired.length >= 2, `${schedule.name}: ${expired.join(", ")}`);
       const byHand = kept === s3 ? inStore : onShelf;
       assert.deepEqual(
-        files,
+        files.filter((file) => !file.includes("succession/")),
         [...OTHERS, ...[kept, byHand].flatMap(storedFiles)].toSorted(),
         "objects of those that expired are gone, and no others",
       );

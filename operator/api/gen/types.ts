@@ -391,6 +391,38 @@ export interface RepairSpec {
   readonly onQuorumLoss?: "Manual";
 }
 
+/** A PersistentVolumeClaim in the same namespace that holds the backups. */
+export interface BackupClaim {
+  /** Name of the PersistentVolumeClaim. */
+  readonly claimName: string;
+}
+
+/**
+ * The directory with the cluster's backups, as in the destination of its QuorateBackupSchedule. Set exactly one
+ * of storeRef and pvc. If omitted, only the archive is searched.
+ */
+export interface BackupPlace {
+  /** The QuorateBackupStore that holds the backups. */
+  readonly storeRef?: LocalReference;
+  /** A PersistentVolumeClaim in the same namespace that holds the backups. */
+  readonly pvc?: BackupClaim;
+  /** Directory in the bucket or on the volume. Defaults to the root. */
+  readonly path?: string;
+}
+
+/**
+ * Restores the newest state from the archive in spec.archive or from backups, whichever is later. The cluster
+ * starts empty only if they have no files of an earlier cluster with this name. While they cannot be read, the
+ * cluster waits.
+ */
+export interface RestoreNewestSpec {
+  /**
+   * The directory with the cluster's backups, as in the destination of its QuorateBackupSchedule. Set exactly one
+   * of storeRef and pvc. If omitted, only the archive is searched.
+   */
+  readonly backups?: BackupPlace;
+}
+
 /**
  * A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from
  * etcdctl snapshot save.
@@ -495,15 +527,22 @@ export interface RestoreSource {
 }
 
 /**
- * Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an
- * existing cluster, create a QuorateTask.
+ * Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at
+ * any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster,
+ * create a QuorateTask.
  */
 export interface BootstrapSpec {
+  /**
+   * Restores the newest state from the archive in spec.archive or from backups, whichever is later. The cluster
+   * starts empty only if they have no files of an earlier cluster with this name. While they cannot be read, the
+   * cluster waits.
+   */
+  readonly restoreNewest?: RestoreNewestSpec;
   /**
    * The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and
    * archive.
    */
-  readonly restoreFrom: RestoreSource;
+  readonly restoreFrom?: RestoreSource;
 }
 
 /**
@@ -768,8 +807,9 @@ export interface QuorateClusterSpec {
   /** Controls which failures the operator repairs automatically. */
   readonly repair?: RepairSpec;
   /**
-   * Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an
-   * existing cluster, create a QuorateTask.
+   * Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at
+   * any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster,
+   * create a QuorateTask.
    */
   readonly bootstrap?: BootstrapSpec;
   /**
@@ -1346,8 +1386,9 @@ export interface DefaultedClusterSpec {
   /** Controls which failures the operator repairs automatically. */
   readonly repair: DefaultedRepairSpec;
   /**
-   * Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an
-   * existing cluster, create a QuorateTask.
+   * Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at
+   * any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster,
+   * create a QuorateTask.
    */
   readonly bootstrap?: BootstrapSpec;
   /**
@@ -1468,12 +1509,45 @@ export interface BackupSummary {
   readonly revision?: number | undefined;
 }
 
+/** A restore of another cluster's data. */
+export interface RestoredFrom {
+  /** ID of the other cluster, in hexadecimal. */
+  readonly clusterID: string;
+  /** When the restore ended. */
+  readonly time: string;
+}
+
+/**
+ * Where the cluster's data came from. The archiver and the backups use it to tell the cluster's predecessors
+ * from other clusters in their directory.
+ */
+export interface LineageStatus {
+  /** Whether the cluster has no data from any cluster besides those listed here. */
+  readonly isComplete?: boolean | undefined;
+  /** The IDs that the cluster had before it was restored or recovered. */
+  readonly replaced?: readonly string[] | undefined;
+  /** Other clusters whose data was restored into this one, directly or through a predecessor. */
+  readonly restoredFrom?: readonly RestoredFrom[] | undefined;
+}
+
 /** A gap in the archive. */
 export interface ArchiveGap {
   /** When the gap in the archive begins. The cluster cannot be restored to a time inside the gap. */
   readonly from: string;
   /** When the gap in the archive ends. The cluster cannot be restored to a time inside the gap. */
   readonly to: string;
+}
+
+/** The last state of another cluster. */
+export interface LeftBehind {
+  /** ID of the other cluster, in hexadecimal. */
+  readonly clusterID: string;
+  /** The time of its last state. */
+  readonly time: string;
+  /** The etcd revision of its last state. */
+  readonly revision: number;
+  /** The file of its newest backup. Not set for an archive. */
+  readonly key?: string | undefined;
 }
 
 /**
@@ -1496,6 +1570,11 @@ export interface ArchiveStatus {
   readonly gaps?: readonly ArchiveGap[] | undefined;
   /** When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests. */
   readonly provedAt?: string | undefined;
+  /**
+   * Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind
+   * condition of the QuorateCluster.
+   */
+  readonly leftBehind?: readonly LeftBehind[] | undefined;
   /** A description of the archive's current problem, if it has one. */
   readonly message?: string | undefined;
 }
@@ -1631,6 +1710,11 @@ export interface QuorateClusterStatus {
    */
   readonly orphanedUsers?: readonly string[] | undefined;
   /**
+   * Where the cluster's data came from. The archiver and the backups use it to tell the cluster's predecessors
+   * from other clusters in their directory.
+   */
+  readonly lineage?: LineageStatus | undefined;
+  /**
    * The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl
    * quorate archive for current values.
    */
@@ -1642,8 +1726,9 @@ export interface QuorateClusterStatus {
   readonly follow?: FollowStatus | undefined;
   /**
    * Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady,
-   * TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), and Following
-   * (only with spec.follow).
+   * TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive),
+   * BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with
+   * spec.follow).
    */
   readonly conditions?: readonly Condition[] | undefined;
 }
@@ -1785,6 +1870,11 @@ export interface QuorateBackupStatus {
   readonly authEnabled?: boolean | undefined;
   /** Whether the stored file was read back and verified. */
   readonly verified?: boolean | undefined;
+  /**
+   * Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind
+   * condition of the QuorateCluster.
+   */
+  readonly leftBehind?: readonly LeftBehind[] | undefined;
   /** The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked. */
   readonly lastCheck?: BackupCheck | undefined;
   /**

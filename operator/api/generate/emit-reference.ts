@@ -3,17 +3,14 @@
  * validation, conditions with their reasons, labels, and annotations. The functions that return `string[]` return lines.
  */
 import { KEY_DOCS } from "../labels.ts";
+import { CLUSTER_CONDITIONS, type ReasonDocs, STALLED_REASONS, WAIT_REASONS } from "../reasons.ts";
 import {
   BACKUP_REASONS,
-  CLUSTER_CONDITIONS,
-  type ReasonDocs,
   SCHEDULE_REASONS,
-  STALLED_REASONS,
   STORE_REASONS,
   TRANSFER_REASONS,
   USER_REASONS,
-  WAIT_REASONS,
-} from "../reasons.ts";
+} from "../resource-reasons.ts";
 import { GROUP, VERSION } from "../../kube/resources.ts";
 import { type Node, type ObjectNode, type ResourceSchema, withDefault } from "../schema/node.ts";
 import { EVENT_REASONS } from "../event-reasons.ts";

@@ -2,6 +2,7 @@
  * Declares the specs and statuses of QuorateBackup, QuorateBackupSchedule, and QuorateBackupStore. In the options of a field,
  * `value` is the default.
  */
+import { LEFT_BEHIND } from "./bootstrap.ts";
 import { boolean, choice, int32, int64, list, object, opaque, string, time } from "./node.ts";
 import type { ObjectNode, Pattern } from "./node.ts";
 import { CRON, CRON_RULES } from "./cron.ts";
@@ -159,6 +160,7 @@ export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The stat
     "Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords from that time.",
   ),
   verified: boolean("Whether the stored file was read back and verified."),
+  leftBehind: LEFT_BEHIND,
   lastCheck: object(
     "BackupCheck",
     "The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.",

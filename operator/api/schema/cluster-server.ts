@@ -6,14 +6,7 @@ import { OWNED_FLAGS } from "../owned-flags.ts";
 import { choice, list, map, object, quantity, string } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
 import { addedAnnotations, addedLabels } from "./cluster-templates.ts";
-import {
-  celString,
-  dnsSubdomain,
-  duration,
-  isDuration,
-  localReference,
-  restoreSource,
-} from "./shared.ts";
+import { celString, dnsSubdomain, duration, isDuration, localReference } from "./shared.ts";
 
 /** CEL expression for the quantity in an int-or-string field. */
 export function asQuantity(expression: string): string {
@@ -287,15 +280,5 @@ export const server: ObjectNode = object(
         fieldPath: ".heartbeatInterval",
       },
     ],
-  },
-);
-
-export const bootstrap: ObjectNode = object(
-  "BootstrapSpec",
-  "Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.",
-  {
-    restoreFrom: restoreSource("The backup that the new cluster starts from.", {
-      required: true,
-    }),
   },
 );

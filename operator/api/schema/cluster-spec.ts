@@ -13,15 +13,16 @@ import {
 } from "./cluster-policy.ts";
 import { inheritedMetadata, jobTemplate, peerService } from "./cluster-templates.ts";
 import { archive } from "./archive.ts";
+import { bootstrap } from "./bootstrap.ts";
 import { follow } from "./follow.ts";
 import { allowedClients, listeners } from "./cluster-access.ts";
-import { asQuantity, bootstrap, image, isQuantity, server, storage } from "./cluster-server.ts";
+import { asQuantity, image, isQuantity, server, storage } from "./cluster-server.ts";
 import { tls } from "./cluster-tls.ts";
-import { QUORATE_VERSION, localReference, unchanged } from "./shared.ts";
+import { QUORATE_VERSION, localReference } from "./shared.ts";
 
 const QUOTA = "self.server.quotaBackend";
 
-/** Rules about several fields, or about adding and removing a field. */
+/** Rules about several fields. */
 const RULES: readonly Rule[] = [
   {
     rule: "self.replicas == 0 || self.replicas % 2 == 1 || self.unsafe.evenReplicas",
@@ -58,10 +59,9 @@ const RULES: readonly Rule[] = [
     fieldPath: ".version",
   },
   {
-    rule: unchanged("bootstrap"),
+    rule: "!has(self.bootstrap) || !has(self.bootstrap.restoreNewest) || has(self.bootstrap.restoreNewest.backups) || has(self.archive)",
     message:
-      "bootstrap is read when the cluster is created, and cannot be added, changed or removed: to restore an existing cluster, " +
-      "create a QuorateTask with restore",
+      "bootstrap.restoreNewest has nowhere to look: set archive, or bootstrap.restoreNewest.backups",
     fieldPath: ".bootstrap",
   },
 ];

@@ -4,6 +4,7 @@ import { CLUSTER_CONDITIONS } from "../reasons.ts";
 import { boolean, choice, int32, int64, list, object, quantity, string, time } from "./node.ts";
 import type { ObjectNode } from "./node.ts";
 import { ARCHIVE_STATUS } from "./archive.ts";
+import { LINEAGE_STATUS } from "./bootstrap.ts";
 import { ACCESS_MODES } from "./cluster-server.ts";
 import { FOLLOW_STATUS } from "./follow.ts";
 import { conditions, observedGeneration } from "./shared.ts";
@@ -193,6 +194,7 @@ export const CLUSTER_STATUS: ObjectNode = object(
       string("Name of an etcd user.", WORD),
       { maxItems: ORPHANED_USERS_MAX, keys: [] },
     ),
+    lineage: LINEAGE_STATUS,
     archive: ARCHIVE_STATUS,
     follow: FOLLOW_STATUS,
     conditions: conditions(

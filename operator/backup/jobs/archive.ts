@@ -31,6 +31,7 @@ import {
   connectionTo,
   transferLabels,
 } from "./job.ts";
+import { attachLineage } from "./lineage.ts";
 import { attachStorage } from "./storage.ts";
 
 /** The port on which the archiver serves its metrics, the state of the archive, and its liveness check. */
@@ -140,7 +141,7 @@ function durationInSeconds(text: string): string {
 export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObject {
   const { cluster, spec, template } = input;
   const { name } = cluster.metadata;
-  const attached = commonAttachments(input);
+  const attached = [...commonAttachments(input), attachLineage(cluster)];
   const args = [
     "archive",
     "run",

@@ -48,6 +48,8 @@ export interface BackupJobInput {
   /** The bucket or the claim that holds the file. */
   readonly place: BackupStorage;
   readonly cluster: SourceCluster;
+  /** Says where the cluster's data came from. */
+  readonly lineage?: Attached;
   readonly image: TransferImage;
   readonly template: JobTemplateSpec;
   /** Whether Kubernetes assigns the user and group ids of the pod, as OpenShift does. The pod then specifies none. */
@@ -114,7 +116,7 @@ export function connectionTo(cluster: SourceCluster): Connection {
 }
 
 export function buildBackupJob(input: BackupJobInput): Job {
-  const { backup, spec, place, cluster } = input;
+  const { backup, spec, place, cluster, lineage = NOTHING } = input;
   const connection = connectionTo(cluster);
   const readOnly = false;
   return buildJob({
@@ -130,7 +132,7 @@ export function buildBackupJob(input: BackupJobInput): Job {
       `--compression=${spec.compression}`,
       ...(spec.verify ? ["--verify"] : []),
     ],
-    attached: [attachStorage(place, readOnly), ...connection.attached],
+    attached: [attachStorage(place, readOnly), ...connection.attached, lineage],
   });
 }
 

@@ -2,6 +2,7 @@
  * Carries out the actions that create and delete the objects of a restore. A restore fills only the first member's volume, and
  * the other members then join. The objects are:
  *
+ * - the search Jobs, which look for the newest state of a new cluster
  * - the check Job, which verifies the snapshot before the members stop
  * - the first member's claim
  * - the restore Job, which fills that claim. A restore in place has two such Jobs, called stages: `Build` writes the new data
@@ -35,6 +36,7 @@ import {
   podName,
   relayJobName,
   restoreJobName,
+  searchJobName,
 } from "../model/names.ts";
 import type {
   CheckRequest,
@@ -60,6 +62,14 @@ export const RESTORE_HANDLERS = {
       PERSISTENT_VOLUME_CLAIM,
       copy === null ? claim : withSnapshotSource(claim, size, copy),
     );
+  }),
+  searchJob: duringRestore(({ restores, observed }, { place, origin }, journal, operation) => {
+    const { cluster } = observed;
+    const { programImage, programPull } = snapshotAccessOf(observed, journal, operation);
+    const job = searchJobName(cluster.metadata.name, operation.nonce, place);
+    const template = jobTemplateOf(cluster, templateSource(journal).spec.podTemplate);
+    const base = jobBaseOf(observed, journal, job, template);
+    return restores.search({ ...base, place, origin, image: programImage, pull: programPull });
   }),
   checkJob: duringRestore(async (actor, { origin, node }, journal, operation) => {
     // `node` is the first member's node. The action has it only if the Job must run where that member's volume can be mounted.

@@ -12,7 +12,13 @@ import type { ManagedCertificate } from "./certificates.ts";
 import type { MetadataChange } from "./inherited.ts";
 import type { Journal } from "./journal.ts";
 import type { Container } from "./kube-types.ts";
-import type { BackupStorage, SnapshotLocation, VolumeCopy } from "./backup-port.ts";
+import type {
+  ArchivedState,
+  SearchedPlace,
+  BackupStorage,
+  SnapshotLocation,
+  VolumeCopy,
+} from "./backup-port.ts";
 import type { ClaimChange } from "./volumes.ts";
 
 /** An object as the operator wants it to be. */
@@ -62,6 +68,8 @@ export type Action =
    */
   | { readonly kind: "checkJob"; readonly origin: SnapshotLocation; readonly node?: string }
   | { readonly kind: "deleteCheckJob" }
+  /** Creates the Job that looks for the newest state in an archive or among backups. */
+  | { readonly kind: "searchJob"; readonly place: SearchedPlace; readonly origin: ArchivedState }
   /**
    * Creates the relay Job, which mounts the claim that holds the backups (`place`), and serves its files to Jobs on other nodes.
    */

@@ -3,6 +3,7 @@
  *
  * A restore "in place" replaces the data of an existing cluster. Any other restore starts a new cluster. A restore runs as Jobs:
  *
+ * - A search Job looks for the newest state in an archive or among backups, for a new cluster.
  * - A check Job verifies the snapshot.
  * - A restore Job writes it to the first member's volume.
  * - A relay Job serves the files of a backup claim to Jobs on other nodes, which cannot mount that claim.
@@ -12,14 +13,17 @@
 import type { ClusterCondition, WaitReason } from "../../api/conditions.ts";
 import type {
   ArchiveStatus,
+  ArchivedMoment,
   AzureStoreSpec,
   DefaultedImageSpec,
   DefaultedS3StoreSpec,
   GCSStoreSpec,
   JobTemplateSpec,
+  LeftBehind,
   MomentSpec,
   QuorateBackup,
   QuorateCluster,
+  RestoredFrom,
   RestoreSource,
 } from "../../api/gen/types.ts";
 import type { KubeApi, ObjectRef, OwnerReference } from "../../kube/api.ts";
@@ -233,11 +237,45 @@ export type RestoreProgress =
     }
   | { readonly kind: "succeeded"; readonly result: RestoredCluster };
 
+export const SEARCHED_PLACES = ["archive", "backups"] as const;
+export type SearchedPlace = (typeof SEARCHED_PLACES)[number];
+
+/** The Job that looks for the newest state. For backups, `origin` has their folder instead of an archive's. */
+export interface SearchRequest extends JobBase {
+  readonly place: SearchedPlace;
+  readonly origin: ArchivedState;
+  readonly image: string;
+  readonly pull: DefaultedImageSpec;
+}
+
+export type SearchProgress =
+  | { readonly kind: "absent"; readonly origin: ArchivedState }
+  /** There is no Job, and the store or the claim does not exist. */
+  | Extract<FoundSnapshot, { readonly kind: "missing" }>
+  | RunningJob
+  | HeldAttempt
+  | { readonly kind: "lost" }
+  | { readonly kind: "failed"; readonly reason: WaitReason; readonly message: string }
+  /** `newest` is null if the folder has no files of an earlier cluster. `continued` has the predecessors of that cluster. */
+  | {
+      readonly kind: "succeeded";
+      readonly newest: LeftBehind | null;
+      readonly continued: readonly RestoredFrom[];
+    };
+
+export interface Search {
+  readonly place: SearchedPlace;
+  readonly folder: ArchivedMoment;
+  readonly progress: SearchProgress;
+}
+
 /** What a restore has created. The IDs are in hexadecimal. */
 export interface RestoredCluster {
   readonly clusterId: string;
   readonly memberId: string;
   readonly revision: number;
+  /** The cluster whose data was restored. Null if its file has no manifest, and absent if the Job did not look for one. */
+  readonly sourceClusterId?: string | null;
 }
 
 /** Whether a cluster's archive works, and which moments it can restore. */
@@ -247,6 +285,10 @@ export interface ArchiveState {
 }
 
 export interface BackupPort {
+  /** Returns the progress of a search Job. If there is no Job, looks up the store or the claim of `folder`. */
+  searchProgress(job: ObjectRef, folder: ArchivedMoment, now: number): Promise<SearchProgress>;
+  /** Creates the Job that looks for the newest state. */
+  search(request: SearchRequest): Promise<void>;
   /**
    * Returns the progress of the check Job. If there is no Job, looks up `source`, unless its `origin` is known already. An intact
    * snapshot still fails the check if it does not fit into `freeBytes`, the free space on the first member's volume.

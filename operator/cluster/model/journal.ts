@@ -11,9 +11,15 @@
  * keep its stored name in `stored-journal.ts`.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
-import type { DefaultedClusterSpec, RestoreSource } from "../../api/gen/types.ts";
+import type { WaitReason } from "../../api/conditions.ts";
+import type {
+  ArchivedMoment,
+  DefaultedClusterSpec,
+  LineageStatus,
+  RestoreSource,
+} from "../../api/gen/types.ts";
 import type { OperationType } from "../../api/operations.ts";
-import type { RestoreStage, SnapshotLocation } from "./backup-port.ts";
+import type { RestoreStage, SearchedPlace, SnapshotLocation } from "./backup-port.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
@@ -124,6 +130,16 @@ export interface RestoreCheckResult {
 export interface DataSource extends RestoreSource {
   /** `clusterId` is the hexadecimal ID of the followed cluster, or null if the ID is not known yet. */
   readonly followed?: { readonly clusterId: string | null };
+  /** The folders that `restoreNewest` searches. It is the only property until the search has added the source that it found. */
+  readonly newest?: { readonly [Place in SearchedPlace]?: ArchivedMoment };
+}
+
+/** How a cluster got its first data from `spec.bootstrap`, for the condition BootstrapApplied. */
+export interface Bootstrapped {
+  /** The digest of that `spec.bootstrap`. */
+  readonly digest: string;
+  readonly reason: "Restored" | "NothingToRestore";
+  readonly message: string;
 }
 
 /** The properties that each type of operation stores in addition to `OperationHead`. */
@@ -138,6 +154,8 @@ interface OperationStates {
     readonly nonce: string | null;
     /** The namespace from which the claims were copied. Absent if the claims are not copies, or if that is not known. */
     readonly copyOf?: string;
+    /** The source in which a search has found nothing, so that the cluster may start empty. Absent if there was no search. */
+    readonly foundNothingIn?: DataSource;
   };
   AddMember: {
     readonly member: string;
@@ -256,6 +274,8 @@ interface OperationStates {
     readonly isRelayed?: boolean;
     /** Whether a Job could not start with the operator's image. The restore's later Jobs then run the members' image. */
     readonly lacksOperatorImage?: boolean;
+    /** Why the last search for the newest state has failed. Absent if none has, or if a later one has succeeded. */
+    readonly searchFailure?: { readonly reason: WaitReason; readonly message: string } | undefined;
     /** Result of the Job; null before it has succeeded. */
     readonly restored: {
       readonly clusterId: string;
@@ -346,6 +366,10 @@ export interface Journal {
   readonly failed: FailedRollout | null;
   readonly incarnation: number;
   readonly clusterId: string | null;
+  /** Where the data came from. Absent if nothing is known, as in journals of earlier releases. */
+  readonly lineage?: LineageStatus;
+  /** Absent if `spec.bootstrap` has had no effect. */
+  readonly bootstrapped?: Bootstrapped;
   /** Number of pods that the StatefulSet is scaled to. */
   readonly size: number;
   /** Absent if no surge is in progress. */
@@ -476,6 +500,16 @@ export function isBeforeStop(
   { inPlace, restored }: Operation<"Restore">,
 ): boolean {
   return inPlace && restored === null && size > 0;
+}
+
+/** Returns the source as the spec has asked for it, without the result of a search. */
+export function askedSource(source: DataSource): DataSource {
+  return source.newest === undefined ? source : { newest: source.newest };
+}
+
+/** Whether the restore of a new cluster has yet to find the newest state. */
+export function isSearching({ source }: Operation<"Restore">): boolean {
+  return source.newest !== undefined && Object.keys(source).length === 1;
 }
 
 /**

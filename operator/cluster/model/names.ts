@@ -100,9 +100,14 @@ export function relayJobName(cluster: string, nonce: string): string {
   return `${cluster}-relay-${digestOf(nonce).slice(0, 8)}`;
 }
 
-/** Returns "build", "relay", or "restore" for the name of such a Job, and null for other Jobs. */
+/** The Job that looks for the newest state in `place`, which is the archive or the backups. */
+export function searchJobName(cluster: string, nonce: string, place: string): string {
+  return `${cluster}-search-${digestOf([nonce, place]).slice(0, 8)}`;
+}
+
+/** Returns "build", "relay", "restore", or "search" for the name of such a Job, and null for other Jobs. */
 export function restoreJobPurpose(cluster: string, job: string): string | null {
-  return new RegExp(`^${cluster}-(build|relay|restore)-[0-9a-f]{8}$`).exec(job)?.[1] ?? null;
+  return new RegExp(`^${cluster}-(build|relay|restore|search)-[0-9a-f]{8}$`).exec(job)?.[1] ?? null;
 }
 
 /** The Job that verifies the snapshot before the members stop. */

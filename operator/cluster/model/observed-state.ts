@@ -31,7 +31,13 @@ import { withDefaults } from "../../api/apply-defaults.ts";
 import type { OrphanedUsers } from "./deleted-users.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Journal } from "./journal.ts";
-import type { ArchiveState, CheckProgress, RelayProgress, RestoreProgress } from "./backup-port.ts";
+import type {
+  ArchiveState,
+  CheckProgress,
+  RelayProgress,
+  RestoreProgress,
+  Search,
+} from "./backup-port.ts";
 import type { Claim, Pod, Secret, StatefulSet } from "./kube-types.ts";
 
 /** An answer, or why it is missing. */
@@ -178,6 +184,8 @@ export interface ObservedState {
    * another container keeps the Job's pod running, or the stopped pod blocks the deletion of a claim.
    */
   readonly heldJobs: readonly string[];
+  /** The Jobs that look for the newest state of a new cluster. Absent at any other time. */
+  readonly searches?: readonly Search[];
   /** The progress of the Job that verifies a restore's snapshot before the members stop. Null at any other time. */
   readonly check: CheckProgress | null;
   /** The progress of the Job that restores the snapshot. Null if there is no restore, or while `check` applies. */

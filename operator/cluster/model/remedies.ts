@@ -39,8 +39,13 @@ export const REMEDIES = {
   addNodeForVolume: (): string => "bring back or add a node that can mount it",
   removeFinalizer: (): string => "remove this finalizer if its owner does not",
   createAgain: (): string => "Delete the cluster and create it again",
-  createFromAnotherSource: (): string =>
-    "Delete the cluster, and create it again with another source",
+  chooseAnotherSource: (): string => "Specify another source in spec.bootstrap",
+  correctSearch: (): string =>
+    "The operator keeps trying. You can also name a source in spec.bootstrap.restoreFrom instead",
+  restoreLeftBehind: (cluster: string, namespace: string, flags: string): string =>
+    `kubectl quorate restore ${cluster} -n ${namespace} ${flags} --acknowledge-data-loss`,
+  dismiss: (cluster: string, namespace: string, annotation: string): string =>
+    `kubectl annotate quoratecluster ${cluster} -n ${namespace} --overwrite ${annotation}`,
   createWithoutClaims: (): string =>
     "Delete this cluster and its volume claims, and create it again",
   createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",

@@ -1,6 +1,7 @@
 /**
- * Reads the Jobs of a restore, as part of observing a cluster. A restore has up to three kinds of Jobs:
+ * Reads the Jobs of a restore, as part of observing a cluster. A restore has up to four kinds of Jobs:
  *
+ * - The search Jobs look for the newest state of a new cluster.
  * - The check Job verifies the snapshot while the members still run.
  * - The restore Job writes the snapshot to the first member's volume, after the members have stopped or in a new cluster.
  * - The relay Job serves the claim that holds the backups to Jobs on other nodes.
@@ -9,8 +10,8 @@ import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import { JOB } from "../../kube/resources.ts";
 import type { Admin } from "../../members/port.ts";
-import type { BackupPorts } from "../model/backup-port.ts";
-import { isBeforeStop } from "../model/journal.ts";
+import { type BackupPorts, SEARCHED_PLACES, type Search } from "../model/backup-port.ts";
+import { isBeforeStop, isSearching } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import {
   CLUSTER_LABEL,
@@ -18,6 +19,7 @@ import {
   podName,
   relayJobName,
   restoreJobName,
+  searchJobName,
 } from "../model/names.ts";
 import type { ObservedState, StoredJournal } from "../model/observed-state.ts";
 
@@ -33,7 +35,7 @@ export async function readRestore(
   admin: Admin,
   { metadata: { name, namespace = "" } }: QuorateCluster,
   journal: StoredJournal | null,
-): Promise<Pick<ObservedState, "jobs" | "restore" | "check" | "relay">> {
+): Promise<Pick<ObservedState, "jobs" | "searches" | "restore" | "check" | "relay">> {
   const noJobs = { jobs: [], restore: null, check: null };
   if (journal === null) return noJobs;
   const { operation, history } = journal.document;
@@ -46,6 +48,16 @@ export async function readRestore(
   const { nonce, source, origin, stage, isRelayed = false } = operation;
   const backups = restores(kube);
   const jobRef = (job: string): ObjectRef => ({ namespace, name: job });
+  if (isSearching(operation)) {
+    const searches: Search[] = [];
+    for (const place of SEARCHED_PLACES) {
+      const folder = source.newest?.[place];
+      if (folder === undefined) continue;
+      const job = jobRef(searchJobName(name, nonce, place));
+      searches.push({ place, folder, progress: await backups.searchProgress(job, folder, now()) });
+    }
+    return { ...noJobs, jobs, searches };
+  }
   const relay = isRelayed
     ? { relay: await backups.relayProgress(jobRef(relayJobName(name, nonce)), now()) }
     : {};

@@ -22,6 +22,7 @@ import { planBootstrapStep } from "./lifecycle/bootstrap.ts";
 import { exitOfCaRotation, planCaRotationStep } from "./security/ca-rotation.ts";
 import { exitOfCorruptionRepair, planCorruptionRepairStep } from "./repair/corruption-repair.ts";
 import { planHibernateStep, planWakeStep } from "./lifecycle/hibernation.ts";
+import { planInitialSource } from "./lifecycle/initial-source.ts";
 import { planPeerUrlStep } from "./security/peer-urls.ts";
 import { planQuorumRecoveryStep } from "./repair/quorum-recovery.ts";
 import { planRecreatePodStep } from "./repair/recreate-pod.ts";
@@ -47,7 +48,11 @@ const PLANS: { readonly [Type in OperationType]: Plan<Type> } = {
   // These three need no quorum, so they do not hold up a recovery.
   Bootstrap: { step: planBootstrapStep, exit: yieldsTo(null) },
   Hibernate: { step: planHibernateStep, exit: yieldsTo(null) },
-  Restore: { step: planRestoreStep, exit: yieldsTo(null) },
+  Restore: {
+    step: (view, operation) =>
+      planInitialSource(view, operation) ?? planRestoreStep(view, operation),
+    exit: yieldsTo(null),
+  },
   RecoverQuorum: { step: planQuorumRecoveryStep, exit: yieldsTo("outage") },
   MoveLeader: { step: planMoveLeaderStep, exit: yieldsTo("outage") },
   Downgrade: { step: planDowngradeStep, exit: yieldsTo("outage") },

@@ -19,6 +19,7 @@ import { nextRotationPhase } from "../plan/security/ca-rotation.ts";
 import { bestSurvivor, emptiedMajority, expectsQuorum } from "../plan/repair/quorum-recovery.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
+import { buildBootstrapApplied, buildHistoryLeftBehind } from "./data-origin.ts";
 import { followingState } from "./following.ts";
 import { buildMemoryPressure } from "./memory.ts";
 import { type Problem, messageOf, type Outcome } from "./problems.ts";
@@ -76,6 +77,8 @@ export function buildConditions(
     MemoryPressure: buildMemoryPressure(view),
     SpaceLow: spaceLow,
     ArchiveReady: observed.archive?.condition ?? null,
+    BootstrapApplied: buildBootstrapApplied(observed),
+    HistoryLeftBehind: buildHistoryLeftBehind(observed),
     Following: following?.condition ?? null,
   };
   const { metadata, status } = observed.cluster;

@@ -17,6 +17,7 @@ import type { ClusterView } from "../model/cluster-view.ts";
 import { valueOf } from "../model/observed-state.ts";
 import { FENCED } from "../plan/pod-diagnosis.ts";
 import { archiveEvents } from "./archive-events.ts";
+import { dataOriginEvents } from "./data-origin.ts";
 import { followingEvents } from "./following.ts";
 import type { Outcome } from "./problems.ts";
 import { spaceWarnings } from "./space.ts";
@@ -51,6 +52,7 @@ export function eventsOf(
       ...newFences(cluster, status),
     ]),
     ...archiveEvents(cluster.status, status),
+    ...dataOriginEvents(before, status),
     ...followingEvents(cluster.status, status),
   ];
 }

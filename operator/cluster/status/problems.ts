@@ -55,8 +55,11 @@ export function problemsOf(
   action: Action,
   setbacks: readonly Setback[],
 ): Problem[] {
-  const actionProblems =
-    action.kind === "wait" && action.stalled ? stalling(action.reason, action.message) : [];
+  // A failed search stays a problem while the operator repeats it.
+  const operation = view?.journal.operation;
+  const failedSearch = operation?.type === "Restore" ? operation.searchFailure : undefined;
+  const stuck = action.kind === "wait" && action.stalled ? action : failedSearch;
+  const actionProblems = stuck === undefined ? [] : stalling(stuck.reason, stuck.message);
   if (view === null) return actionProblems;
   // Reports voters whose claims are being deleted. It is listed early if it is stalled, and last if it is not.
   const claimsWait = deletedClaimsWait(view);

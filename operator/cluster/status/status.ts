@@ -95,6 +95,7 @@ export function buildStatus(
     members: view.slots.map((slot) => memberStatus(view, slot)),
     ...lastBackupOf(observed),
     ...orphanedUsersOf(observed),
+    ...(journal.lineage === undefined ? {} : { lineage: journal.lineage }),
     ...(observed.archive === null ? {} : { archive: observed.archive.status }),
     ...(following?.status == null ? {} : { follow: following.status }),
   };

@@ -25,21 +25,28 @@ export class ObjectStore {
   readonly credentials: Readonly<Record<string, string>> = KEYS;
   readonly endpoint: string;
   readonly #folder: string = mkdtempSync(join(tmpdir(), "e2e-s3-"));
-  readonly #child: ChildProcess;
+  readonly #port: number;
+  #child: ChildProcess | null = null;
 
   static async start(): Promise<ObjectStore> {
     const [port = 0] = await freePorts(1);
     const store = new ObjectStore(port);
-    await until("the server of S3 answers", 15_000, () => store.#answers(port));
+    await store.resume();
     return store;
   }
 
   private constructor(port: number) {
+    this.#port = port;
+    this.endpoint = `http://${HOST}:${port}`;
+    mkdirSync(this.#pathOf(""), { recursive: true });
+    mkdirSync(join(this.#folder, "metadata"));
+  }
+
+  /** Starts the server, with the objects that it had. */
+  async resume(): Promise<void> {
+    const port = this.#port;
     const data = join(this.#folder, "data");
     const metadata = join(this.#folder, "metadata");
-    mkdirSync(join(data, this.bucket), { recursive: true });
-    mkdirSync(metadata);
-    this.endpoint = `http://${HOST}:${port}`;
     const flags = [
       `--access=${KEYS.AWS_ACCESS_KEY_ID}`,
       `--secret=${KEYS.AWS_SECRET_ACCESS_KEY}`,
@@ -50,6 +57,16 @@ export class ObjectStore {
     this.#child = spawn(tool("versitygw"), [...flags, "posix", "--sidecar", metadata, data], {
       stdio: ["ignore", "ignore", "inherit"],
     });
+    await until("the server of S3 answers", 15_000, () => this.#answers(port));
+  }
+
+  /** Ends the server, and keeps its objects. */
+  async suspend(): Promise<void> {
+    if (this.#child === null) return;
+    const gone = once(this.#child, "exit");
+    this.#child.kill("SIGKILL");
+    this.#child = null;
+    await gone;
   }
 
   async #answers(port: number): Promise<boolean> {
@@ -116,9 +133,7 @@ export class ObjectStore {
   }
 
   async stop(): Promise<void> {
-    const gone = once(this.#child, "exit");
-    this.#child.kill("SIGKILL");
-    await gone;
+    await this.suspend();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }

@@ -12,6 +12,7 @@ import {
   STORAGE_CLASS,
 } from "../../../operator/kube/resources.ts";
 import { Company } from "./company.ts";
+import { DISASTER_CASES } from "./disaster/remedy-cases.ts";
 import * as calls from "./failing-calls.ts";
 import * as problems from "./problems.ts";
 import {
@@ -190,12 +191,13 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       },
     ],
     createAgain: [{ problem: problems.lostFirstDisk, follow: createAgain({ replicas: 3 }) }],
-    createFromAnotherSource: [
+    chooseAnotherSource: [
       {
         problem: problems.damagedSource,
-        follow: createAgain({ bootstrap: { restoreFrom: problems.SHELVED } }),
+        follow: edit({ bootstrap: { restoreFrom: problems.SHELVED } }),
       },
     ],
+    ...DISASTER_CASES,
     createWithoutClaims: [
       {
         problem: problems.divergedStandby,

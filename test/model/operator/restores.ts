@@ -24,7 +24,7 @@ import { NAMESPACE } from "./world.ts";
 /** "early": the check finds the damage. "late": the damage happens after the check, and the restore finds it. */
 export type Damage = "early" | "late";
 
-type Built = Snapshot & { readonly follows?: true };
+type Built = Snapshot & { readonly follows?: true; readonly clusterId?: string };
 
 /** A node without a member. */
 export const SPARE_NODE = "node-spare";
@@ -55,6 +55,8 @@ export class Restores {
   users: ReadonlyMap<string, readonly string[]> = new Map();
   /** What the archives of clusters have, by "FOLDER/CLUSTER". Each write is a revision. */
   readonly archives: Map<string, readonly number[]> = new Map();
+  /** Reads the source of a Job instead of the fields above. Returns a result if that fails. */
+  bucket: ((job: Job) => Built | TransferResult) | null = null;
   /** Called when all members are stopped although the restore cannot succeed. */
   onIdle: (what: string) => void = () => {};
   /** Called with the pod that gets the data, and the writes in it. */
@@ -153,7 +155,8 @@ export class Restores {
     }
     const key = sourceOf(job);
     if (this.damage.get(key) === "early") return damaged(key);
-    if (this.#read(job) === null) return gone(key);
+    const found = this.bucket?.(job) ?? this.#read(job) ?? gone(key);
+    if ("kind" in found) return found;
     const sha256 = "a".repeat(64);
     return { kind: "verify", uri: key, sizeBytes: 1, storedBytes: 1, sha256, seconds: 1 };
   }
@@ -181,7 +184,9 @@ export class Restores {
   #build(job: Job): Built | TransferResult {
     if (flagOf(job, "follow") !== "") return this.#copy(job);
     const key = sourceOf(job);
-    return this.damage.has(key) ? damaged(key) : (this.#read(job) ?? gone(key));
+    return this.damage.has(key)
+      ? damaged(key)
+      : (this.bucket?.(job) ?? this.#read(job) ?? gone(key));
   }
 
   /** The running cluster that the restored one follows from then on. */
@@ -209,7 +214,7 @@ export class Restores {
   }
 
   /** Makes the disk of the Job's member that of a new cluster with this content. A retry reports the same result. */
-  renew(job: Job, { writes, password }: Snapshot): TransferResult {
+  renew(job: Job, { writes, password, clusterId: sourceClusterId }: Built): TransferResult {
     const { api, world } = this.#sandbox;
     const nonce = flagOf(job, "nonce");
     const done = this.#done.get(nonce);
@@ -245,6 +250,7 @@ export class Restores {
       clusterId,
       memberId: id,
       revision,
+      ...(sourceClusterId === undefined ? {} : { sourceClusterId }),
       sizeBytes: 1,
       seconds: 1,
     };

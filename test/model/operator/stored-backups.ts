@@ -4,7 +4,7 @@
  */
 import { QUORATE_BACKUP } from "../../../operator/kube/resources.ts";
 import type { QuorateBackup } from "../../../operator/api/gen/types.ts";
-import type { TransferResult } from "../../../src/backup/transfer/result.ts";
+import type { BackupResult, TransferResult } from "../../../src/backup/transfer/result.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import type { Lineage } from "./consensus.ts";
 import { dueJobs, endJob, flagOf } from "./jobs.ts";
@@ -29,6 +29,9 @@ export class StoredBackups {
   /** Probabilities that a Job is killed after its work, and that it fails before. */
   killing = 0;
   failing = 0;
+  /** Called with each new backup. Returns the result to report. */
+  onStored: (job: Job, result: BackupResult, snapshot: Snapshot) => BackupResult = (_, result) =>
+    result;
   /** Called when an invariant is violated. */
   onBreach: (what: string) => void = () => {};
 
@@ -89,7 +92,7 @@ export class StoredBackups {
       );
       return { kind: "failure", reason: "ClusterUnavailable", message: "no member answers" };
     }
-    const result = {
+    const taken = {
       kind: "backup",
       uri: `s3://b/${uid}`,
       member: lineage.leader ?? "",
@@ -103,7 +106,9 @@ export class StoredBackups {
       verified: true,
       seconds: 1,
     } as const;
-    this.#stored.set(uid, { writes: lineage.writes, password: world.rootPassword, result });
+    const snapshot = { writes: lineage.writes, password: world.rootPassword };
+    const result = this.onStored(job, taken, snapshot);
+    this.#stored.set(uid, { ...snapshot, result });
     return result;
   }
 

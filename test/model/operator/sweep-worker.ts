@@ -1,5 +1,6 @@
 /** A worker thread of the sweep. It stops at the first run that violates an invariant. */
 import { parentPort, workerData } from "node:worker_threads";
+import { disaster } from "./disaster/theme.ts";
 import { runSchedule } from "./schedule.ts";
 import { themeNamed } from "./themes.ts";
 
@@ -24,7 +25,9 @@ Error.stackTraceLimit = 0;
 const order = workerData as SweepOrder;
 const { first, count, strokes } = order;
 for (const { seed, theme } of order.only ?? inTurn()) {
-  const about = theme === undefined ? {} : { theme: themeNamed(theme) };
+  // No seed selects a disaster, because it cannot be combined with other themes.
+  const about =
+    theme === undefined ? {} : { theme: theme === disaster.name ? disaster : themeNamed(theme) };
   const verdict = await runSchedule(seed, { strokes, ...about });
   parentPort?.postMessage(verdict);
   if (verdict.breaches.length > 0) break;

@@ -65,6 +65,20 @@ groups:
           description: >-
             Its latest changes are not archived, or a test restore failed or is overdue. The condition ArchiveReady of the
             QuorateCluster says which, and why.
+      - alert: QuorateHistoryLeftBehind
+        expr: |
+          max by (namespace, cluster) (
+            label_replace(quorate_operator_cluster_history_left_behind, "namespace", "$1", "exported_namespace", "(.+)")
+          ) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            A cluster does not have the data that another cluster has left in its archive or its folder of backups.
+          description: >-
+            The cluster has probably started empty after a disaster. The condition HistoryLeftBehind of the QuorateCluster has
+            the commands to restore that data, or to dismiss it.
       - alert: QuorateArchiveBehind
         # With a long interval the lag is above a minute most of the time, but not always.
         expr: |

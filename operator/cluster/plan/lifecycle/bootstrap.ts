@@ -12,6 +12,8 @@
  * - The journal's `boot` has each member's boot file, with the ticket and the fence, which says which disk it may run with.
  */
 import type { BootFile } from "../../../../src/api/boot.ts";
+import { digestOf } from "../../../base/digest.ts";
+import { isSameJson } from "../../../base/json.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import type { Journal, Operation } from "../../model/journal.ts";
 import { withBootFile } from "../../model/journal.ts";
@@ -27,7 +29,8 @@ import { podName } from "../../model/names.ts";
 import { reportEmptyCopy, planCopiedPodDeletion, planCopyRecovery } from "./namespace-copy.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { incarnationReached, recoveryCommand } from "../repair/quorum-recovery.ts";
-import { initialRestore, initialDataSource } from "../restore/restore.ts";
+import { initialRestore } from "../restore/restore.ts";
+import { initialDataSource } from "../restore/restore-source.ts";
 import { planRecoveryTask } from "../tasks/tasks.ts";
 import { planUnboundClaims } from "../volumes/unbound-claims.ts";
 import { REMEDIES } from "../../model/remedies.ts";
@@ -52,7 +55,8 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
       `${first.name} is not ready to start the cluster yet: ${describePod(view, first)}`,
     );
   const initialData = initialDataSource(view.observed.cluster);
-  if (initialData === null) return issueFirstTicket(view, operation, first);
+  if (initialData === null || isSameJson(initialData, operation.foundNothingIn))
+    return issueFirstTicket(view, operation, first);
   // All prior claims are empty, so the initial data can be restored. The pods stop, because the restore's Job needs the disk.
   return begin(view, initialRestore(view.observed, initialData, view.journal.size), { size: 0 });
 }
@@ -141,7 +145,16 @@ function issueFirstTicket(
     initialCluster: initialCluster(view.slots),
   } as const;
   const boot = withBootFile(view.journal, first.name, { ticket, fence: null });
-  return proceed(view, operation, { step: "StartSeed", nonce }, { boot });
+  const changes = { boot, lineage: { isComplete: true }, ...emptyStartRecord(view) };
+  return proceed(view, operation, { step: "StartSeed", nonce }, changes);
+}
+
+/** A cluster with `spec.bootstrap` starts empty only after a search. */
+function emptyStartRecord({ observed }: ClusterView): Partial<Journal> {
+  const { bootstrap } = observed.cluster.spec;
+  if (bootstrap === undefined) return {};
+  const message = "no earlier cluster had left any files, so the cluster started empty";
+  return { bootstrapped: { digest: digestOf(bootstrap), reason: "NothingToRestore", message } };
 }
 
 /** Plans the steps after the ticket is issued. In the names of steps and reasons, "seed" means the first member. */

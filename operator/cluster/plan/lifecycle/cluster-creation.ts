@@ -20,7 +20,8 @@ import { hasImageIds } from "../../objects/pod-security.ts";
 import { layoutOf } from "../../objects/scheduling.ts";
 import { ROTATE_ANNOTATION } from "../security/ca-rotation.ts";
 import { withPullPolicy } from "../rollout/pull-policy.ts";
-import { initialRestore, initialDataSource } from "../restore/restore.ts";
+import { initialRestore } from "../restore/restore.ts";
+import { initialDataSource } from "../restore/restore-source.ts";
 import { type OperationStart, buildOperation } from "../../model/step.ts";
 import { type Transport, transportOf, wantedTransport } from "../../model/transport.ts";
 import {
@@ -52,8 +53,7 @@ export function planClusterCreation(observed: ObservedState): Action {
   const copyDeletion = planUnfinishedCopyDeletion(observed);
   if (copyDeletion !== null) return copyDeletion;
   const { accepted, pinned } = firstSpecAndSettings(observed, generation);
-  const priorClaims = [...observed.claims.values()].map(({ metadata }) => metadata.uid ?? "");
-  const start = firstOperation(observed, priorClaims, size);
+  const start = firstOperation(observed, size);
   const document: Journal = {
     version: 1,
     // Higher than the revision of a lost journal, so that its boot files are replaced.
@@ -86,7 +86,7 @@ export function planClusterCreation(observed: ObservedState): Action {
  * Deletes a claim that a restore has copied from a VolumeSnapshot, if the cluster or its journal was deleted before the restore
  * finished. A pod with that claim would start a member of another cluster. Returns null if there is no such claim.
  */
-function planUnfinishedCopyDeletion({ claims }: ObservedState): Action | null {
+export function planUnfinishedCopyDeletion({ claims }: ObservedState): Action | null {
   for (const claim of claims.values()) {
     const { name, uid = "", annotations } = claim.metadata;
     if (annotations?.[COPY_ANNOTATION] === undefined) continue;
@@ -235,13 +235,14 @@ function existingTransport({ statefulSet, pods }: ObservedState): Transport | nu
 }
 
 /** Returns the first operation. A snapshot is restored only into a cluster without data, so existing disks are examined first. */
-function firstOperation(
-  observed: ObservedState,
-  priorClaims: readonly string[],
-  size: number,
-): OperationStart {
+export function firstOperation(observed: ObservedState, size: number): OperationStart {
+  const priorClaims = priorClaimsOf(observed);
   const source = initialDataSource(observed.cluster);
   if (source === null || priorClaims.length > 0)
     return { type: "Bootstrap", step: "AwaitPods", priorClaims, nonce: null };
   return initialRestore(observed, source, size);
+}
+
+export function priorClaimsOf({ claims }: ObservedState): string[] {
+  return [...claims.values()].map(({ metadata }) => metadata.uid ?? "");
 }

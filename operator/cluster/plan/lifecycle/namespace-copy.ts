@@ -22,6 +22,7 @@ import {
 } from "../../model/cluster-view.ts";
 import { finished } from "../../model/journal.ts";
 import { isBeingRestored, isTerminating } from "../../model/kube-types.ts";
+import { withSource } from "../../model/lineage.ts";
 import { CONTAINER, clusterNames } from "../../model/names.ts";
 import { isOnDeletedClaim } from "../../model/safe-copies.ts";
 import { begin } from "../../model/step.ts";
@@ -54,6 +55,8 @@ export function planCopyFencing(view: ClusterView): Action | null {
       namespace: observed.cluster.metadata.namespace ?? "",
       ...finished(journal, "Abandoned", `this is a copy from namespace ${copyOf}`, observed.now),
       ...fencesOfNextIncarnation(view),
+      // The original may still be running, so the copy has not replaced it.
+      lineage: withSource({}, journal.clusterId, observed.now),
       size: Math.max(1, spec.replicas, ...withClaims.map(({ ordinal }) => ordinal + 1)),
       wakeSize: null,
     },

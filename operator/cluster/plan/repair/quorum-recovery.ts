@@ -15,6 +15,7 @@ import { hasTrait } from "../../../api/operations.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import { type Journal, type Operation, isDiskInDoubt } from "../../model/journal.ts";
 import { isTerminating } from "../../model/kube-types.ts";
+import { withIdReplaced } from "../../model/lineage.ts";
 import { ROLE_LABEL } from "../../model/names.ts";
 import { isOnDeletedClaim } from "../../model/safe-copies.ts";
 import { begin, finish, proceed } from "../../model/step.ts";
@@ -128,7 +129,7 @@ export function beginQuorumRecovery(
   return begin(
     view,
     { type: "RecoverQuorum", step: "RaiseFences", member, nonce, claimUids },
-    { ...fenced, boot: { ...fenced.boot, [member]: file } },
+    { ...fenced, boot: { ...fenced.boot, [member]: file }, lineage: withIdReplaced(view.journal) },
     task,
   );
 }

@@ -21,21 +21,23 @@ import { isSameJson } from "../../../base/json.ts";
 import { PERSISTENT_VOLUME_CLAIM } from "../../../kube/resources.ts";
 import type { WaitReason } from "../../../api/conditions.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
-import { type Journal, type Operation, isDiskInDoubt } from "../../model/journal.ts";
+import { type Journal, type Operation, isDiskInDoubt, isSearching } from "../../model/journal.ts";
 import {
   COPY_ANNOTATION,
   claimName,
   relayJobName,
   restoreJobName,
   restoreJobPurpose,
+  searchJobName,
 } from "../../model/names.ts";
 import { type Claim, isOverdue, isTerminating } from "../../model/kube-types.ts";
-import type {
-  FoundSnapshot,
-  RestoreProgress,
-  RestoredCluster,
-  SnapshotLocation,
-  VolumeCopy,
+import {
+  type FoundSnapshot,
+  type RestoreProgress,
+  type RestoredCluster,
+  SEARCHED_PLACES,
+  type SnapshotLocation,
+  type VolumeCopy,
 } from "../../model/backup-port.ts";
 import { proceed } from "../../model/step.ts";
 import { type ClusterView, quorumOf } from "../../model/cluster-view.ts";
@@ -48,6 +50,7 @@ import {
   failAndRestartMembers,
 } from "./restore-cancel.ts";
 import { withReachedRevision } from "./reached-revision.ts";
+import { recordOfOrigin } from "./restored-origin.ts";
 import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
 
 /** The message for an attempt to restore a VolumeSnapshot in place. */
@@ -254,7 +257,7 @@ function giveUp(
   if (operation.inPlace) return failAndRestartMembers(view, operation, message);
   const remedy =
     operation.source.followed === undefined
-      ? REMEDIES.createFromAnotherSource()
+      ? REMEDIES.chooseAnotherSource()
       : REMEDIES.correctFollow();
   return stalled(reason, `${message}. ${remedy}`);
 }
@@ -278,12 +281,13 @@ function recordRestoredCluster(
   boot[firstMemberOf(view)] = { ticket: null, fence: { incarnation, clusterId, memberId } };
   const restored = { clusterId, memberId, revision };
   const reached = withReachedRevision(view.journal, revision);
+  const origin = recordOfOrigin(view, operation, result);
   return proceed(
     view,
     operation,
     { step: "StartSeed", restored },
     // The restored data may have another password for root, so the password is set again.
-    { incarnation, clusterId, boot, rootPassword: null, ...reached },
+    { incarnation, clusterId, boot, rootPassword: null, ...reached, ...origin },
   );
 }
 
@@ -330,8 +334,8 @@ export function planHeldJob({ observed, journal }: ClusterView): Action | null {
 }
 
 /**
- * Deletes the build Jobs and relay Jobs that no restore needs any more. After an abandoned restore, it also deletes the Job that
- * replaces the data.
+ * Deletes the build, relay, and search Jobs that no restore needs any more. After an abandoned restore, it also deletes the
+ * Job that replaces the data.
  */
 export function planLeftoverJobs(view: ClusterView): Action[] {
   const { observed, journal } = view;
@@ -341,10 +345,17 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
   if (operation?.type === "Restore" && operation.restored === null) {
     needed.push(restoreJobName(name, operation.nonce, operation.stage));
     if (operation.isRelayed === true) needed.push(relayJobName(name, operation.nonce));
+    if (isSearching(operation))
+      needed.push(...SEARCHED_PLACES.map((place) => searchJobName(name, operation.nonce, place)));
   }
   // Only an abandoned restore leaves the first member's disk in doubt, because it may or may not have replaced the data.
   const wasRestoreAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
-  const purposesToDelete = ["build", "relay", ...(wasRestoreAbandoned ? ["restore"] : [])];
+  const purposesToDelete = [
+    "build",
+    "relay",
+    "search",
+    ...(wasRestoreAbandoned ? ["restore"] : []),
+  ];
   // Despite its name, `deleteHeldJob` deletes any Job, whether or not it is held.
   return observed.jobs
     .filter(

@@ -5,8 +5,6 @@
  * 2. A restore Job writes the snapshot to the disk of the first member. No old data is deleted before that has succeeded.
  * 3. The claims of the other members are deleted. The first member starts with the restored data, and the others join it.
  */
-import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../../api/gen/types.ts";
-import { isSameJson } from "../../../base/json.ts";
 import { type Action, wait } from "../../model/action.ts";
 import { type DataSource, isBeforeStop, type Operation } from "../../model/journal.ts";
 import type { ObservedState } from "../../model/observed-state.ts";
@@ -18,43 +16,6 @@ import { describePod } from "../pod-diagnosis.ts";
 import { planSnapshotCheck, stopMembers } from "./restore-check.ts";
 import { firstMemberOf } from "./restore-cancel.ts";
 import { planRestoreJob } from "./restore-job.ts";
-
-/**
- * Fills in the defaults of a source that is an archive, and returns any other source unchanged.
- * - The name of the archived cluster defaults to this cluster's name.
- * - If the archive is the one that this cluster writes (`spec.archive`), the ID of the archived cluster defaults to `clusterId`.
- *   The name alone is not enough, because a cluster with the same name elsewhere may write to the same folder.
- *
- * `clusterId` is null if the cluster has no data yet.
- */
-export function withArchiveDefaults(
-  source: RestoreSource,
-  { metadata, spec }: QuorateCluster,
-  clusterId: string | null,
-): RestoreSource {
-  if (source.archive === undefined) return source;
-  const archive = { cluster: metadata.name, ...source.archive };
-  // The bucket or claim of an archive, and its folder, in a form that can be compared.
-  const placeOf = ({ storeRef, pvc, path }: ArchivedMoment): unknown => [
-    storeRef?.name ?? null,
-    pvc?.claimName ?? null,
-    (path ?? metadata.namespace ?? "").split("/").filter((part) => part !== ""),
-  ];
-  const isOwnArchive =
-    spec.archive !== undefined &&
-    archive.cluster === metadata.name &&
-    isSameJson(placeOf(archive), placeOf(spec.archive));
-  return {
-    archive: isOwnArchive && clusterId !== null ? { clusterID: clusterId, ...archive } : archive,
-  };
-}
-
-/** Returns the source of a new cluster's initial data, or null if the cluster begins empty. */
-export function initialDataSource(cluster: QuorateCluster): DataSource | null {
-  const { follow, bootstrap } = cluster.spec;
-  if (follow !== undefined) return { followed: { clusterId: null } };
-  return bootstrap === undefined ? null : withArchiveDefaults(bootstrap.restoreFrom, cluster, null);
-}
 
 /** Returns the operation that replaces the data of an existing cluster. */
 export function restoreInPlace(

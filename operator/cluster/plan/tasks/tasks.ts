@@ -30,11 +30,8 @@ import { lastContainerEndOf, indicatesDamagedData } from "../pod-diagnosis.ts";
 import { beginQuorumRecovery } from "../repair/quorum-recovery.ts";
 import { awaitReplacement } from "../../model/safe-copies.ts";
 import { beginReplacement } from "../repair/member-repair.ts";
-import {
-  withArchiveDefaults,
-  restoreInPlace,
-  describeRestoreProgress,
-} from "../restore/restore.ts";
+import { restoreInPlace, describeRestoreProgress } from "../restore/restore.ts";
+import { withArchiveDefaults } from "../restore/restore-source.ts";
 import {
   mayBegin,
   findReplayFailure,

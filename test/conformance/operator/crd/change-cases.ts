@@ -112,11 +112,9 @@ function bootstrap(table: Table): void {
   const from = (name?: string): Edits => ({
     bootstrap: name === undefined ? undefined : { restoreFrom: { backupRef: { name } } },
   });
-  const says = "create a QuorateTask with restore";
-  table.acceptChange("the same bootstrap", from("a"), { ...from("a"), replicas: 5 });
-  table.refuseChange("another bootstrap", from("a"), from("b"), "spec.bootstrap", says);
-  table.refuseChange("a bootstrap for one that exists", from(), from("b"), "spec.bootstrap", says);
-  table.refuseChange("no bootstrap any more", from("a"), from(), "spec.bootstrap", says);
+  table.acceptChange("another bootstrap", from("a"), from("b"));
+  table.acceptChange("a bootstrap for one that exists", from(), from("b"));
+  table.acceptChange("no bootstrap any more", from("a"), from());
 }
 
 function backups(): readonly Case[] {

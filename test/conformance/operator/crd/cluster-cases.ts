@@ -482,7 +482,29 @@ function bootstrap(table: Table): void {
   table.refuse("from nowhere", { [from]: {} }, `spec.${from}`, says);
   const both = { backupRef: { name: "b" }, pvc: claimed };
   table.refuse("from two snapshots", { [from]: both }, `spec.${from}`, says);
-  table.refuse("an empty bootstrap", { bootstrap: {} }, `spec.${from}`, "Required value");
+  const oneOf = "exactly one of bootstrap.restoreNewest and bootstrap.restoreFrom";
+  table.refuse("an empty bootstrap", { bootstrap: {} }, "spec.bootstrap", oneOf);
+  const newest = "bootstrap.restoreNewest";
+  table.accept("from the newest state of the archive", { [newest]: {}, archive });
+  table.accept("from the newest backup", { [newest]: { backups: archive } });
+  table.refuse(
+    "from the newest state of nothing",
+    { [newest]: {} },
+    "spec.bootstrap",
+    "nowhere to look",
+  );
+  table.refuse(
+    "from the newest state and a backup",
+    { [newest]: { backups: archive }, [from]: { store: stored } },
+    "spec.bootstrap",
+    oneOf,
+  );
+  table.refuse(
+    "from backups that are nowhere",
+    { [newest]: { backups: { path: "kv" } } },
+    `spec.${newest}.backups`,
+    "exactly one of backups.storeRef and backups.pvc",
+  );
   table.refuse(
     "an invalid checksum",
     { [from]: { store: { ...stored, sha256: "abc" } } },

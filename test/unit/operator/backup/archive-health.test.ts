@@ -79,6 +79,12 @@ describe("the condition ArchiveReady", () => {
       "False Gap",
     ],
     ["is True after a gap, and goes on naming it", { gaps: [gap] }, {}, "True Gap"],
+    [
+      "is False if a proof has failed after a gap",
+      { gaps: [gap] },
+      { proofFailure: "it differs" },
+      "False NotProved",
+    ],
     ["is False if a proof has failed", {}, { proofFailure: "it differs" }, "False NotProved"],
     [
       "is False after two periods without a proof",

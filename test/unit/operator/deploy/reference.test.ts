@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { EVENT_REASONS } from "../../../../operator/api/event-reasons.ts";
 import { KEY_DOCS } from "../../../../operator/api/labels.ts";
-import * as reasons from "../../../../operator/api/reasons.ts";
+import {
+  CLUSTER_CONDITIONS,
+  STALLED_REASONS,
+  WAIT_REASONS,
+} from "../../../../operator/api/reasons.ts";
+import * as resourceReasons from "../../../../operator/api/resource-reasons.ts";
 import { REFERENCE_PATH, renderReference } from "../../../../operator/deploy/reference.ts";
 import { ROOT, readTree } from "../../conventions/scan.ts";
 
@@ -13,7 +18,7 @@ const CODE = readTree(["operator"], /\.ts$/)
   .map(({ text }) => text)
   .join("\n");
 
-const { CLUSTER_CONDITIONS, ...others } = reasons;
+const others = { STALLED_REASONS, WAIT_REASONS, ...resourceReasons };
 const TABLES = [
   ...Object.values(CLUSTER_CONDITIONS).map((row) => row.reasons),
   ...Object.values(others),
