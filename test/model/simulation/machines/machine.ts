@@ -71,6 +71,11 @@ export class Machine implements Host {
     this.#process.log(line);
   }
 
+  /** Differs for each process that this machine has run. */
+  get life(): number {
+    return this.#life;
+  }
+
   get isRunning(): boolean {
     return this.#isRunning;
   }

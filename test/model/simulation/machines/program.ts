@@ -3,6 +3,7 @@
  * machine on which it runs.
  */
 import crypto from "node:crypto";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { basename, dirname, join, relative, resolve } from "node:path";
@@ -28,6 +29,7 @@ const REPLACED: Readonly<Record<string, string>> = {
   "node/auth/passwords.ts": "passwords.ts",
   "node/peer/grpc-js.ts": "grpc-js.ts",
   "node/runtime/logger.ts": "logger.ts",
+  "node/runtime/scheduler.ts": "scheduler.ts",
   "node/serve.ts": "serve.ts",
   "src/backup/s3.ts": "s3.ts",
   "src/process/logger.ts": "logger.ts",
@@ -160,7 +162,8 @@ function replaceParts(root: string, parts: string): Plugin {
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, resolveDir }) => {
         const wanted = resolve(resolveDir, path);
         const part = REPLACED[relative(root, wanted)];
-        return part === undefined || dirname(importer) === parts
+        // A release has only the parts that it needed.
+        return part === undefined || dirname(importer) === parts || !existsSync(join(parts, part))
           ? null
           : { path: join(parts, part) };
       });

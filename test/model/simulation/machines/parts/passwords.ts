@@ -13,5 +13,10 @@ export class Passwords {
     return (await this.hash(password)) === hash;
   }
 
+  /** No login waits for a turn here. */
+  heaviest(): null {
+    return null;
+  }
+
   close(): void {}
 }
