@@ -28,10 +28,13 @@ RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG
 COPY --from=build /opt/quorate/node_modules/koffi node_modules/koffi
 COPY --from=build /opt/quorate/node_modules/@koromix node_modules/@koromix
 # What nothing reads at run time: types, maps, the builds for bundlers, sources in C++, other platforms' and libcs' binaries.
-RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' -o -name '*.map' -o -name '*.md' \) -delete \
+# Licenses stay, also those of the libraries in the binaries. Some packages have theirs only in the README.
+RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' -o -name '*.map' -o -name '*.md' \
+    -o -path '*/classic-level/deps/*' -o -path '*/koffi/vendor/*' \) \
+    ! -iname '*licen[cs]e*' ! -iname 'copying*' ! -iname '*notice*' ! -iname readme.md -delete \
   && find node_modules -depth -type d \( -name dist-types -o -name dist-es -o -name dist-browser \
     -o -path '*/dist/browser' -o -path '*/dist/react-native' \) -exec rm -r {} + \
-  && rm -rf node_modules/@types node_modules/classic-level/deps node_modules/koffi/vendor node_modules/koffi/lib node_modules/@koromix/*/musl_* \
+  && rm -rf node_modules/@types node_modules/koffi/lib node_modules/@koromix/*/musl_* \
   && find node_modules -type f -path '*/prebuilds/*' \
     ! -path "*/classic-level/prebuilds/linux-$(node -p process.arch)/*[0-9l].node" -delete \
   && find node_modules -type f -name '*.musl.node' -delete && find node_modules -type d -empty -delete

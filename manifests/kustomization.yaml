@@ -10,7 +10,6 @@ images:
   - name: ghcr.io/quorate/quorate
     newTag: -set-images-in-your-kustomization
 patches:
-  # The operator gives its own image to Jobs and members. It reads that image from an annotation, which `images` replaces too.
   - patch: |
       apiVersion: apps/v1
       kind: Deployment
@@ -19,16 +18,7 @@ patches:
         namespace: quorate-system
       spec:
         template:
-          metadata:
-            annotations:
-              quorate-operator-image: ghcr.io/quorate/quorate
           spec:
             containers:
               - name: operator
                 imagePullPolicy: IfNotPresent
-                env:
-                  - name: OPERATOR_IMAGE
-                    value: null
-                    valueFrom:
-                      fieldRef:
-                        fieldPath: metadata.annotations['quorate-operator-image']

@@ -19,12 +19,9 @@ const TAG = /^\w[\w.-]{0,127}$/;
 async function imagesIn(folder: string): Promise<string[]> {
   const documents = (await succeed([tool("kubectl"), "kustomize", folder])).split("\n---\n");
   const deployment = documents.find((text) => /^kind: Deployment$/m.test(text));
-  const { metadata, spec } = parse(deployment ?? "").spec.template;
+  const { spec } = parse(deployment ?? "").spec.template;
   const [{ image, env, imagePullPolicy }] = spec.containers;
-  const { value, valueFrom } = env.find(({ name }) => name === "OPERATOR_IMAGE");
-  assert.equal(value, undefined, "Kubernetes rejects a variable with two sources");
-  const [, annotation = ""] = valueFrom.fieldRef.fieldPath.split("'");
-  return [image, metadata.annotations[annotation], imagePullPolicy];
+  return [image, env.find(({ name }) => name === "OPERATOR_IMAGE").value, imagePullPolicy];
 }
 
 function overlay(context: TestContext, change: object): string {

@@ -48,8 +48,17 @@ const LEFTOVERS = [
   "ls -d /usr/local/lib/node_modules /opt/yarn* /warm-cache.sh 2>/dev/null",
 ].join("; ");
 
+/** Licenses that are Markdown files, or that lie among sources which the image does not need. */
+const LICENSES = [
+  "node-fetch/LICENSE.md",
+  "bignumber.js/LICENCE.md",
+  "classic-level/deps/leveldb/leveldb-1.20/LICENSE",
+  "classic-level/deps/snappy/snappy/COPYING",
+  "koffi/vendor/node-addon-api/LICENSE.md",
+];
+
 it("the image has a member that serves without root, the operator, and the plugin, but no package manager", async (context) => {
-  const script = `${LEFTOVERS}; id -u && ${putAndGet("quorate ctl")} && quorate-operator --version && kubectl-quorate --help >&2`;
+  const script = `${LEFTOVERS}; id -u && ${putAndGet("quorate ctl")} && quorate-operator --version && kubectl-quorate --help >&2 && cd /opt/quorate/node_modules && ls ${LICENSES.join(" ")} >&2`;
   const [user, key, value, operator] = (await besideMember(context, [], script)).split("\n");
   assert.deepEqual([user, key, value], ["65532", "greeting", "hello"]);
   assert.ok(operator.includes(QUORATE_VERSION), operator);

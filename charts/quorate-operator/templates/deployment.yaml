@@ -46,9 +46,9 @@ spec:
             {{- end }}
           env:
             - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+              valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}
             - name: POD_NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+              valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
             - name: OPERATOR_IMAGE
               value: {{ include "quorate.image" . | quote }}
             {{- if and (include "quorate.isDefaultRepository" .) (ne (include "quorate.pullPolicy" .) "Never") }}
