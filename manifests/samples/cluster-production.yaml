@@ -9,7 +9,7 @@ spec:
   version: 0.4.0
   layoutRevision: v2
   storage:
-    size: 50Gi
+    size: 65Gi # four times the quota plus 1Gi, so that a full cluster can restore its own backup
     storageClassName: fast
     retention:
       onScaleIn: Delete

@@ -417,7 +417,7 @@ export const CLUSTER_CONDITIONS = {
   },
   SpaceLow: {
     means:
-      "The database is near its quota or has reached it, a disk is nearly or completely full, or a prefix has reached its limit. The message names each cause.",
+      "The database is near its quota or has reached it, a disk is nearly or completely full or has no room for a restore, or a prefix has reached its limit. The message names each cause.",
     reasons: {
       None: NO_PROBLEM,
       NearQuota: info(
@@ -430,6 +430,10 @@ export const CLUSTER_CONDITIONS = {
         "Raise storage.size, or remove other files from the volume.",
       ),
       DiskFull: DISK_FULL,
+      NoRoomToRestore: info(
+        "The cluster has backups or an archive, but the first member's volume has too little free space to restore them beside the present data.",
+        "Raise storage.size to the size in the message, or remove other files, such as the data.before-… of an earlier restore.",
+      ),
       PrefixLimit: info(
         "A prefix has reached its limit, and gets no new keys. Other writes succeed, so Ready stays True.",
         "Delete keys with that prefix, or raise its size in server.prefixLimits.",

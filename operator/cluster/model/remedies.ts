@@ -5,7 +5,16 @@
  * An entry is a part of a message, which first describes the problem. So words such as "it" and "that member" refer to that
  * description, and an entry has a capital letter only if it begins a sentence there.
  */
+import type { QuorateCluster } from "../../api/gen/types.ts";
 import { CONTAINER } from "./names.ts";
+
+/** Adds the cluster's namespace to a kubectl command. Without it, a copied command could act on another cluster of that name. */
+export function inNamespace(
+  { observed }: { readonly observed: { readonly cluster: QuorateCluster } },
+  command: string,
+): string {
+  return `${command} -n ${observed.cluster.metadata.namespace ?? ""}`;
+}
 
 export const REMEDIES = {
   raiseMemory: (): string => `raise the memory of the container ${CONTAINER} in spec.podTemplate`,

@@ -6,10 +6,11 @@ import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import { quantityOf, roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
-import { REMEDIES } from "../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../model/remedies.ts";
 import { SPACE_LOW_SHARE, isDiskLow } from "../model/space.ts";
 import { capacityOf, hasRoomIn } from "../model/volumes.ts";
 import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/repair/space-repair.ts";
+import { restoreRoomMessage } from "./restore-room.ts";
 
 /**
  * One cause of the condition SpaceLow. The message must not contain a number that changes with writes, because each new message
@@ -41,6 +42,7 @@ export function spaceWarnings(view: ClusterView): SpaceWarning[] {
       isNearQuota ? quotaMessage(view, `uses ${SPACE_LOW_SHARE * 100}% or more of`) : null,
     ],
     ["DiskLow", lowDisksMessage(view)],
+    ["NoRoomToRestore", restoreRoomMessage(view)],
   ];
   return messages.flatMap(([reason, message]) => (message === null ? [] : [{ reason, message }]));
 }
@@ -57,7 +59,7 @@ export function hasSpaceAlarm(view: ClusterView): boolean {
 }
 
 function quotaMessage(view: ClusterView, verbPhrase: string): string {
-  const usageHint = `To see what uses the space, run kubectl quorate usage ${view.observed.cluster.metadata.name}`;
+  const usageHint = `To see what uses the space, run ${inNamespace(view, `kubectl quorate usage ${view.observed.cluster.metadata.name}`)}`;
   return `the database ${verbPhrase} its quota${largestPrefixClause(view)}. ${usageHint}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
 }
 
