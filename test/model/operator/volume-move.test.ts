@@ -204,6 +204,32 @@ describe("a move to other volumes", () => {
       assert.deepEqual([volumesOf(sandbox), quotasOf(sandbox)], [OLD_VOLUMES, shareOf(8)]);
     }));
 
+  it("is complete if it is canceled after the last old volume was deleted", () =>
+    withEdit(NEW, async (sandbox) => {
+      sandbox.task("move", { moveVolumes: {} });
+      const isLastGone = () => !volumesOf(sandbox).includes(OLD_VOLUMES[0]);
+      await sandbox.time.until("no old volume is left", 20 * MINUTE, isLastGone);
+      const { task } = sandbox.journal.volumeMove;
+      sandbox.api.store.delete(QUORATE_TASK, at("move"));
+      await atRest(sandbox);
+      assert.deepEqual(volumesOf(sandbox), Array(3).fill("fast 4Gi"));
+      assert.equal(sandbox.journal.history.findLast((each) => each.task === task).outcome, "Done");
+    }));
+
+  it("is named, with the command that cancels it, by a task that waits for it", () =>
+    withEdit(NEW, async (sandbox) => {
+      sandbox.world.receiving.add("kv-3");
+      sandbox.task("move", { moveVolumes: {} });
+      await sandbox.time.until("a learner", MINUTE, () => lineageOf(sandbox).seats.length === 4);
+      sandbox.task("urgent", { moveLeader: {} });
+      await sandbox.time.run(10_000);
+      const { message } = sandbox.taskStatus("urgent");
+      assert.match(message, /^waiting for the QuorateTask move\. .* cancel kv move -n \w+$/);
+      sandbox.api.store.delete(QUORATE_TASK, at("move"));
+      await atRest(sandbox);
+      assert.equal(sandbox.taskStatus("urgent").phase, "Complete");
+    }));
+
   it("can be canceled halfway, and another task moves the rest", () =>
     withEdit(NEW, async (sandbox) => {
       sandbox.task("first", { moveVolumes: {} });

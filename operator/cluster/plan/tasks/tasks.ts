@@ -40,7 +40,7 @@ import {
   recordOf,
 } from "./task-records.ts";
 import { majorMinorOf } from "../rollout/version-skew.ts";
-import { REMEDIES } from "../../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { describeVolumeMove, planVolumeMove } from "../volumes/volume-move.ts";
 
 /** A leadership transfer is retried for this long. */
@@ -105,8 +105,21 @@ function progressOf(view: ClusterView, task: QuorateTask): TaskProgress {
     return { phase: "Running", message: describeVolumeMove(view) };
   if (task.spec.moveVolumes !== undefined && operation === null && task === nextTask(view))
     return { phase: "Pending", message: describeVolumeMove(view) };
-  const awaited = operation === null ? "the cluster" : `the operation ${operation.type}`;
-  return findReplayFailure(view, task) ?? { phase: "Pending", message: `waiting for ${awaited}` };
+  return findReplayFailure(view, task) ?? { phase: "Pending", message: describeWait(view, task) };
+}
+
+/** Says what a pending task waits for. A task that is ahead is named, because the user can cancel it if this one is urgent. */
+function describeWait(view: ClusterView, task: QuorateTask): string {
+  const { operation, volumeMove } = view.journal;
+  const { tasks, cluster } = view.observed;
+  const runningUid = operation?.task ?? volumeMove?.task ?? null;
+  const running = tasks.find(({ metadata }) => metadata.uid === runningUid);
+  const ahead = running ?? (operation === null ? (recoveryTaskOf(view) ?? nextTask(view)) : null);
+  if (ahead === null || ahead === task)
+    return `waiting for ${operation === null ? "the cluster" : `the operation ${operation.type}`}`;
+  const { name } = ahead.metadata;
+  const cancel = inNamespace(view, `kubectl quorate cancel ${cluster.metadata.name} ${name}`);
+  return `waiting for the QuorateTask ${name}. To stop that task, run ${cancel}`;
 }
 
 /** Returns the status of a task whose operation has finished, with the highest revision that any member reports. */

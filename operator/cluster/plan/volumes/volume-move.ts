@@ -84,7 +84,11 @@ export function planVolumeMoveEnd(view: ClusterView): Action | null {
   if (move === undefined) return null;
   const outdated = namesOf(onOutdatedVolumes(view));
   const outdatedNote = outdated === "" ? "" : `. Members on outdated volumes: ${outdated}`;
-  if (!isMoveWanted(view)) return end(view, move, "Abandoned", `${TASK_DELETED}${outdatedNote}`);
+  // Once the last old volume is deleted, nothing is left to cancel: its member joins with a new volume in any case.
+  if (!isMoveWanted(view))
+    return outdated === "" && !awaitsProof(view)
+      ? end(view, move, "Done", "the last old volume had already been deleted")
+      : end(view, move, "Abandoned", `${TASK_DELETED}${outdatedNote}`);
   const failure = failureOf(view, move);
   if (failure !== null) return end(view, move, "Failed", `${failure}${outdatedNote}`);
   return outdated === "" && obstacleOf(view) === null
