@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
-# Checksum of the templates: b6b792451a1e6102
+# Checksum of the templates: 3b9b0b1ed23b4fba
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -68,10 +68,10 @@ spec:
           jsonPath: .status.revision
           name: Revision
           type: integer
-        - description: Bytes stored.
-          jsonPath: .status.storedBytes
+        - description: Size of the stored file.
+          jsonPath: .status.storedSize
           name: Size
-          type: integer
+          type: string
         - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
@@ -397,6 +397,10 @@ spec:
                   format: int64
                   minimum: 0
                   type: integer
+                storedSize:
+                  description: The value of storedBytes with a unit, such as "12.5Mi".
+                  maxLength: 253
+                  type: string
                 takenAt:
                   description: When the storage system took the VolumeSnapshot. After this time, the backup no longer depends on the member, even if its data is still being copied.
                   format: date-time
@@ -864,12 +868,12 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Ready")].status
           name: Ready
           type: string
-        - description: Name of the bucket.
-          jsonPath: .spec.s3.bucket
+        - description: Name of the bucket or the container.
+          jsonPath: .spec.*['bucket','container']
           name: Bucket
           type: string
         - description: URL of the service.
-          jsonPath: .spec.s3.endpoint
+          jsonPath: .spec.*.endpoint
           name: Endpoint
           type: string
         - description: Time since the object was created.
@@ -4647,14 +4651,22 @@ spec:
                     name: POD_NAME,
                     valueFrom:
                       {
-                        fieldRef: { fieldPath: metadata.name }
+                        fieldRef:
+                          {
+                            apiVersion: v1,
+                            fieldPath: metadata.name
+                          }
                       }
                   },
                 {
                     name: POD_NAMESPACE,
                     valueFrom:
                       {
-                        fieldRef: { fieldPath: metadata.namespace }
+                        fieldRef:
+                          {
+                            apiVersion: v1,
+                            fieldPath: metadata.namespace
+                          }
                       }
                   },
                 {

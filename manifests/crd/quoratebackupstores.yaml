@@ -31,11 +31,11 @@ spec:
           description: Whether the store can be used.
         - name: Bucket
           type: string
-          jsonPath: .spec.s3.bucket
-          description: Name of the bucket.
+          jsonPath: .spec.*['bucket','container']
+          description: Name of the bucket or the container.
         - name: Endpoint
           type: string
-          jsonPath: .spec.s3.endpoint
+          jsonPath: .spec.*.endpoint
           description: URL of the service.
         - name: Age
           type: date

@@ -14,6 +14,7 @@ import type {
   QuorateBackupStore,
   QuorateCluster,
 } from "../api/gen/types.ts";
+import { roundedQuantity } from "../api/quantity.ts";
 import type { BackupStorage, Bucket } from "../cluster/model/backup-port.ts";
 import { findContainer } from "../cluster/model/containers.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
@@ -102,11 +103,18 @@ export function statusOf(
     (each) => phase !== "Failed" || each.reason !== RECONCILE_FAILED,
   );
   return {
-    ...backup.status,
-    ...changes,
+    ...withStoredSize({ ...backup.status, ...changes }),
     observedGeneration: generation,
     conditions: setConditions(previousConditions, observations, generation, timeText(now)),
   };
+}
+
+/** Adds the size that `kubectl get` shows. A column can only copy a field, so the unit has to be in the status. */
+export function withStoredSize(status: QuorateBackupStatus): QuorateBackupStatus {
+  const { storedBytes } = status;
+  return storedBytes === undefined
+    ? status
+    : { ...status, storedSize: roundedQuantity(storedBytes, 3) };
 }
 
 /** Returns the status after Kubernetes has rejected a Job. `announced` is the status that was written before the attempt. */

@@ -251,7 +251,7 @@ function withLastAttempt(message: string, last: string): string {
 function missingPodHint({ metadata, status }: Job, pods: readonly JobPod[]): string | undefined {
   const { startTime, active = 0, failed = 0 } = status ?? {};
   if (startTime === undefined || pods.length + active + failed > 0) return undefined;
-  return `the Job has no pod yet: see kubectl describe job ${metadata.name}`;
+  return `the Job has no pod yet: see kubectl describe job ${metadata.name} -n ${metadata.namespace ?? ""}`;
 }
 
 /** Why a pod has not started; null if nothing is wrong. */

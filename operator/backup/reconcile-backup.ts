@@ -18,6 +18,7 @@ import {
 import type { QuorateBackup, QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
 import { KubeError, type KubeApi, type ObjectRef, isRefusal } from "../kube/api.ts";
 import { setFinalizer } from "../kube/finalizer.ts";
+import { writeStatus } from "../kube/write-status.ts";
 import { CLUSTER_LABEL, CONTAINER, ordinalOf } from "../cluster/model/names.ts";
 import type { Claim, Pod, StatefulSet } from "../cluster/model/kube-types.ts";
 import { assignsJobIds } from "../cluster/objects/pod-security.ts";
@@ -29,6 +30,7 @@ import {
   type MemberAccess,
   type ObservedJob,
   refusedStatus,
+  withStoredSize,
 } from "./observed-backup.ts";
 import { planBackup } from "./backup-plan.ts";
 import { DELETE_JOB_RETRY_MS } from "./removal-plan.ts";
@@ -54,6 +56,11 @@ export async function reconcileBackup(
   const found = await kube.get<QuorateBackup>(QUORATE_BACKUP, ref);
   if (found === null) return NOTHING_MORE;
   const backup = await reconcileRecord(context, found);
+  // Operators before 0.4.0 did not write `storedSize`, and a complete backup gets no other update.
+  const { status, metadata } = backup;
+  const isKept = status?.phase === "Complete" && metadata.deletionTimestamp === undefined;
+  if (isKept && status.storedSize === undefined)
+    await writeStatus(kube, QUORATE_BACKUP, backup, withStoredSize(status));
   const isFile = backup.spec.destination.volumeSnapshot === undefined;
   const result = isFile
     ? await reconcileFileBackup(context, backup)

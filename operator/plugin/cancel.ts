@@ -132,6 +132,6 @@ async function awaitEnd(
   const why = signal.aborted ? "interrupted" : `not finished after ${timeoutMs / 1000} s`;
   throw new QuorateError(
     "aborted",
-    `${why}; the outcome will be in kubectl events --for qc/${cluster}`,
+    `${why}; the outcome will be in kubectl events --for qc/${cluster} -n ${session.namespace}`,
   );
 }

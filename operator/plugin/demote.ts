@@ -22,7 +22,7 @@ export const DEMOTE_COMMAND = command({
     const ready = findCondition(cluster.status?.conditions, "Ready");
     if (ready?.reason !== "Frozen" && !follows(cluster))
       throw usageError(
-        `no other cluster has taken over from ${name}: run kubectl quorate switch for that one first`,
+        `no other cluster has taken over from ${name}: run kubectl quorate switch CLUSTER -n ${session.namespace} for that one first`,
       );
     if (flags.to !== null) await setFollowed(session, name, flags.to);
     else if (cluster.spec.follow?.cluster === undefined)

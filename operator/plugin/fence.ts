@@ -108,7 +108,10 @@ async function awaitMember(
     await sleep(time, POLL_MS, signal);
   }
   const why = signal.aborted ? "interrupted" : `not finished after ${flags.timeout / 1000} s`;
-  throw new QuorateError("aborted", `${why}; see kubectl quorate status ${name}`);
+  throw new QuorateError(
+    "aborted",
+    `${why}; see kubectl quorate status ${name} -n ${session.namespace}`,
+  );
 }
 
 function memberOf({ status }: QuorateCluster, name: string): MemberStatus | undefined {

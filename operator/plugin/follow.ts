@@ -29,10 +29,15 @@ export async function follow<T extends ObjectWithPhase>(
   const onObject = (object: T | null): T | null => {
     if (object === null) throw new QuorateError("aborted", `${resource.kind} ${name} was deleted`);
     const { phase = "Pending", message = "" } = object.status ?? {};
+    // The error has the message of a failure, so it is not printed here too.
+    if (phase === "Failed")
+      throw new QuorateError(
+        "aborted",
+        `${resource.kind} ${name} has failed${message === "" ? "" : `: ${message}`}`,
+      );
     const line = message === "" ? phase : `${phase}: ${message}`;
     if (line !== lastPrintedLine) session.note(line);
     lastPrintedLine = line;
-    if (phase === "Failed") throw new QuorateError("aborted", message === "" ? phase : message);
     return phase === "Complete" ? object : null;
   };
   while (!signal.aborted) {

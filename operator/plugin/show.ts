@@ -194,7 +194,7 @@ function volumesText(
   const outdated = status?.outdatedVolumes ?? [];
   return outdated.length === 0
     ? null
-    : `outdated on ${outdated.join(", ")}: kubectl quorate move-volumes ${metadata.name}`;
+    : `outdated on ${outdated.join(", ")}: kubectl quorate move-volumes ${metadata.name} -n ${metadata.namespace ?? ""}`;
 }
 
 /** The conditions and the members that need attention. A healthy cluster has neither table. */

@@ -1859,6 +1859,8 @@ export interface QuorateBackupStatus {
   readonly sizeBytes?: number | undefined;
   /** Size in bytes of the stored file, or of the volume in a VolumeSnapshot. */
   readonly storedBytes?: number | undefined;
+  /** The value of storedBytes with a unit, such as "12.5Mi". */
+  readonly storedSize?: string | undefined;
   /** SHA-256 checksum of the stored file, in hexadecimal. */
   readonly sha256?: string | undefined;
   /** Location of the snapshot, such as s3://bucket/key, pvc://claim/path, or volumesnapshot://name. */

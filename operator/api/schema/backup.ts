@@ -151,6 +151,7 @@ export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The stat
   storedBytes: int64("Size in bytes of the stored file, or of the volume in a VolumeSnapshot.", {
     minimum: 0,
   }),
+  storedSize: string('The value of storedBytes with a unit, such as "12.5Mi".', WORD),
   sha256: string("SHA-256 checksum of the stored file, in hexadecimal.", { maxLength: 64 }),
   uri: string(
     "Location of the snapshot, such as s3://bucket/key, pvc://claim/path, or volumesnapshot://name.",

@@ -35,7 +35,7 @@ import {
   quorumOf,
   updateRevision,
 } from "../model/cluster-view.ts";
-import { REMEDIES } from "../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../model/remedies.ts";
 
 /**
  * One entry for each type of condition. Some conditions exist only while the spec asks for their feature, and have `onlyWith` in
@@ -243,9 +243,9 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
 function impairmentAdvice(view: ClusterView, slot: MemberSlot): string {
   if (!slot.isImpaired) return "";
   const { name } = view.observed.cluster.metadata;
-  const seeDoctor = `. For the cause, see kubectl quorate doctor ${name}`;
+  const seeDoctor = `. For the cause, see ${inNamespace(view, `kubectl quorate doctor ${name}`)}`;
   return canRemove(view, slot)
-    ? `${seeDoctor}. If its volume is at fault, an empty member can take its place: ${REMEDIES.replaceMember(name, slot.name)}`
+    ? `${seeDoctor}. If its volume is at fault, an empty member can take its place: ${inNamespace(view, REMEDIES.replaceMember(name, slot.name))}`
     : seeDoctor;
 }
 

@@ -5,7 +5,7 @@
 import { durationMs } from "../../../src/process/duration.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
 import { isTerminating } from "../model/kube-types.ts";
-import { REMEDIES } from "../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../model/remedies.ts";
 import { hasNoNodeForVolume, unscheduledOf } from "../plan/pod-diagnosis.ts";
 
 /** The scheduler's words for cordoned nodes. */
@@ -41,6 +41,9 @@ export function hasWaitedLong({ observed, spec }: ClusterView, { pod }: MemberSl
 export function cordonedMessage(view: ClusterView, slot: MemberSlot): string {
   const message = `the pod ${slot.name} cannot be scheduled while a node is cordoned: ${REMEDIES.uncordonNode()}`;
   if (!VOLUME_ELSEWHERE.test(schedulerMessage(slot)) || !canRemove(view, slot)) return message;
-  const command = REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name);
+  const command = inNamespace(
+    view,
+    REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name),
+  );
   return `${message}. If its volume is on a node that stays out of service, an empty member can take its place: ${command}`;
 }

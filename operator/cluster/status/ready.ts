@@ -23,7 +23,7 @@ import { desiredStatefulSet } from "../objects/objects.ts";
 import { type Problem, messageOf } from "./problems.ts";
 import { awaitsProof } from "../model/proven-volumes.ts";
 import { askedSpec } from "../plan/spec-acceptance.ts";
-import { REMEDIES } from "../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../model/remedies.ts";
 
 type Ready = ClusterCondition<"Ready">;
 
@@ -149,7 +149,7 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
  */
 function unprovenVolumesText(view: ClusterView): string {
   if (!awaitsProof(view) || view.journal.volumeMove !== undefined) return "";
-  const command = REMEDIES.moveVolumes(view.observed.cluster.metadata.name);
+  const command = inNamespace(view, REMEDIES.moveVolumes(view.observed.cluster.metadata.name));
   return `, but their volumes do not match spec.storage. To move the members, run ${command}`;
 }
 

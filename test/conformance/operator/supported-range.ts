@@ -1,10 +1,13 @@
 /** What must hold at both ends of the supported range of Kubernetes, with both major versions of Helm. No pod ever runs. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join, relative } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { parse } from "yaml";
+import { DEFAULT_IMAGE } from "../../../operator/deploy/install-manifest.ts";
 import { QUORATE_CLUSTER, SERVICE, STATEFUL_SET } from "../../../operator/kube/resources.ts";
+import { DEFAULT_REPOSITORY } from "../../../operator/runtime/config.ts";
 import { succeed, tool, until } from "../../support/tools.ts";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { CHART, objectsOf } from "../support/helm.ts";
@@ -92,6 +95,25 @@ export function describeEnd(end: End): void {
       assert.deepEqual(differences, []);
     });
 
+    it("lets kubectl get show the bucket of each kind of store", async () => {
+      const specs = {
+        s3: { bucket: "one" },
+        gcs: { bucket: "two" },
+        azure: { account: "account", container: "three" },
+      };
+      for (const [name, spec] of Object.entries(specs)) {
+        const kind = { apiVersion: "quorate.io/v1alpha1", kind: "QuorateBackupStore" };
+        const store = {
+          ...kind,
+          metadata: { name },
+          spec: { [name]: { ...spec, serviceAccountName: "backups" } },
+        };
+        await kubectl("create -f -", JSON.stringify(store));
+      }
+      assert.match(await kubectl("get qbst"), /^azure +three .*^gcs +two .*^s3 +one /ms);
+      await kubectl("delete qbst --all");
+    });
+
     it("makes the API server accept every sample", async () => {
       await kubectl(`create --dry-run=server -f ${join(ROOT, "manifests/samples")}`);
     });
@@ -144,4 +166,32 @@ export function describeEnd(end: End): void {
       assert.equal(await image(), "example:v2");
       await helm(program, "uninstall");
     });
+
+  it("each way to install can follow each other one", async (context) => {
+    const folder = mkdtempSync(join(tmpdir(), "overlay-"));
+    context.after(() => rmSync(folder, { recursive: true }));
+    const images = [{ name: DEFAULT_REPOSITORY, newName: "example", newTag: "kustomized" }];
+    const resources = [relative(folder, join(ROOT, "manifests"))];
+    writeFileSync(join(folder, "kustomization.yaml"), JSON.stringify({ resources, images }));
+    const ways = {
+      plain: () => kubectl("apply -f -", INSTALL),
+      kustomized: () => kubectl(`apply --server-side -k ${folder}`),
+      forced: () => kubectl(`apply --server-side --force-conflicts -k ${folder}`),
+      helm: () => helm("helm", "upgrade", CHART, "--install", "--take-ownership", setTag("helm")),
+    };
+    const expected = {
+      plain: DEFAULT_IMAGE,
+      kustomized: "example:kustomized",
+      forced: "example:kustomized",
+      helm: "example:helm",
+    };
+    const path = '{..image},{..env[?(@.name=="OPERATOR_IMAGE")].value}';
+    for (const way of "plain kustomized helm forced plain helm plain".split(" ")) {
+      await ways[way]();
+      const found = await kubectl(
+        `get deploy quorate-operator -n quorate-system -o jsonpath=${path}`,
+      );
+      assert.equal(found, `${expected[way]},${expected[way]}`, way);
+    }
+  });
 }

@@ -38,9 +38,9 @@ spec:
           jsonPath: .status.revision
           description: Revision of the snapshot.
         - name: Size
-          type: integer
-          jsonPath: .status.storedBytes
-          description: Bytes stored.
+          type: string
+          jsonPath: .status.storedSize
+          description: Size of the stored file.
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -257,6 +257,10 @@ spec:
                   format: int64
                   minimum: 0
                   description: Size in bytes of the stored file, or of the volume in a VolumeSnapshot.
+                storedSize:
+                  type: string
+                  maxLength: 253
+                  description: The value of storedBytes with a unit, such as "12.5Mi".
                 sha256:
                   type: string
                   maxLength: 64

@@ -7,7 +7,7 @@ import { hasTrait } from "../../../api/operations.ts";
 import type { Action } from "../../model/action.ts";
 import { type Pod, isKeptByFinalizer, isOverdue, unreadySince } from "../../model/kube-types.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../../model/cluster-view.ts";
-import { REMEDIES } from "../../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { isOnSilentNode } from "../pod-diagnosis.ts";
 
 /**
@@ -71,13 +71,13 @@ function describeNode(view: ClusterView, slot: MemberSlot, pod: Pod): string {
   const cluster = view.observed.cluster.metadata.name;
   const replaceHint =
     slot.member !== null && canRemove(view, slot)
-      ? `. To replace ${name} with an empty member, run ${REMEDIES.replaceMember(cluster, name)}`
+      ? `. To replace ${name} with an empty member, run ${inNamespace(view, REMEDIES.replaceMember(cluster, name))}`
       : "";
   if (view.observed.readyNodes.has(node))
-    return `the node ${node} has not stopped the deleted pod ${name}: see kubectl describe pod ${name}${replaceHint}`;
+    return `the node ${node} has not stopped the deleted pod ${name}: see ${inNamespace(view, `kubectl describe pod ${name}`)}${replaceHint}`;
   return (
     `the node ${node} does not answer, so Kubernetes will not start ${name} anywhere else. If the machine is off, run one of these commands: ` +
     `${REMEDIES.taintNode(node)}, ${REMEDIES.deleteNode(node)}, ` +
-    `${REMEDIES.forcePodDeletion(name)}${replaceHint}`
+    `${inNamespace(view, REMEDIES.forcePodDeletion(name))}${replaceHint}`
   );
 }

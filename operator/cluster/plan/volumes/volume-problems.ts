@@ -18,7 +18,7 @@ import {
   smallestVolume,
   specForClaims,
 } from "../../model/volumes.ts";
-import { REMEDIES } from "../../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { awaitsProof, meetsDemand } from "../../model/proven-volumes.ts";
 import { isSurge } from "../../model/surge.ts";
 
@@ -105,7 +105,7 @@ function refusedGrowth(view: ClusterView): string | null {
   const storageClass = view.observed.claims.get(first.name)?.spec?.storageClassName ?? "";
   return (
     `the storage class ${storageClass} does not allow volume expansion: ${names} cannot be resized${aboutQuota}. ` +
-    REMEDIES.replaceForSize(view.observed.cluster.metadata.name)
+    inNamespace(view, REMEDIES.replaceForSize(view.observed.cluster.metadata.name))
   );
 }
 

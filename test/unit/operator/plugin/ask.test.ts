@@ -82,6 +82,7 @@ describe("a command of the plugin for the operator", () => {
       message: "there is no member kv-9",
     });
     await refused;
+    assert.doesNotMatch(stage.noted.join("\n"), /no member kv-9/, "the failure is printed once");
   });
 
   it("requires --acknowledge-data-loss before it loses data", async () => {

@@ -88,7 +88,7 @@ describe("kubectl quorate status", () => {
 
   it("names the members on outdated volumes, and the command that moves them", async () => {
     await stage.addCluster("kv", {}, { outdatedVolumes: ["kv-0", "kv-2"] });
-    const line = /^Volumes +outdated on kv-0, kv-2: kubectl quorate move-volumes kv$/m;
+    const line = /^Volumes +outdated on kv-0, kv-2: kubectl quorate move-volumes kv -n data$/m;
     assert.match(await stage.run("status", "kv"), line);
   });
 

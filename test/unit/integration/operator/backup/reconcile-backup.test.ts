@@ -52,6 +52,18 @@ async function shaped(spec: Partial<api.QuorateClusterSpec>): Promise<Job["spec"
 }
 
 describe("a QuorateBackup", () => {
+  it("has its size with a unit, also if an earlier operator has completed it", async () => {
+    const sandbox = await begun();
+    await sandbox.succeed("kv-1-backup");
+    await sandbox.settle(at("kv-1"));
+    const { storedSize, ...earlier } = (await sandbox.backup("kv-1")).status;
+    assert.equal(storedSize, "400");
+    const status = { ...earlier, storedBytes: 13_107_200, storedSize: undefined };
+    sandbox.api.setStatus(QUORATE_BACKUP, at("kv-1"), status);
+    await sandbox.settle(at("kv-1"));
+    assert.equal((await sandbox.backup("kv-1")).status.storedSize, "12.5Mi");
+  });
+
   it("is Running before its Job is created, and Complete with the result of the Job", async () => {
     const sandbox = await begun();
     assert.deepEqual(sandbox.mutations, [

@@ -20,8 +20,8 @@ describe("a cluster with a machine that is off", () => {
       for (const way of [
         "node.kubernetes.io/out-of-service",
         "kubectl delete node node-kv-1",
-        "kubectl delete pod kv-1 --force",
-        "kubectl quorate replace kv kv-1",
+        "kubectl delete pod kv-1 --force -n data",
+        "kubectl quorate replace kv kv-1 -n data",
       ])
         assert.ok(message.includes(way), way);
       await sandbox.time.run(10 * MINUTE);
