@@ -127,6 +127,9 @@ it("a watch whose client may not resume it outlasts a short cut, and ends in a l
     await withClient(sick, async (client) => {
       const { next } = await watchAt(client, { ...KEY, startRevision: 1 });
       using resuming = new Connection(sick);
+      // etcd's Go client logs in before it reopens a watch, and gives the watch up if that login times out.
+      using withPassword = new Connection(sick, { token: "token.1" });
+      const { revisions } = await withPassword.watch(true);
       const bout = sickness.begin(sick, { kind: "cut" });
       await awaitState(sick, "cutOff");
       // Streams end in the order of their age, so the member has passed the older watch over when this one ends.
@@ -135,7 +138,11 @@ it("a watch whose client may not resume it outlasts a short cut, and ends in a l
       );
       bout.end();
       await putAt(leader, "k");
+      const revision = await putAt(leader, "quiet");
       assert.equal((await next()).events.length, 1);
+      await until("the watch with a token has the event", 30_000, () =>
+        revisions.includes(revision),
+      );
       await awaitState(sick, "serving");
       sickness.begin(sick, { kind: "cut" });
       await assert.rejects(next(), /impaired: its link/);

@@ -153,8 +153,10 @@ export class Departures {
     // Only Quorate's client library, which sends its consent, and etcd's Go client are known to open a stream again.
     const hasConsent = redirectConsentOf(call) !== null;
     const resumes = hasConsent || isGoClient(call);
+    // With a token, the Go client logs in before it opens the stream again, and gives a watch up if that login times out.
+    const resumesInCut = hasConsent || (resumes && !hasToken(call));
     // A lease would expire here, and a watch that requires a leader would end anyway.
-    if (calls === "reject") return resumes || !isWatch || requiresLeader(call);
+    if (calls === "reject") return resumesInCut || !isWatch || requiresLeader(call);
     if (calls === "withhold") return true;
     if (!resumes) return false;
     // A client that is known to have other endpoints does not have to come back.
