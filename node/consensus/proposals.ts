@@ -358,13 +358,14 @@ export class Proposals {
   }
 
   /**
-   * Fails the repeatable proposals that were added by `addedByMs`, because this member does not apply entries. Any other proposal
-   * waits for its timeout, since its client would not know whether it was applied.
+   * Fails the clients' proposals that were added by `addedByMs`, because this member does not apply entries. A write may still be
+   * applied, so it gets the error of a timeout, which no client library repeats by itself.
    */
   failStalled(addedByMs: number): void {
     for (const waiting of this.#waiting.values()) {
-      if (waiting.proposal.isRepeatable === true && waiting.addedAtMs <= addedByMs)
-        this.#fail(waiting, "stalled");
+      if (waiting.addedAtMs > addedByMs) continue;
+      if (waiting.proposal.isRepeatable === true) this.#fail(waiting, "stalled");
+      else if (waiting.proposal.mayWait === true) this.#fail(waiting, "timedOut");
     }
   }
 

@@ -172,3 +172,13 @@ it("the window keeps the queue in the log short, and a slow disk or a distant qu
     assert.equal(window.cost, WINDOW_COST_MIN);
   }
 });
+
+it("a write from before a stall fails with an unknown outcome, and is not submitted again", () => {
+  const writers = new Writers();
+  writers.add("app", 1, 10);
+  writers.submit();
+  writers.proposals.failStalled(-1);
+  assert.deepEqual(writers.failures, []);
+  writers.proposals.failStalled(0);
+  assert.deepEqual([writers.failures, writers.submit()], [["app/0 timedOut"], []]);
+});
