@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { it } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { encodeRangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
+import { encodeWatchRequest, watchCreateRequest } from "../../src/api/gen/watch.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
@@ -14,6 +15,7 @@ import { withClient } from "./support.ts";
 
 const KEY = Buffer.from("k");
 const LARGE = randomBytes(1_000_000);
+const SLOW_WATCHERS = "etcd_debugging_mvcc_slow_watcher_total";
 const BURST = 20;
 const PUTS = 45;
 /** Each queue between the peer and the client may hold one or two events. */
@@ -110,41 +112,63 @@ it("unread watches beyond the response budget leave the peer, and continue once 
   });
 });
 
-it("a stand-in sends no copies of a large revision, whose watchers get it from their own member", async () => {
-  const KEYS = 6_000;
-  const range = { key: Buffer.from("a/"), rangeEnd: Buffer.from("a0") };
+it("a stand-in queues only a limited amount for all forwarded watches together", async () => {
+  const STREAMS = 100;
   await Sickness.use(CALM_THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
-    const value = LARGE.subarray(0, 500);
-    await withClient(leader, async (writer) => {
-      for (let from = 0; from < KEYS; from += 100) {
-        const keys = Array.from({ length: 100 }, (_, at) => Buffer.from(`a/${from + at}`));
-        await writer.call("KV/Txn", {
-          success: keys.map((key) => ({ requestPut: { key, value } })),
-        });
-      }
-    });
-    const bout = await stall(sickness, sick, leader);
+    await stall(sickness, sick, leader);
     await withClient(sick, async (client) => {
       const watches = await Promise.all(
-        [false, true].map((fragment) => watchAt(client, { ...range, prevKv: true, fragment })),
+        Array.from({ length: STREAMS }, () => watchAt(client, { key: KEY })),
       );
-      const received = watches.map(() => 0);
-      for (const [at, { stream }] of watches.entries())
-        stream.on("data", ({ events }) => (received[at] += events.length));
-      await withClient(leader, (writer) => writer.call("KV/DeleteRange", range));
-      await until(
-        "the watches have left the peer, or have events",
-        60_000,
-        async () => received[0] > 0 || (await streamsAt(leader)) + (await streamsAt(other)) === 0,
-      );
-      assert.deepEqual(received, [0, 0]);
-
-      bout.end();
-      await putAt(leader, "a/last");
-      await until("all events have arrived", 60_000, () => received.every((count) => count > KEYS));
-      assert.deepEqual(received, [KEYS + 1, KEYS + 1]);
+      const standIn = (await streamsAt(leader)) > 0 ? leader : other;
+      const cut = sickness.begin(sick, { kind: "cut" });
+      await putAt(leader, "k", LARGE);
+      await until("each watcher has the event, or waits for room", 60_000, async () => {
+        const slow = (await scrape(standIn.clientUrl)).get(SLOW_WATCHERS);
+        return valueOf(slow) + (await sentEventsOf(standIn)) >= STREAMS;
+      });
+      const sent = await sentEventsOf(standIn);
+      assert.ok(sent <= 50, `${sent} events of 1 MB are queued in a connection that may hold 32`);
+      cut.end();
+      for (const { next } of watches) assert.deepEqual((await next()).events[0].kv.value, LARGE);
     });
+  });
+});
+
+it("unread watches that fill the lane to the stand-in do not hold up another watch", async () => {
+  await besideStall([], async (client, [leader], sick) => {
+    using careless = new Connection(sick);
+    const create = { kind: "createRequest", value: watchCreateRequest({ key: KEY }) } as const;
+    const request = Buffer.from(encodeWatchRequest({ requestUnion: create }));
+    for (let count = 0; count < 30; count++) {
+      const { stream } = careless.open("Watch/Watch", request, false);
+      await once(stream, "data");
+      stream.pause();
+    }
+    const { next } = await watchAt(client, { key: Buffer.from("other") });
+    for (let version = 1; version <= 8; version++) {
+      await putAt(leader, "k", Buffer.alloc(1_500_000));
+      await putAt(leader, "other");
+      assert.equal(Number((await next()).events[0].kv.version), version);
+    }
+  });
+});
+
+it("a stand-in cancels the watcher of a large revision, and the other watchers of its stream go on", async () => {
+  await besideStall([], async (client, [leader]) => {
+    const range = { key: Buffer.from("a/"), rangeEnd: Buffer.from("a0") };
+    for (let at = 0; at < 12; at++) await putAt(leader, `a/${at}`, LARGE);
+    const startRevision = (await putAt(leader, "a/last")) + 1;
+    const { stream, next } = await watchAt(client, { ...range, prevKv: true, startRevision });
+    stream.write({ createRequest: { key: KEY } });
+    await next();
+    await withClient(leader, (writer) => writer.call("KV/DeleteRange", range));
+    const { cancelReason, compactRevision } = await next();
+    assert.match(cancelReason, /too large to be forwarded/);
+    assert.equal(Number(compactRevision), startRevision + 1);
+    await putAt(leader, "k");
+    assert.deepEqual((await next()).events[0].kv.key, KEY);
   });
 });
 

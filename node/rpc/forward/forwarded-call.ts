@@ -32,6 +32,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   /** What the peer has sent about the call: its method, its client, and where a moved stream continues. */
   readonly head: ForwardHead;
   context: unknown = null;
+  readonly copiesParts = true;
   /**
    * Called when the peer wants its stream back. Stops serving the stream, and returns the position from which it continues, or
    * null if it has none. A stream that can move replaces this default.
@@ -139,12 +140,12 @@ export class ForwardedCall implements UnaryCall, StreamCall {
 
   replyWhole(parts: readonly Uint8Array[]): void {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
-    if (!this.maybeDecline(size)) this.finish({ messages: [Buffer.concat(parts)] });
+    if (!this.#maybeDecline(size)) this.finish({ messages: [Buffer.concat(parts)] });
   }
 
   /** Announces a reply of `size` bytes, and then sends its parts as fast as the peer receives them. */
   replyParts(size: number, source: ReplySource): void {
-    if (this.maybeDecline(size)) return source.onDropped();
+    if (this.#maybeDecline(size)) return source.onDropped();
     this.isAnswered = true;
     this.#respond({ size });
     this.#sendParts(size, source).catch(() => {
@@ -169,11 +170,11 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     this.#resumeReply?.();
   }
 
-  /** Ends the call without its response if the peer has no room for `size` bytes, and returns whether it did. */
-  maybeDecline(size: number, declinedRevision = 0): boolean {
+  /** Ends the call without its reply if the peer has no room for `size` bytes, and returns whether it did. */
+  #maybeDecline(size: number): boolean {
     const { replyBytesMax } = this.head;
     const isTooLarge = replyBytesMax > 0 && size > replyBytesMax;
-    if (isTooLarge) this.finish({ declinedBytes: size, declinedRevision });
+    if (isTooLarge) this.finish({ declinedBytes: size });
     return isTooLarge;
   }
 

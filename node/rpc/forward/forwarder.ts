@@ -15,6 +15,8 @@ import { type Move, RelayedStream } from "./relayed-stream.ts";
 import { RelayedUnary } from "./relayed-unary.ts";
 
 const DRAIN_POLL_MS = 20;
+/** The responses that wait at the stand-in for more paused streams could fill their lane, and so hold up all other streams. */
+const LONG_PAUSED_MAX = 4;
 
 export class Forwarder {
   /** Calls and streams that this member has forwarded. */
@@ -24,7 +26,7 @@ export class Forwarder {
   readonly #context: RpcContext;
   readonly #outbound: Outbound = {
     calls: new Map(),
-    paused: new Set(),
+    paused: new Map(),
     unsentBytes: 0,
     unansweredBytes: 0,
   };
@@ -85,12 +87,18 @@ export class Forwarder {
 
   /**
    * Called at each heartbeat. Cancels the writes whose clients have gone, which the server does not report. Also aborts the
-   * relays to peers whose link is down, which grpc-js would keep trying for two minutes.
+   * relays to peers whose link is down, which grpc-js would keep trying for two minutes, and takes unread streams back.
    */
   tick(): void {
     for (const relayed of this.#outbound.calls.values()) {
       if (relayed.isAbandoned) relayed.cancel();
       else if (this.#context.links.activeSinceMs(relayed.peer) === null) relayed.abort();
+    }
+    const { paused } = this.#outbound;
+    const longAgoMs = performance.now() - this.#context.config.electionMs;
+    for (const [relayed, sinceMs] of paused) {
+      if (paused.size <= LONG_PAUSED_MAX || sinceMs > longAgoMs) break;
+      relayed.onUnread();
     }
   }
 

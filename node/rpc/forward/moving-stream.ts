@@ -7,7 +7,8 @@
  *
  * - Away: "here" -> "peer". This member takes the position, sends it to the peer, and from then on relays the messages.
  * - Back: "peer" -> "recalled" -> "here". This member asks the peer for the position, and continues when it arrives.
- * - Dropped: "peer" -> "here". The peer has failed, or cannot serve the stream. The position then comes from the stream's trail.
+ * - Dropped: "peer" -> "here". The peer has failed, cannot serve the stream, or is later than this member. The position then
+ *   comes from the stream's trail.
  *
  * The peer also wraps the stream in a `MovingStream`. There, `call` is a `ForwardedCall`, and the stream never moves on.
  */
@@ -83,6 +84,8 @@ export class MovingStream implements StreamReceiver {
    */
   relocate(): void {
     const place = this.#place;
+    const isAway = place.kind === "peer" || place.kind === "recalled";
+    if (isAway && place.stream.maybeOvertake()) return;
     const peer = this.#wantedPeer();
     if (place.kind === "here") {
       // A client that has stopped reading gains nothing from a move.

@@ -17,8 +17,8 @@ export interface Outbound extends RelayPool {
   readonly calls: Map<ServerCall, RelayedCall>;
   /** The size of the unary requests that have no response yet. */
   unansweredBytes: number;
-  /** The streams whose clients do not read. Each may hold a whole window of responses. */
-  readonly paused: Set<RelayedCall>;
+  /** The streams whose clients do not read, and since when. Each may hold a whole window of responses. */
+  readonly paused: Map<RelayedCall, number>;
 }
 
 export abstract class RelayedCall<Call extends ServerCall = ServerCall> implements RelayListener {
@@ -52,6 +52,9 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
   onDisconnected(): void {
     this.context.paths.onLost(this.peer);
   }
+
+  /** Called if the call should leave the stand-in, because its client has long stopped reading. */
+  onUnread(): void {}
 
   /** Whether the client no longer waits for anything. */
   get isAbandoned(): boolean {

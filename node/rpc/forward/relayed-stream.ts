@@ -49,8 +49,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
       facts.call.path === Lease.leaseKeepAlive.path ? "short" : "streams",
     );
     this.#move = move;
-    const replyBytesMax = move === null ? 0 : WINDOW_BYTES;
-    this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax }) });
+    this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
   }
 
   onMessage(message: Uint8Array): void {
@@ -72,14 +71,22 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     this.relay.send({ recall: true });
   }
 
-  onResponse(response: ForwardResponse): void {
-    const { messages, authorized, end, position, appliedIndex, declinedRevision } = response;
+  /** Takes the stream back without waiting for the responses that are on their way, if this member has newer events. */
+  maybeOvertake(): boolean {
+    const trail = this.#move?.trail;
+    if (trail === undefined || trail.overtakenAt === 0) return false;
+    trail.staysUntilRevision = trail.overtakenAt;
+    this.#drop();
+    return true;
+  }
+
+  override onUnread(): void {
+    if (this.#move !== null) this.#drop();
+  }
+
+  onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
     const { call } = this.facts;
     const trail = this.#move?.trail;
-    if (trail !== undefined && declinedRevision > 0) {
-      trail.staysUntilRevision = declinedRevision;
-      return this.#drop();
-    }
     if (authorized !== null) trail?.onAuthorized(authorized);
     for (const message of messages) {
       const passed = trail === undefined ? [message] : trail.onResponse(message);
@@ -131,7 +138,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
     if (call.queuedBytes <= bytesMax || paused.has(this)) return;
     if (paused.size * WINDOW_BYTES >= this.context.config.responseBudgetBytes) return this.#drop();
-    paused.add(this);
+    paused.set(this, performance.now());
     this.relay.pause();
     call.onDrained(bytesMax, () => {
       paused.delete(this);

@@ -20,6 +20,8 @@ import { toWatchRequest } from "../handlers/watch.ts";
 export interface Trail {
   /** This member must serve the stream up to this revision before the stream leaves it again. */
   staysUntilRevision: number;
+  /** The revision of an event that this member has applied, and the stand-in has not delivered yet; 0 if none is known. */
+  readonly overtakenAt: number;
   /** `request` is only borrowed. */
   onRequest(request: Uint8Array): void;
   /** Returns the responses to pass on now, or null if the stream must continue at this member instead. */
@@ -34,6 +36,7 @@ export interface Trail {
 /** Each renewal gets one response, in order. */
 export class RenewalTrail implements Trail {
   staysUntilRevision = 0;
+  readonly overtakenAt = 0;
   #start: StreamPosition;
   readonly #unanswered: Set<Uint8Array>;
 
@@ -89,10 +92,14 @@ export class WatchTrail implements Trail {
   #progressRequest: Uint8Array | null = null;
   /** The fragments of an incomplete response. The client gets all of them or none, because no member could send just the rest. */
   #fragments: Uint8Array[] = [];
+  /** The event of `overtakenAt`, which the stand-in may have delivered since. */
+  #overtaking = { watchId: 0n, revision: 0 };
 
   constructor(start: StreamPosition, context: Pick<WatchContext, "machine" | "watch">) {
     this.#context = context;
-    this.#shadow = new Shadow(context.watch);
+    this.#shadow = new Shadow(context.watch, (watchId, revision) => {
+      if (this.overtakenAt === 0) this.#overtaking = { watchId: BigInt(watchId), revision };
+    });
     this.#authorized = start;
     this.#nextWatchId = start.nextWatchId;
     for (const request of start.watchers) {
@@ -100,6 +107,11 @@ export class WatchTrail implements Trail {
       this.#add({ request, nextRevision, hasBegun: true, cancel: null });
     }
     for (const request of start.requests) this.onRequest(request);
+  }
+
+  get overtakenAt(): number {
+    const { watchId, revision } = this.#overtaking;
+    return (this.#watchers.get(watchId)?.nextRevision ?? Infinity) <= revision ? revision : 0;
   }
 
   onRequest(request: Uint8Array): void {

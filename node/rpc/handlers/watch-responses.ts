@@ -10,10 +10,11 @@ import { fieldBytes, writeField } from "../../../src/mvcc/watch/packed-events.ts
 import { revisionOfEvent } from "../../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseContent } from "../../../src/mvcc/watch/watcher.ts";
 import type { CallContext } from "../context.ts";
-import { ForwardedCall } from "../forward/forwarded-call.ts";
 
 export const TOO_LARGE_REASON =
   "the events of one revision do not fit into --response-budget-bytes: list the keys again, and watch from there";
+export const TOO_LARGE_TO_FORWARD_REASON =
+  "the member is impaired, and the events of one revision are too large to be forwarded: list the keys again, and watch from there";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
@@ -40,11 +41,6 @@ export function sendEvents(
   call: StreamCall,
   { watchId, revision, events, packed, fragment: wantsFragments, isLive }: WatchResponseContent,
 ): void {
-  // The peer would get a copy of a large revision for each stream, while the watchers of one member share it.
-  if (packed !== undefined && call instanceof ForwardedCall) {
-    const packedBytes = packed.chunks.reduce((sum, { length }) => sum + length, 0);
-    if (call.maybeDecline(packedBytes, revision)) return;
-  }
   const bytes = bytesOf(events);
   // Only a live watcher, which gets the newest events, receives parts. A watcher that is catching up gets the store's current
   // revision in its headers, while a part has the revision of its last event. With the store at revision 900 and the watcher at

@@ -46,12 +46,14 @@ import {
   toLogin,
 } from "../access/principal.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
-import { sendEvents, TOO_LARGE_REASON } from "./watch-responses.ts";
+import { sendEvents, TOO_LARGE_REASON, TOO_LARGE_TO_FORWARD_REASON } from "./watch-responses.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
 import type { WatchContext } from "../context.ts";
 
 /** Watch id of a response that rejects a create request. */
 const NO_WATCHER = -1n;
+/** The peer of a forwarded watch holds a whole copy of a revision for each stream. This is gRPC's default limit for a message. */
+const FORWARDED_REVISION_BYTES_MAX = 4 * 1024 * 1024;
 
 export function openWatch(
   context: WatchContext,
@@ -150,12 +152,23 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return this.#call.copiesParts === true;
   }
 
+  get packedBytesMax(): number {
+    return this.#call instanceof ForwardedCall ? FORWARDED_REVISION_BYTES_MAX : Infinity;
+  }
+
+  /** A peer of 0.3.0 leaves unread streams in its connection, which then might never drain. */
+  get isConnectionFull(): boolean {
+    const call = this.#call;
+    return call instanceof ForwardedCall && call.head.hasLanes && call.hasBackpressure;
+  }
+
   get hasBackpressure(): boolean {
     return this.#call.hasBackpressure;
   }
 
   onDrained(limitBytes: number, callback: () => void): void {
-    this.#call.onDrained(limitBytes, callback);
+    if (this.isConnectionFull) this.#call.onConnectionDrained(callback);
+    else this.#call.onDrained(limitBytes, callback);
   }
 
   onMessage(message: Uint8Array): void {
@@ -357,15 +370,18 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
           compactRevision: delivery.compactRevision,
         });
         break;
-      case "tooLarge":
-        this.#context.recorder.onStreamRequestFailed(this.#call, TOO_LARGE_REASON);
+      case "tooLarge": {
+        const cancelReason =
+          this.#call instanceof ForwardedCall ? TOO_LARGE_TO_FORWARD_REASON : TOO_LARGE_REASON;
+        this.#context.recorder.onStreamRequestFailed(this.#call, cancelReason);
         this.#respond(0, {
           watchId: BigInt(delivery.watchId),
           canceled: true,
           compactRevision: delivery.compactRevision,
-          cancelReason: TOO_LARGE_REASON,
+          cancelReason,
         });
         break;
+      }
       case "progress":
         this.#respond(delivery.revision, { watchId: BigInt(delivery.watchId) });
         break;

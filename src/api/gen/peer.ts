@@ -2713,7 +2713,7 @@ export interface ForwardHead {
   /** The receiver holds the call until it has applied this entry, so that the client gets no older state than from the sender. */
   appliedIndex: number;
   tokenFacts: TokenFacts | null;
-  /** Unless this is 0, the receiver declines to send a larger reply to a read, or a larger revision to a watch. 0.3.0 ignores it. */
+  /** Unless this is 0, the receiver declines to send a larger reply. Only for reads. 0.3.0 ignores it. */
   replyBytesMax: number;
   /** Since 0.4.0: the sender does not use the same connection for unary calls and for watches. */
   hasLanes: boolean;
@@ -3187,19 +3187,14 @@ export interface ForwardResponse {
   authorized: StreamPosition | null;
   /** Replaces a reply that exceeds `reply_bytes_max`, and tells its size. */
   declinedBytes: number;
-  /** Ends a watch before a revision that exceeds `reply_bytes_max`. That revision is not above this one. */
-  declinedRevision: number;
 }
 
 export function forwardResponse(init: Partial<ForwardResponse> | null = null): ForwardResponse {
-  const m: ForwardResponse = { headerName: "", headerValue: "", messages: [], size: 0, part: EMPTY, end: null, position: null, appliedIndex: 0, authorized: null, declinedBytes: 0, declinedRevision: 0 };
+  const m: ForwardResponse = { headerName: "", headerValue: "", messages: [], size: 0, part: EMPTY, end: null, position: null, appliedIndex: 0, authorized: null, declinedBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendForwardResponse(w: Writer, m: ForwardResponse): void {
-  if (m.declinedRevision !== 0) {
-    w.int(88, m.declinedRevision);
-  }
   if (m.declinedBytes !== 0) {
     w.int(80, m.declinedBytes);
   }
@@ -3244,7 +3239,7 @@ export function encodeForwardResponse(m: ForwardResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+const KNOWN_ForwardResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
 
 export function mergeForwardResponse(r: Reader, m: ForwardResponse): ForwardResponse {
   let messagesList: Uint8Array[] | null = null;
@@ -3295,10 +3290,6 @@ export function mergeForwardResponse(r: Reader, m: ForwardResponse): ForwardResp
       }
       case 80: {
         m.declinedBytes = r.uint64();
-        break;
-      }
-      case 88: {
-        m.declinedRevision = r.uint64();
         break;
       }
       default:

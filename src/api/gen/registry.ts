@@ -1267,7 +1267,6 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"applied_index","property":"appliedIndex","number":8,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"authorized","property":"authorized","number":9,"type":"message","typeName":"StreamPosition","repeated":false,"id":false,"oneof":null},
     {"name":"declined_bytes","property":"declinedBytes","number":10,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
-    {"name":"declined_revision","property":"declinedRevision","number":11,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   ForwardEnd: defineMessage("quorate.ForwardEnd", forwardEnd, encodeForwardEnd, decodeForwardEnd, [
     {"name":"status","property":"status","number":1,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},

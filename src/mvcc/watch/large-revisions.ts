@@ -161,6 +161,7 @@ export class LargeRevisions {
 
   #settle(watcher: Watcher, { events, bytes }: SharedResponse, unsent: Unsent): void {
     const { packedBytesMax, onTooLarge, isOpen, deliverPacked } = this.#options;
+    if (bytes > (watcher.stream.sink.packedBytesMax ?? Infinity)) return onTooLarge(watcher);
     if (events === null) {
       if (bytes > packedBytesMax) onTooLarge(watcher);
       else this.#waiting.set(watcher, bytes);

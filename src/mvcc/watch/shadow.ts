@@ -13,6 +13,9 @@ import type {
   WatchStream,
 } from "./watcher.ts";
 
+/** Gets the revision of the last event in a response. */
+type EventsListener = (watchId: WatchId, revision: number) => void;
+
 export class Shadow implements WatchSink {
   readonly isShadow = true;
   readonly queuedBytes = 0;
@@ -22,8 +25,10 @@ export class Shadow implements WatchSink {
   readonly #stream: WatchStream;
   /** For each watcher, a revision from which on the shadow has seen no event. */
   readonly #quietFrom = new Map<WatchId, number>();
+  readonly #onEvents: EventsListener | undefined;
 
-  constructor(store: WatchStore) {
+  constructor(store: WatchStore, onEvents?: EventsListener) {
+    this.#onEvents = onEvents;
     this.#store = store;
     this.#stream = store.open(this);
   }
@@ -61,6 +66,7 @@ export class Shadow implements WatchSink {
     if (kind !== "events") return;
     const revision = packed?.revision ?? revisionOfEvent(events.at(-1) as Uint8Array);
     this.#quietFrom.set(watchId, revision + 1);
+    this.#onEvents?.(watchId, revision);
   }
 
   /** Never called, because nothing is queued. */

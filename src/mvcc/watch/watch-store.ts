@@ -487,7 +487,7 @@ export class WatchStore {
     // A connection has backpressure if the client does not read some of its streams. The limit is then one byte, so that a stream
     // that the client does read still gets one response at a time.
     const bytesMax = sink.hasBackpressure ? 1 : this.#bytesMaxOf(stream);
-    if (sink.queuedBytes < bytesMax) return false;
+    if (sink.queuedBytes < bytesMax && sink.isConnectionFull !== true) return false;
     stream.blocked = true;
     // The sink calls back at half of the size that it is given, which is a quarter of `bytesMax`.
     sink.onDrained(bytesMax / 2, () => {

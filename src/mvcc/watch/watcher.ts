@@ -66,6 +66,10 @@ export interface WatchSink {
   readonly connectionQueuedBytes: number;
   /** Whether the connection has so much unsent data that only a stream with nothing queued should get more. */
   readonly hasBackpressure: boolean;
+  /** Whether even such a stream must wait. `onDrained` then waits for the whole connection. */
+  readonly isConnectionFull?: boolean;
+  /** A watcher ends if the `packed` events of one revision take more. */
+  readonly packedBytesMax?: number;
   /** Whether the sink copies `packed` events, so that each of its responses takes memory of its own. */
   readonly copiesPacked?: boolean;
   /** Set if the stream has no client. See shadow.ts. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { RenewalTrail, WatchTrail } from "../../../../../node/rpc/forward/trail.ts";
 import { responseHeader } from "../../../../../src/api/gen/header.ts";
-import { event, keyValue } from "../../../../../src/api/gen/mvcc.ts";
+import { encodeKeyValue, event, keyValue } from "../../../../../src/api/gen/mvcc.ts";
 import { streamPosition } from "../../../../../src/api/gen/peer.ts";
 import {
   encodeWatchRequest,
@@ -11,6 +11,7 @@ import {
   watchResponse,
 } from "../../../../../src/api/gen/watch.ts";
 import { WatchStore } from "../../../../../src/mvcc/watch/watch-store.ts";
+import { Setup } from "../../../src/mvcc/watch/watch-fixture.ts";
 
 const request = (kind, value) => Buffer.from(encodeWatchRequest({ requestUnion: { kind, value } }));
 const create = (fields = {}) => request("createRequest", watchCreateRequest(fields));
@@ -29,7 +30,7 @@ const requestsOf = (trail) => trail.position().requests.map((each) => Buffer.fro
 
 /** The trail of a stream that has moved with the watcher 0, which needs revision 10 next. */
 function movedTrail(compactRevision = 0, watch = new WatchStore({ history: { revision: 9 } })) {
-  const watchers = [watchCreateRequest({ startRevision: 10 })];
+  const watchers = [watchCreateRequest({ key: Buffer.from("k"), startRevision: 10 })];
   return new WatchTrail(streamPosition({ watchers, nextWatchId: 1 }), {
     watch,
     machine: { store: { compactRevision } },
@@ -85,6 +86,31 @@ it("a watcher ends as compacted only if its own member has compacted its positio
     [null, ["0 from 10"], 30],
   );
   assert.deepEqual([ended.onResponse(compacted), watchersOf(ended)], [[compacted], []]);
+});
+
+it("a stream is overtaken while its own member has an event that the stand-in has not delivered", () => {
+  const { history, store } = new Setup();
+  const apply = (key) => {
+    const [change] = history.write([key, ""]);
+    const fields = {
+      key: Buffer.from(key),
+      createRevision: 2,
+      modRevision: change.main,
+      version: 2,
+    };
+    const record = Buffer.from(encodeKeyValue(keyValue(fields)));
+    store.onChanges(change.main, [{ ...change, record }]);
+    store.flush();
+  };
+  while (history.revision < 9) apply("other");
+  const trail = movedTrail(0, store);
+  trail.onResponse(response(0n, 10, { events: eventsAt(10) }));
+  for (const key of ["k", "other"]) apply(key);
+  assert.equal(trail.overtakenAt, 0);
+  for (const key of ["k", "k"]) apply(key);
+  assert.equal(trail.overtakenAt, 12);
+  trail.onResponse(response(0n, 13, { events: eventsAt(12, 13) }));
+  assert.equal(trail.overtakenAt, 0);
 });
 
 it("the renewals without a response are repeated", () => {
