@@ -290,7 +290,7 @@ export class Client implements AsyncDisposable {
     return await Mirror.open(this.#coordination, range, options);
   }
 
-  /** Writes a key that exists for as long as this client runs. The client writes it again if it is deleted or its lease is lost. */
+  /** Writes a key that exists for as long as this client runs. It is written again if it is deleted or its lease is lost. */
   async register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
     return await Registration.open(this.#coordination, key, value, options);
   }

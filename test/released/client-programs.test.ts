@@ -64,7 +64,10 @@ after(async () => {
 });
 
 it("the programs compile", async () => {
-  const config = { extends: join(ROOT, "src/client/examples/tsconfig.json"), include: ["*"] };
+  const config = {
+    extends: join(ROOT, "src/client/examples/tsconfig.json"),
+    include: ["*.mjs", "fake-row.ts"],
+  };
   save("tsconfig.json", JSON.stringify(config));
   await succeed([process.execPath, join(ROOT, "node_modules/typescript/bin/tsc"), "-p", folder]);
 });

@@ -10,6 +10,7 @@ import * as library from "../../../src/client/client.ts";
 import { Cluster, refusingEndpoint } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
 import { STABLE } from "../support.ts";
+import { type Argument, either, given, optional, record } from "./argument-values.ts";
 import { withLibrary } from "./support.ts";
 
 const { Client, ClientError, compare, op } = library;
@@ -31,37 +32,6 @@ after(async () => {
   client.close();
   await cluster.stop({ keep: false });
 });
-
-/** A valid argument, and invalid ones with the name of the field that is wrong. */
-interface Argument {
-  readonly valid: unknown;
-  readonly invalid: readonly (readonly [path: string, value: unknown])[];
-}
-
-/** No argument accepts these. */
-const NEVER = [Number.NaN, Symbol("x"), Promise.resolve("x"), new Map(), new Uint16Array(2), [[]]];
-
-function given(valid: unknown, ...invalid: unknown[]): Argument {
-  return { valid, invalid: [...invalid, ...NEVER].map((value) => ["", value]) };
-}
-
-function optional({ valid, invalid }: Argument): Argument {
-  return { valid, invalid: invalid.filter(([, value]) => value !== undefined && value !== null) };
-}
-
-function record(fields: Readonly<Record<string, Argument>>, ...unknown: string[]): Argument {
-  const entries = Object.entries(fields);
-  const valid = Object.fromEntries(entries.map(([name, field]) => [name, field.valid]));
-  const wrong = entries.flatMap(([name, field]) =>
-    field.invalid.map(([path, value]) => [`.${name}${path}`, { ...valid, [name]: value }] as const),
-  );
-  const extra = unknown.map((name) => [`.${name}`, { ...valid, [name]: "x" }] as const);
-  return { valid, invalid: [...given(valid, 5, false, () => {}).invalid, ...wrong, ...extra] };
-}
-
-function either(...all: Argument[]): Argument {
-  return { valid: all[0]?.valid, invalid: all.flatMap(({ invalid }) => invalid) };
-}
 
 const bytes = given("k", 5, 5n, true, undefined, null, { x: 1 }, [1], new ArrayBuffer(1));
 const text = given("t", 5, undefined, null, {}, Buffer.from("t"));
