@@ -36,6 +36,11 @@ function told(block: string): string {
       .replace(/^Run '.*' for usage\.\n?/gm, "")
       .replace(/^(Error: unknown command \S+).*(?:\n\n?(?:Did you mean.*|\t.*))*\n*/gm, "$1\n")
       .replace(/^\n+(?=Error:)/gm, "")
+      // Quorate adds a line with a hint.
+      .replace(
+        /^(Error: .*)\n(?:Did you mean --|Add --help |Use one of |No member has that ).*/gm,
+        "$1",
+      )
       // Quorate adds the reason.
       .replace(/(context deadline exceeded): no connection to .*/g, "$1")
       .trimEnd()
