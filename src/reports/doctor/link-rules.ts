@@ -44,7 +44,7 @@ const SLOW_EPISODE = { meanMs: 150, trips: 5 };
  */
 const DISTANT_TRIP_MS = 150;
 
-/** A member ends the episode of a silent peer itself, once the link stays up. Until then, the episode may not grow for this long. */
+/** The episode of a silent peer ends once the link stays up. Until then, the episode may stop growing for this long. */
 const RELAPSE_MS = 10_000;
 
 const NETWORK_REMEDY = ADVICE.partition[1];

@@ -61,7 +61,7 @@ export interface UndoPlan {
   readonly searchedFrom: number | null;
   /** The keys, grouped by what `undo` will do with them. */
   readonly plan: Groups<Decision["action"]>;
-  /** Those of the keys to recreate whose lease is still alive, so that they belong to a running client; null if there are none. */
+  /** The keys to recreate whose lease is still alive, so that they belong to a running client; null if there are none. */
   readonly withLiveLease: KeyGroup | null;
   /** The Kubernetes objects to be written that were already marked for deletion. */
   readonly marked: MarkedObjects | null;
