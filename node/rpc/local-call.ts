@@ -23,7 +23,10 @@ import {
 import { systemScheduler } from "../runtime/scheduler.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
-export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect">;
+export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect"> & {
+  /** Called before a reply in parts is joined in memory. Throws if there is no room for it. */
+  readonly holdReply?: (bytes: number) => void;
+};
 
 /** Receives the responses of a local call. Nothing is called after `onEnd`. */
 export interface LocalListener {
@@ -228,9 +231,11 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   replyParts(size: number, source: ReplySource): void {
     if (this.ended || this.#endIfTooLarge(size)) source.onDropped();
     else {
-      this.#collect(size, source).catch(() => {
+      this.#collect(size, source).catch((error: unknown) => {
         source.onDropped();
-        this.end(Status.internal, "internal server error");
+        const { code, message } = QuorateError.from(error);
+        if (code === "resourceExhausted") this.end(Status.resourceExhausted, message);
+        else this.end(Status.internal, "internal server error");
       });
     }
   }
@@ -244,6 +249,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   /** Joins the parts of a reply, and yields to the event loop after each `TURN_BYTES`. */
   async #collect(size: number, source: ReplySource): Promise<void> {
+    this.#caller.holdReply?.(size);
     const whole = new Uint8Array(size);
     for (let at = 0, yieldAt = TURN_BYTES; at < size;) {
       if (at >= yieldAt) {

@@ -73,7 +73,7 @@ export class RowFields {
   /** The tag of each row, or 0 if it keeps its first byte. Null unless `setTag` has changed one. */
   #tags: Uint8Array | null = null;
 
-  /** `onHeld` is called with the difference after each change of `heldBytes`. `heldBytesMax` is for `isFull` and `throwIfTooLarge`. */
+  /** `onHeld` is called with each change of `heldBytes`. `heldBytesMax` is for `isFull` and `throwIfTooLarge`. */
   constructor(
     onHeld: (bytes: number) => void = () => {},
     heldBytesMax: number = Infinity,

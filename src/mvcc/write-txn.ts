@@ -65,6 +65,10 @@ export class WriteTxn {
     return this.#changes;
   }
 
+  get changeCount(): number {
+    return this.#count;
+  }
+
   /** Encloses the deleted keys that are not in `changes`; null if there are none. */
   get unlisted(): KeySpan | null {
     return this.#unlisted;

@@ -46,6 +46,9 @@ import type { DeleteRangeReply, OpReply, PutReply, TxnReply } from "./reply.ts";
 /** Keys to delete before the event loop gets a turn. `WriteTxn.deleteRange` itself stops after fewer. */
 const DELETED_KEYS_PER_SLICE = 4_000;
 
+/** Nested transactions can have tens of thousands of puts. */
+const PUTS_PER_SLICE = 1_000;
+
 /** A delete of more keys returns their previous values as a range. */
 const PREVIOUS_VERSIONS_MAX = 100;
 
@@ -272,6 +275,7 @@ export class Executor {
           break;
         case "requestPut":
           responses.push(this.put(txn, request.value, isClientWaiting));
+          if (txn.changeCount % PUTS_PER_SLICE === 0) yield undefined;
           break;
         case "requestDeleteRange":
           responses.push(yield* this.deleteRange(txn, request.value, isClientWaiting));

@@ -1,11 +1,16 @@
-/** Limits the memory for incomplete gateway requests. gRPC limits each connection, but HTTP/1.1 clients open many. */
+/**
+ * Limits the memory for the gateway's incomplete requests, or for its large replies. gRPC limits each connection, but HTTP/1.1
+ * clients open many.
+ */
 import { QuorateError } from "../../../src/base/errors.ts";
 
 export class BodyBudget {
   readonly #bytesMax: number;
+  readonly #errorText: string;
   #bytes = 0;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, errorText: string = "too many unfinished requests") {
+    this.#errorText = errorText;
     this.#bytesMax = bytesMax;
   }
 
@@ -13,7 +18,7 @@ export class BodyBudget {
   open(): BodyShare {
     return new BodyShare((change) => {
       if (change > 0 && this.#bytes + change > this.#bytesMax) {
-        throw new QuorateError("resourceExhausted", "too many unfinished requests");
+        throw new QuorateError("resourceExhausted", this.#errorText);
       }
       this.#bytes += change;
     });

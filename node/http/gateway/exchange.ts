@@ -7,7 +7,7 @@ export interface GatewayOptions {
   readonly onTurnedAway: OnTurnedAway;
   /** The size limit of one encoded message. */
   readonly messageBytesMax: number;
-  /** The size limit of all incomplete requests together. */
+  /** The size limit of all incomplete requests together, and that of all large replies. */
   readonly heldBytesMax: number;
 }
 
@@ -17,6 +17,8 @@ export interface Exchange {
   readonly caller: Caller;
   readonly stream: HttpStream;
   readonly body: BodyShare;
+  /** Holds a large reply until the client has read it. */
+  readonly reply: BodyShare;
   /** The CORS headers, which are added to each response. */
   readonly headers: Readonly<Record<string, string>>;
   /** Null if there is no deadline. */

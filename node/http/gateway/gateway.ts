@@ -20,14 +20,18 @@ const DEADLINE_EXCEEDED: Failure = {
   text: API_ERRORS.deadlineExceeded.text,
 };
 const NOT_POST: Failure = { code: GRPC_STATUS.unimplemented, text: "Method Not Allowed" };
+const TOO_MANY_REPLIES =
+  "too many large JSON replies are being sent: read in pages with a limit, or use gRPC";
 
 export class Gateway {
   readonly #options: GatewayOptions;
   readonly #bodies: BodyBudget;
+  readonly #replies: BodyBudget;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
     this.#bodies = new BodyBudget(options.heldBytesMax);
+    this.#replies = new BodyBudget(options.heldBytesMax, TOO_MANY_REPLIES);
   }
 
   /** Serves a request for a path under `/v3/`, or under its alias `/v3beta/`. `headers` are added to the response. */
@@ -57,11 +61,13 @@ export class Gateway {
     }
     // Less than a millisecond is too short for any call.
     if (timeoutMs !== null && timeoutMs < 1) return reject(stream, DEADLINE_EXCEEDED, headers);
+    const reply = this.#replies.open();
     const exchange = {
       options: this.#options,
-      caller,
+      caller: { ...caller, holdReply: (bytes: number) => reply.hold(bytes) },
       stream,
       body: this.#bodies.open(),
+      reply,
       headers,
       timeoutMs,
     };

@@ -52,6 +52,7 @@ export class UnaryRequest implements HttpReceiver {
 
   onClose(): void {
     this.#exchange.body.hold(0);
+    this.#exchange.reply.hold(0);
     this.#ignoresBody = true;
     this.#timer?.cancel();
     // Abort only an unanswered call: an abort creates an error with a stack trace, which is too slow to do for every request.

@@ -18,11 +18,13 @@ import type { RequestOp, TxnRequest } from "../../../src/api/gen/kv.ts";
 import { encodePutResponseRaw } from "../../../src/api/fast-encoders.ts";
 import { openReader } from "../../../src/api/reader.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../../src/api/validate.ts";
-import { copyBytes } from "../../../src/base/bytes.ts";
+import { copyBytes, toKey } from "../../../src/base/bytes.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
 import type { UnaryCall } from "../../../src/grpc/service.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
 import type { OpReply, Reply } from "../../../src/state-machine/reply.ts";
+import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { corruptError, linearize, nonVoterError, proposeCall } from "../../consensus/propose.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
@@ -84,7 +86,9 @@ export const txn: Unary = (context, call, message, principal) => {
     readOnlyTxn(context, call, decodeTxnRequest(copyBytes(message)), principal);
     return;
   }
-  proposeWrite(context, call, { kind: "txn", value: request }, message, principal);
+  const tooLarge = keptValuesError(context, request);
+  if (tooLarge !== null) failWith(call, tooLarge);
+  else proposeWrite(context, call, { kind: "txn", value: request }, message, principal);
 };
 
 export const compact: Unary = (context, call, message, principal) => {
@@ -158,6 +162,38 @@ function proposeWrite(
       );
     })
     .catch((thrown: unknown) => failWith(call, thrown));
+}
+
+/**
+ * Rejects a transaction whose puts with `ignoreValue` would rewrite too much. Such a request is tiny, but every member must hold
+ * all these values in memory to apply it.
+ */
+function keptValuesError({ config, machine }: KvContext, request: TxnRequest): Error | null {
+  const bytesMax = 2 * Math.max(config.storeBufferBytes, config.maxRequestBytes);
+  if (keptBytes(machine, request) <= bytesMax) return null;
+  return new QuorateError(
+    "resourceExhausted",
+    `the puts with ignore_value would rewrite more than ${bytesMax} bytes: use several transactions, or raise --store-buffer-bytes`,
+  );
+}
+
+/** The size of the values that the larger branch would keep, as far as it is known without the disk. */
+function keptBytes(machine: StateMachine, { success, failure }: TxnRequest): number {
+  return Math.max(keptBytesOfOps(machine, success), keptBytesOfOps(machine, failure));
+}
+
+function keptBytesOfOps(machine: StateMachine, ops: readonly RequestOp[]): number {
+  const { backend, store } = machine;
+  let bytes = 0;
+  for (const { request } of ops) {
+    if (request?.kind === "requestTxn") bytes += keptBytes(machine, request.value);
+    if (request?.kind !== "requestPut" || !request.value.ignoreValue) continue;
+    const version = store.current(toKey(request.value.key));
+    if (version === null) continue;
+    bytes +=
+      store.sizeOf(version.key) ?? Math.max(0, backend.values.sizeOf(version.main, version.sub));
+  }
+  return bytes;
 }
 
 function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError): void {

@@ -19,6 +19,8 @@ const REPLY_BYTES_MAX = 512 * 1024 * 1024;
 const TOO_LARGE = `the reply of the transaction is larger than ${REPLY_BYTES_MAX} bytes: read less at a time`;
 /** Operations whose records are loaded together. More could fill the memory before the reply is known to be too large. */
 const OPS_PER_LOAD = 8;
+/** A transaction with more reads walks its ranges in slices, however short they are. */
+const READS_AT_ONCE_MAX = 128;
 const NO_ROWS: RowsByOp = new Map();
 
 /** What one operation reads: versions that are already known, or a range that must be walked. */
@@ -70,12 +72,13 @@ class Records implements OpRows {
   }
 }
 
-/** Returns the rows if they need neither a long walk nor the disk, and all but the last fit into one part. Otherwise returns null. */
+/** Returns the rows if they need neither a long walk nor the disk, and all but the last fit into one part; otherwise null. */
 export function rowsAtHand(store: Store, reads: readonly OpRead[]): RowsByOp | null {
   if (reads.length === 0) return NO_ROWS;
   const byOp = new Map<OpReply, OpRows>();
   let bytes = 0;
   for (const read of reads) {
+    if (read.kind === "list" && reads.length > READS_AT_ONCE_MAX) return null;
     const few = read.kind === "list" ? store.selectFew(read.query, read.position) : null;
     const versions = read.kind === "list" ? few?.rows : read.versions;
     if (versions === undefined) return null;

@@ -1,7 +1,15 @@
 /** Calls about very many leases, or about a lease with very many keys, take bounded memory. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { type Fields, MemberClient } from "../../../../support/client.ts";
+import { openKeepAlive } from "../../../../../node/rpc/handlers/lease.ts";
+import { LocalCalls } from "../../../../../node/rpc/local-call.ts";
+import {
+  decodeLeaseKeepAliveResponse,
+  encodeLeaseKeepAliveRequest,
+} from "../../../../../src/api/gen/lease.ts";
+import { Lease } from "../../../../../src/api/gen/methods.ts";
+import { type Method, Status } from "../../../../../src/grpc/service.ts";
+import { MemberClient } from "../../../../support/client.ts";
 import { until } from "../../../../support/tools.ts";
 import { AuthMember } from "../../../node/auth/auth-member.ts";
 
@@ -40,29 +48,33 @@ describe("the keys of a large lease", () => {
 
 describe("a flood of renewals on one stream", () => {
   it("is answered in order, with a limited number in progress", async () => {
-    const { leases } = member.running.member;
-    const count = 10_500;
-    const { promise: released, resolve: release } = Promise.withResolvers<void>();
-    const renew = leases.renew.bind(leases);
+    const context = member.running.member;
+    const renew = context.leases.renew.bind(context.leases);
     let begun = 0;
-    leases.renew = async (id) => {
+    context.leases.renew = (id) => {
       begun++;
-      await released;
-      return await renew(id);
+      return renew(id);
     };
-    const stream = client.open("Lease/LeaseKeepAlive");
-    const ids = Array.from({ length: count }, (_, at) => String(100 + at));
-    for (const ID of ids) stream.write({ ID });
-    await new Promise((resolve) => stream.end(resolve));
-    // This call follows the renewals on their connection.
-    await client.call("Lease/LeaseTimeToLive", { ID: 7 });
+    const { path } = Lease.leaseKeepAlive;
+    const method: Method = {
+      kind: "bidiStream",
+      open: (call) => openKeepAlive(context, call, null),
+    };
+    const router = new Map([[path, method]]);
+    const local = new LocalCalls({ router, observer: null, onError: assert.ifError });
+    const caller = { header: () => undefined, remoteAddress: "127.0.0.1:1", certificate: null };
+    const answered: bigint[] = [];
+    const { promise: ended, resolve: onEnd } = Promise.withResolvers<number>();
+    const stream = local.openStream(caller, path, {
+      onMessage: (message) => answered.push(decodeLeaseKeepAliveResponse(message).id),
+      onEnd,
+    });
+    const ids = Array.from({ length: 16_000 }, (_, at) => BigInt(100 + at));
+    for (const id of ids) stream.write(encodeLeaseKeepAliveRequest({ id }));
+    stream.halfClose();
     const begunAtOnce = begun;
-    release();
-    const answers = (await stream.toArray()) as Fields[];
-    assert.ok(begunAtOnce <= 10_000, `${begunAtOnce} were in progress`);
-    assert.deepEqual(
-      answers.map((answer) => answer["ID"]),
-      ids,
-    );
+    assert.equal(await ended, Status.ok);
+    assert.equal(begunAtOnce, 10_000);
+    assert.deepEqual(answered, ids);
   });
 });

@@ -181,3 +181,22 @@ describe("a large transaction", () => {
     await allIsFreed();
   });
 });
+
+describe("a transaction whose puts keep large values", () => {
+  it("is rejected if they would fill the store's buffer twice", async (t) => {
+    const small = await AuthMember.start(["--unsafe-no-fsync", "--store-buffer-bytes=2000000"]);
+    const own = new MemberClient(small.endpoint);
+    t.after(async () => {
+      own.close();
+      await small.stop();
+    });
+    const keys = ["a", "b", "c", "d"].map((key) => Buffer.from(key));
+    for (const key of keys) await own.call("KV/Put", { key, value: Buffer.alloc(1_100_000) });
+    const puts = keys.map((key) => ({ requestPut: { key, ignoreValue: true } }));
+    await own.call("KV/Txn", { success: puts.slice(1), failure: puts.slice(1) });
+    await assert.rejects(
+      own.call("KV/Txn", { success: [{ requestTxn: { success: puts } }] }),
+      /RESOURCE_EXHAUSTED.*ignore_value would rewrite more than 4000000 bytes/,
+    );
+  });
+});

@@ -330,6 +330,18 @@ describe("StateMachine: a long entry", () => {
     assert.deepEqual(await keysChangedAt(fixture, store.revision), keys.toSorted());
   });
 
+  it("yields within a transaction of many puts", async () => {
+    const fixture = await loaded(0);
+    const success = Array.from({ length: 2_500 }, (_, at) => {
+      const value = putRequest({ key: text(`k${at}`) });
+      return { request: { kind: "requestPut", value } } as const;
+    });
+    const txn: CommandKind = { kind: "txn", value: txnRequest({ success }) };
+    const seesNothing = async (): Promise<void> => assert.deepEqual(await fixture.live(), []);
+    assert.equal(await inSlices(fixture, txn, seesNothing), 3);
+    assert.equal((await fixture.live()).length, 2_500);
+  });
+
   it("yields within a transaction of many short deletes", async () => {
     const fixture = await loaded(9_000);
     const success = Array.from({ length: 90 }, (_, at) => {
