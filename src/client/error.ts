@@ -60,8 +60,13 @@ export function abortedError(
   details: ClientErrorDetails = {},
   lastFailure: ClientError | null = null,
 ): ClientError {
-  if (signal.reason instanceof ClientError)
-    return details.outcomeUnknown ? withUnknownOutcome(signal.reason) : signal.reason;
+  if (signal.reason instanceof ClientError) {
+    // The reason may be the error of another call, whose outcome says nothing about this one.
+    const { code, message, cause, endpoint } = signal.reason;
+    const outcomeUnknown = details.outcomeUnknown ?? false;
+    if (outcomeUnknown === signal.reason.outcomeUnknown) return signal.reason;
+    return new ClientError(code, message, { cause, endpoint, outcomeUnknown });
+  }
   const why = lastFailure === null ? "" : `: ${lastFailure.message}`;
   return new ClientError("cancelled", `the call was aborted${why}`, {
     ...details,

@@ -185,6 +185,22 @@ function updateTests(): void {
     assert.equal(await textOf("n"), undefined);
   });
 
+  it("ends if it is aborted with the unknown outcome of another write", async () => {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const reason = new ClientError("unavailable", "another write", { outcomeUnknown: true });
+    const notSent = { message: reason.message, outcomeUnknown: false };
+    // If the error kept that outcome, the update below would try again without end, and block the test runner.
+    await assert.rejects(client.kv.put("n", "1", { signal: AbortSignal.abort(reason) }), notSent);
+    await admin.kv.put("n", "1");
+    const abortAndIncrement = (row: KeyValue | null): string => {
+      controller.abort(reason);
+      return increment(row);
+    };
+    await assert.rejects(client.kv.update("n", abortAndIncrement, { signal }), notSent);
+    assert.equal(await textOf("n"), "1");
+  });
+
   /** Increments `n`. The write's request or response is lost, and `meanwhile` runs before the client reconnects. */
   async function interrupted(
     lose: "request" | "response",
