@@ -8,16 +8,19 @@
 import type { ServerCall } from "../../src/grpc/service.ts";
 import { FAILING } from "../../src/api/client-failures.ts";
 import { withoutPort } from "../../src/base/urls.ts";
+import { isTrace, isWrite } from "../stats/request-trace.ts";
 import { isDiagnosticMethod } from "../stats/slow-requests.ts";
 import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";
 
+const RANGE_PATH = "/etcdserverpb.KV/Range";
+const TXN_PATH = "/etcdserverpb.KV/Txn";
 /** The methods of one kind of work can stand in for each other: a success of one ends a streak of another. */
 const WORK_BY_PATH: ReadonlyMap<string, string> = new Map([
-  ["/etcdserverpb.KV/Range", "reads"],
+  [RANGE_PATH, "reads"],
   ["/etcdserverpb.KV/RangeStream", "reads"],
   ["/etcdserverpb.KV/Put", "writes"],
   ["/etcdserverpb.KV/DeleteRange", "writes"],
-  ["/etcdserverpb.KV/Txn", "writes"],
+  [TXN_PATH, "writes"],
   ["/v3lockpb.Lock/Lock", "writes"],
   ["/v3electionpb.Election/Campaign", "writes"],
   ["/v3electionpb.Election/Proclaim", "writes"],
@@ -32,7 +35,7 @@ const STATUS_PATH = "/etcdserverpb.Maintenance/Status";
 const CLIENTS_MAX = 20_000;
 const USER_AGENT_LENGTH_MAX = 100;
 
-export type Caller = Pick<ServerCall, "remoteAddress" | "header" | "path">;
+export type Caller = Pick<ServerCall, "remoteAddress" | "header" | "path" | "trace">;
 
 /** The fields of the event that describe a failure. */
 export interface Failure {
@@ -80,13 +83,17 @@ export class FailingClients {
     if (!this.#hasStreaks) return;
     const connection = this.#connectionOf(caller);
     if (connection === null) return;
-    connection.succeededPaths.add(caller.path);
-    if (connection.streaks.size > 0) endStreaks(connection.streaks, caller.path);
+    const path = pathOf(caller);
+    connection.succeededPaths.add(path);
+    if (connection.streaks.size > 0) endStreaks(connection.streaks, path);
   }
 
   onFailed(caller: Caller, failure: Failure): void {
     const streaks = this.#connectionOf(caller)?.streaks;
-    if (streaks !== undefined) this.#add(streaks, workOf(caller.path), this.#streakOf(failure, 1));
+    // The token is checked before the member knows whether a transaction writes.
+    const isUnknown = caller.path === TXN_PATH && failure.cause === "invalidAuthToken";
+    const work = isUnknown ? OTHER_WORK : workOf(pathOf(caller));
+    if (streaks !== undefined) this.#add(streaks, work, this.#streakOf(failure, 1));
   }
 
   /** Counts connections of one host that have closed before their first request. */
@@ -180,6 +187,11 @@ export class FailingClients {
       this.#programs.set(program, new Map());
     return this.#programs.get(program) ?? null;
   }
+}
+
+/** A transaction that only reads counts as a range, so that its success does not hide a client whose writes all fail. */
+function pathOf({ path, trace }: Caller): string {
+  return path === TXN_PATH && isTrace(trace) && !isWrite(trace) ? RANGE_PATH : path;
 }
 
 function workOf(path: string): string {

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
-import { Client } from "../../src/client/client.ts";
+import { Client, op } from "../../src/client/client.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { awaitFinding, doctor } from "../support/doctor.ts";
 import { Pki } from "../support/tls.ts";
@@ -49,6 +49,7 @@ describe("doctor and clients", { concurrency: true }, () => {
     const options = { endpoints: [clientUrl], timeoutMs: 60_000 };
     await using working = new Client(options);
     await using readOnly = new Client(options);
+    await using updating = new Client(options);
     await using misdirected = new Client({ ...options, endpoints: [peerUrl] });
     const http = (path: string, init?: RequestInit) => async (): Promise<string> =>
       await (await fetch(clientUrl + path, init)).text();
@@ -63,6 +64,8 @@ describe("doctor and clients", { concurrency: true }, () => {
         () => readOnly.kv.get("k"),
         () => readOnly.kv.put("", "v"),
         () => working.kv.put("k", Buffer.alloc(2_200_000)),
+        () => updating.kv.txn().do(op.get("k")).commit(),
+        () => updating.kv.txn().do(op.put("k", "1"), op.put("k", "2")).commit(),
         () => misdirected.kv.get("k"),
         http("/v2/keys/secret"),
         http("/v3/kv/range", { method: "POST", body: '{"key":"secret!"}' }),
@@ -70,6 +73,7 @@ describe("doctor and clients", { concurrency: true }, () => {
       [
         /"key is not provided": \d+ calls, such as KV\/Put/,
         /"request is too large"/,
+        /"duplicate key given in txn request"/,
         /it uses the port for peers/,
         /HTTP status 404 for \/v2\)/,
         /not in base64.* such as KV\/Range/,

@@ -42,7 +42,7 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
   ["invalidAuthToken", "Have it log in again when its token is rejected, or restart it."],
   [
     TURNED_AWAY,
-    "Correct its endpoints, their scheme, and its CA. It must use gRPC or the HTTP API under /v3/. Its own log says more.",
+    "Correct its endpoints, their scheme, its CA, or the format of its requests. It must use gRPC or the HTTP API under /v3/. Its own log says more.",
   ],
 ]);
 const TLS_REMEDY =

@@ -6,6 +6,7 @@ import { silentLogger } from "../../../../src/base/ports.ts";
 
 const PUT = "/etcdserverpb.KV/Put";
 const TXN = "/etcdserverpb.KV/Txn";
+const READ_TXN = "a transaction that only reads";
 const RANGE = "/etcdserverpb.KV/Range";
 const WATCH = "/etcdserverpb.Watch/Watch";
 const REVOKE = "/etcdserverpb.Lease/LeaseRevoke";
@@ -13,7 +14,7 @@ const FAILURE = { cause: "leaseNotFound", method: "", address: "10.0.0.1", user:
 
 interface Host {
   succeed(port: number, path: string, userAgent?: string): void;
-  fail(port: number, path: string): void;
+  fail(port: number, path: string, cause?: string): void;
   close(port: number): void;
   hangUp(): void;
 }
@@ -25,11 +26,14 @@ function recorded(seconds: number, step: (host: Host, second: number) => void): 
   const events = new EventRecord("never written", silentLogger, { now, unixMs: now });
   const clients = new FailingClients(events, now);
   const caller = (port: number, path: string, userAgent = "app"): Caller => {
-    return { remoteAddress: `10.0.0.1:${port}`, path, header: () => userAgent };
+    const client = { remoteAddress: `10.0.0.1:${port}`, header: () => userAgent };
+    const trace = { describe: () => ({}), phases: () => ({}) };
+    return path === READ_TXN ? { ...client, path: TXN, trace } : { ...client, path };
   };
   const host: Host = {
     succeed: (port, path, userAgent) => clients.onSucceeded(caller(port, path, userAgent)),
-    fail: (port, path) => clients.onFailed(caller(port, path), FAILURE),
+    fail: (port, path, cause = FAILURE.cause) =>
+      clients.onFailed(caller(port, path), { ...FAILURE, cause }),
     close: (port) => clients.onDisconnected(`10.0.0.1:${port}`),
     hangUp: () => clients.onConnectionsFailed(FAILURE, 1),
   };
@@ -51,6 +55,8 @@ for (const [failing, succeeding, count] of [
   [PUT, RANGE, 30],
   [WATCH, PUT, 30],
   [PUT, TXN, 0],
+  [TXN, READ_TXN, 30],
+  [READ_TXN, RANGE, 0],
   [REVOKE, RANGE, 0],
 ] as const)
   it(`records ${count} failures of ${failing} between successes of ${succeeding}`, () => {
@@ -60,6 +66,14 @@ for (const [failing, succeeding, count] of [
     };
     assert.equal(recorded(30, step), count);
   });
+
+it("does not take a transaction with an expired token for a write", () => {
+  const step = (host: Host): void => {
+    host.fail(1, TXN, "invalidAuthToken");
+    host.succeed(1, READ_TXN);
+  };
+  assert.equal(recorded(30, step), 0);
+});
 
 it("records a client that has worked before", () => {
   const step = (host: Host, second: number): void => {
