@@ -86,6 +86,8 @@ const BUDGETS_MAX = 4;
 const LIGHT_COST = 64 * 1024;
 /** The most that all light clients together may have in flight outside the window. */
 const LIGHT_IN_FLIGHT_COST = 256 * 1024;
+/** The longest turn of a client or a connection. It has room for the largest put by default, or for 800 small ones. */
+const TURN_COST_MAX = 2 * 1024 * 1024;
 /** The queue of held proposals counts as moving for this long after one was submitted. */
 const MOVING_MS = 1_000;
 
@@ -108,7 +110,7 @@ export class Proposals {
   /** Clients' proposals since the last `takeUnsent`. Most are submitted from here, and never enter `#turns`. */
   readonly #arrived: Waiting[] = [];
   /** Clients' proposals that could not be submitted at once. */
-  readonly #turns = new FairQueue<Waiting>();
+  readonly #turns = new FairQueue<Waiting>(TURN_COST_MAX);
   /** Size of all proposals, held or in flight. */
   #bytes = 0;
   #clientBytesInFlight = 0;
@@ -286,8 +288,10 @@ export class Proposals {
   }
 
   #fitsWindow(waiting: Waiting | undefined): boolean {
-    if (waiting === undefined || !this.#fitsBudget(waiting)) return false;
-    return this.#windowCost === 0 || this.#windowCost + waiting.cost <= this.window.cost;
+    if (waiting === undefined) return false;
+    // An empty window takes any proposal, even beside those of light clients, which may never all be applied at once.
+    if (this.#windowCost === 0) return true;
+    return this.#fitsBudget(waiting) && this.#windowCost + waiting.cost <= this.window.cost;
   }
 
   #fitsAsLight(waiting: Waiting | undefined): boolean {

@@ -3,7 +3,8 @@
  * certificate. Within a client's turn, its connections take turns too. The items of one connection stay in order.
  *
  * A turn lasts until its items have cost as much as the costliest item that the queue has had since it was last empty. So a
- * client with small items gets about as much as one with large items, and items of equal cost simply alternate.
+ * client with small items gets about as much as one with large items, and items of equal cost simply alternate. If costs
+ * have no bound, `turnCostMax` keeps one very costly item from making all later turns long.
  */
 import { assertDefined } from "./assert.ts";
 import { withoutPort } from "./urls.ts";
@@ -78,8 +79,13 @@ export class FairQueue<Item> {
   readonly #lanesByKey = new Map<string, Lane<Item>>();
   /** In the order of their turns. */
   readonly #clients = new Set<Client<Item>>();
+  readonly #turnCostMax: number;
   #size = 0;
   #turnCost = 0;
+
+  constructor(turnCostMax: number = Infinity) {
+    this.#turnCostMax = turnCostMax;
+  }
 
   get size(): number {
     return this.#size;
@@ -89,7 +95,7 @@ export class FairQueue<Item> {
   push(caller: Caller, item: Item, cost: number = 1, laneKey: string = caller.remoteAddress): void {
     const lane = this.#lanesByKey.get(laneKey) ?? this.#addLane(caller, laneKey);
     lane.entries.push({ item, caller, cost });
-    this.#turnCost = Math.max(this.#turnCost, cost);
+    this.#turnCost = Math.max(this.#turnCost, Math.min(cost, this.#turnCostMax));
     this.#count(lane, 1, cost);
   }
 

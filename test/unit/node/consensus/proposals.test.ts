@@ -73,7 +73,11 @@ class Writers {
   }
 
   applyAll(): void {
-    for (const { sequence } of this.#inFlight.splice(0))
+    this.applyOldest(Infinity);
+  }
+
+  applyOldest(count: number = 1): void {
+    for (const { sequence } of this.#inFlight.splice(0, count))
       this.proposals.settle(sequence, { kind: "done", revision: 1 as Revision }, 1, 0);
   }
 
@@ -113,6 +117,37 @@ it("only light clients write while the store is full, and only so much", () => {
   }
   assert.equal(submitted.length, 128);
   assert.ok(submitted.every((name) => name.startsWith("light/")));
+});
+
+it("a write that is larger than the limit in flight does not wait for a gap between light writes", () => {
+  const writers = new Writers(8 * MIB);
+  writers.add("light", 1, 100);
+  writers.submit();
+  writers.add("large", 1, MIB + 1);
+  const submitted: string[] = [];
+  for (let turn = 0; turn < 3; turn++) {
+    writers.add("light", 1, 100);
+    submitted.push(...writers.submit());
+    writers.applyOldest();
+  }
+  assert.ok(submitted.includes("large/0"), submitted.join());
+});
+
+it("one large delete does not lengthen the turns of a client with many small writes", () => {
+  const writers = new Writers();
+  writers.add("deleter", 1, 10, { keysCost: 512 * MIB });
+  writers.add("heavy", 1_500, 100);
+  writers.submit("noClients");
+  assert.deepEqual(writers.submit(), ["deleter/0"]);
+  // This write is too large to count as light.
+  writers.add("other", 1, 100_000);
+  const order: string[] = [];
+  while (writers.proposals.count > 0) {
+    writers.applyAll();
+    order.push(...writers.submit());
+  }
+  const position = order.indexOf("other/0");
+  assert.ok(position >= 0 && position < 1_000, `after ${position} writes`);
 });
 
 it("a connection's writes keep their order when they are held, are rejected by Raft, or change their user", () => {
