@@ -3,7 +3,7 @@
  * that is gone. Any other label may stand for a zone, which can be without nodes for a while, so the user must decide.
  */
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
-import { REMEDIES } from "../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../model/remedies.ts";
 import { hasNoNodeForVolume } from "../plan/pod-diagnosis.ts";
 import { hasWaitedLong } from "./cordoned.ts";
 
@@ -17,6 +17,9 @@ export function volumesWithoutNodeMessage(view: ClusterView): string | null {
 function messageOf(view: ClusterView, slot: MemberSlot): string {
   const message = `no node matches the volume of ${slot.name}: ${REMEDIES.addNodeForVolume()}`;
   if (!canRemove(view, slot)) return message;
-  const command = REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name);
+  const command = inNamespace(
+    view,
+    REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name),
+  );
   return `${message}. If the volume was lost with its node, an empty member can take its place: ${command}`;
 }

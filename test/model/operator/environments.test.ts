@@ -210,7 +210,10 @@ it("a volume that no node matches is reported with the command to replace it, an
     await pass(sandbox, 4 * MINUTE);
     assert.equal(sandbox.condition("Stalled"), "False");
     await pass(sandbox, MINUTE);
-    await untilStalled(sandbox, /no node matches the volume of kv-1.* quorate replace kv kv-1$/);
+    await untilStalled(
+      sandbox,
+      /no node matches the volume of kv-1.* quorate replace kv kv-1 -n \w+$/,
+    );
     await pass(sandbox, 60 * MINUTE);
     assert.equal(claimUidOf(sandbox, "kv-1"), uid);
   }));

@@ -14,7 +14,7 @@ import { isBackupReading, valueOf, isFollowing } from "../../model/observed-stat
 import type { MemberState, RaisedAlarm } from "../../../members/port.ts";
 import { type MemberSlot, type ClusterView } from "../../model/cluster-view.ts";
 import { onOutdatedVolumes } from "../../model/proven-volumes.ts";
-import { REMEDIES } from "../../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { shareOf } from "../../model/space.ts";
 import { quotaOf } from "../../model/volumes.ts";
 import { describePod } from "../pod-diagnosis.ts";
@@ -244,7 +244,7 @@ export function spaceAdviceForAdmin(view: ClusterView): string | null {
     onOutdatedVolumes(view).length > 0 &&
     volumeProblem(view) === null;
   return needsMove
-    ? `the larger quota needs new volumes: ${REMEDIES.moveVolumes(view.observed.cluster.metadata.name)}`
+    ? `the larger quota needs new volumes: ${inNamespace(view, REMEDIES.moveVolumes(view.observed.cluster.metadata.name))}`
     : null;
 }
 

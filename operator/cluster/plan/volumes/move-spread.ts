@@ -7,7 +7,7 @@
  */
 import type { ClusterView } from "../../model/cluster-view.ts";
 import type { VolumeMove } from "../../model/journal.ts";
-import { REMEDIES } from "../../model/remedies.ts";
+import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 
 /** The kinds of places, by their names in `spec.scheduling`. */
 const KINDS = ["zones", "hosts"] as const;
@@ -34,7 +34,7 @@ export function lessSpreadText(view: ClusterView, { task, crowding }: VolumeMove
     if (count <= crowding[kind]) continue;
     return (
       `the new volumes would leave ${count} of ${view.spec.replicas} members ${IN_ONE[kind]}, instead of ${crowding[kind]}. ` +
-      `${REMEDIES.chooseWiderClass()}. To accept the risk: ${REMEDIES.allowLessSpread(cluster.metadata.name)}`
+      `${REMEDIES.chooseWiderClass()}. To accept the risk: ${inNamespace(view, REMEDIES.allowLessSpread(cluster.metadata.name))}`
     );
   }
   return null;
