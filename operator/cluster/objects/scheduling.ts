@@ -19,7 +19,7 @@ import { HOSTNAME_LABEL, SURGE_LABEL, ZONE_LABEL, selectorOf } from "../model/na
  * zones a, b, and c, and that the one in c is replaced while the surge member is there too. If the surge member counted, all
  * three zones would look equally full, and the replacement might go to a or b.
  */
-const WITHOUT_SURGE: V1LabelSelector = {
+const WITHOUT_SURGE: Readonly<V1LabelSelector> = {
   matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }],
 };
 

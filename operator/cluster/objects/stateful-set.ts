@@ -228,6 +228,6 @@ export function imageOf({ image }: DefaultedClusterSpec, pinned: PinnedSettings)
   return image.digest === undefined ? tagged : `${tagged}@${image.digest}`;
 }
 
-function probe(path: string, timing: V1Probe): V1Probe {
+function probe(path: string, timing: Readonly<V1Probe>): V1Probe {
   return { httpGet: { path, port: "probe", scheme: "HTTP" }, timeoutSeconds: 3, ...timing };
 }
