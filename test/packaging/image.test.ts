@@ -51,7 +51,7 @@ const LEFTOVERS = [
 /** Licenses that are Markdown files, or that lie among sources which the image does not need. */
 const LICENSES = [
   "node-fetch/LICENSE.md",
-  "bignumber.js/LICENCE.md",
+  "bignumber.js/LICEN?E.md",
   "classic-level/deps/leveldb/leveldb-1.20/LICENSE",
   "classic-level/deps/snappy/snappy/COPYING",
   "koffi/vendor/node-addon-api/LICENSE.md",

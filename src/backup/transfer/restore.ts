@@ -203,7 +203,8 @@ async function build(options: RestoreOptions): Promise<RestoreResult> {
 
 /**
  * Builds the member in `path`. If its revision is too low, builds it again with a larger bump. The bump cannot be chosen
- * beforehand, because only `quorate` finds out which revision the source has. From 0.4.0 on, `quorate` reaches `raiseTo` by itself.
+ * beforehand, because only `quorate` finds out which revision the source has. From 0.4.0 on, `quorate` reaches `raiseTo`
+ * by itself.
  */
 async function buildMember(
   { quorate, member, minRevision = 0, raiseTo = 0, signal, log }: RestoreOptions,

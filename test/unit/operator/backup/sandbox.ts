@@ -227,3 +227,12 @@ const READS: ReadonlySet<string> = new Set(["get", "list", "watch", "discover"])
 export function backupSpec(): QuorateBackupSpec {
   return { clusterRef: { name: "kv" }, destination: { storeRef: { name: "s3" }, path: "kv/" } };
 }
+
+/** Returns a sandbox in which the backup kv-1 has begun. */
+export async function begun(changes: Partial<api.QuorateBackupSpec> = {}): Promise<BackupSandbox> {
+  const sandbox = new BackupSandbox();
+  await sandbox.furnish();
+  await sandbox.makeBackup("kv-1", changes);
+  await sandbox.settle(at("kv-1"));
+  return sandbox;
+}
