@@ -21,7 +21,7 @@ export function buildBootstrapApplied({
   if (spec.follow !== undefined) return ignored("the data comes from the cluster in spec.follow");
   // During a recovery, the cluster has data but no ID.
   return clusterId !== null || incarnation > 1
-    ? ignored("the cluster or its volumes already had data")
+    ? ignored("the cluster or its volumes already have data")
     : condition("BootstrapApplied", null, "Pending", "the cluster has no data yet");
 }
 
