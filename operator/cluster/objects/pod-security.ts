@@ -13,7 +13,11 @@ import { USER_ID } from "./layout.ts";
  * is true, the context leaves the IDs for OpenShift to assign.
  */
 export function podSecurity(assignsIds: boolean): V1PodSecurityContext {
-  const ids: Readonly<V1PodSecurityContext> = { runAsUser: USER_ID, runAsGroup: USER_ID, fsGroup: USER_ID };
+  const ids: Readonly<V1PodSecurityContext> = {
+    runAsUser: USER_ID,
+    runAsGroup: USER_ID,
+    fsGroup: USER_ID,
+  };
   return {
     runAsNonRoot: true,
     ...(assignsIds ? {} : ids),
