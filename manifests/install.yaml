@@ -3129,7 +3129,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 follow:
-                  description: The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl quorate follow for current values.
+                  description: The state of replication from the source cluster in spec.follow. A new phase or message is written at once, and the other fields at most once a minute. Run kubectl quorate follow for current values.
                   properties:
                     asOf:
                       description: The time up to which this cluster has every write of the source cluster.

@@ -2183,7 +2183,7 @@ spec:
                       type: string
                       maxLength: 32768
                       description: A description of the current problem with replication, if there is one.
-                  description: The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl quorate follow for current values.
+                  description: The state of replication from the source cluster in spec.follow. A new phase or message is written at once, and the other fields at most once a minute. Run kubectl quorate follow for current values.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map

@@ -2,8 +2,8 @@
  * Keeps members of older releases from applying log entries that they would apply differently, or not at all.
  *
  * Each such kind of entry has a rule, which names the version of the peer protocol that introduced it. An entry "needs" the rule
- * if only members that speak that version apply it correctly. Such an entry is proposed only if every member speaks the version.
- * For as long as the log holds the entry, peers that do not speak the version are rejected.
+ * if only members that speak that version apply it correctly. Such an entry is not proposed while a member is known to lack the
+ * version. For as long as the log holds the entry, peers that do not speak the version are rejected.
  *
  * When you add a rule, add a new kind of command for it, not just a new field. Rejecting peers does not help if a member is
  * downgraded and replays its own log. The older release would silently skip an unknown field there, but it stops at an unknown

@@ -1580,8 +1580,8 @@ export interface ArchiveStatus {
 }
 
 /**
- * The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl
- * quorate follow for current values.
+ * The state of replication from the source cluster in spec.follow. A new phase or message is written at once,
+ * and the other fields at most once a minute. Run kubectl quorate follow for current values.
  */
 export interface FollowStatus {
   /**
@@ -1720,8 +1720,8 @@ export interface QuorateClusterStatus {
    */
   readonly archive?: ArchiveStatus | undefined;
   /**
-   * The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl
-   * quorate follow for current values.
+   * The state of replication from the source cluster in spec.follow. A new phase or message is written at once,
+   * and the other fields at most once a minute. Run kubectl quorate follow for current values.
    */
   readonly follow?: FollowStatus | undefined;
   /**

@@ -89,7 +89,7 @@ export const follow: ObjectNode = object(
 
 export const FOLLOW_STATUS: ObjectNode = object(
   "FollowStatus",
-  "The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl quorate follow for current values.",
+  "The state of replication from the source cluster in spec.follow. A new phase or message is written at once, and the other fields at most once a minute. Run kubectl quorate follow for current values.",
   {
     phase: choice(
       "Phase of replication from the source cluster. Seeding: the first member receives a snapshot. Following: the cluster receives changes. TooFarBehind: the source no longer has the next changes, so a new snapshot is needed. Diverged: the two clusters have different data. Switching: writes are about to move to this cluster. Done: this cluster accepts writes.",

@@ -1,7 +1,8 @@
 /**
  * Declares the journal, which is the operator's memory of one cluster. The journal is a JSON document in a ConfigMap. Each write
- * has a precondition on the resourceVersion, and comes before the action that it announces. So an operation in the journal says
- * only what was intended. The operator reads from the cluster whether that was done.
+ * has a precondition on the resourceVersion, and an operation is written before its action. So an operation in the journal says
+ * only what was intended. The operator reads from the cluster whether that was done. Enabling authentication, a compaction, and a
+ * defragmentation are recorded afterward.
  *
  * An operation is work of several steps, such as adding a member. At most one runs at a time. A QuorateTask is a user's request
  * for an operation. A member's boot file has two parts: the boot ticket, which permits one start that creates or joins a cluster,
@@ -362,7 +363,7 @@ export interface Journal {
   readonly accepted: AcceptedSpec;
   /** Null if no template is known to work yet. */
   readonly lastGood: LastGoodTemplate | null;
-  /** Null if no rollout has failed, or if the spec has changed since. */
+  /** Null if no rollout has failed, or if the template has changed since. */
   readonly failed: FailedRollout | null;
   readonly incarnation: number;
   readonly clusterId: string | null;
