@@ -4,6 +4,8 @@
  */
 import type { AnyMessage } from "../../../src/api/method.ts";
 import type { HttpStream } from "../../../src/grpc/service.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
+import type { Exchange } from "./exchange.ts";
 import { encodeJson } from "./json-encode.ts";
 import { QUEUED_BYTES_MAX } from "./reply.ts";
 
@@ -20,6 +22,7 @@ interface Message {
 /** Writes a message in parts, as fast as the client reads them, so that a large one does not block the event loop. */
 export class Rendering {
   readonly #stream: HttpStream;
+  readonly #caller: Exchange["caller"];
   readonly #message: Message;
   /** The whole text if it fits into one part, as is usual. Otherwise null, and `writeParts` must send the text. */
   readonly whole: string | null;
@@ -29,7 +32,8 @@ export class Rendering {
    */
   #unwrittenText: string;
 
-  constructor(stream: HttpStream, message: Message) {
+  constructor({ stream, caller }: Pick<Exchange, "stream" | "caller">, message: Message) {
+    this.#caller = caller;
     this.#stream = stream;
     this.#message = message;
     this.#parts = encodeParts(message);
@@ -66,7 +70,7 @@ export class Rendering {
     });
   }
 
-  /** Adds the sizes of the remaining parts to `size`, one part in each turn of the event loop, and passes on the sum. */
+  /** Adds the sizes of the remaining parts to `size`, one part in each turn, and passes on the sum. */
   #measure(size: number, onMeasured: (size: number) => void): void {
     const part = nextPart(this.#parts);
     if (part === null) onMeasured(size);
@@ -84,9 +88,9 @@ export class Rendering {
     else this.#afterDrain(() => this.#write(parts, "", onDone));
   }
 
-  /** Calls `next` in a later turn, once the client has read enough. Never calls it if the client has gone. */
+  /** Calls `next` in the client's turn, once the client has read enough. Never calls it if the client has gone. */
   #afterDrain(next: () => void): void {
-    this.#stream.onDrained(QUEUED_BYTES_MAX, () => setImmediate(next));
+    this.#stream.onDrained(QUEUED_BYTES_MAX, () => systemScheduler.onTurn(this.#caller, next));
   }
 }
 

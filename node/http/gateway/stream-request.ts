@@ -173,7 +173,7 @@ export class StreamRequest implements HttpReceiver {
       this.#writing = false;
       this.#pump();
     };
-    const rendering = new Rendering(stream, { type, bytes: message, line: true });
+    const rendering = new Rendering(this.#exchange, { type, bytes: message, line: true });
     this.#sendHead(OK_HEADERS);
     // `whole` is null for a large reply, whose JSON is written in parts.
     if (rendering.whole === null) {

@@ -85,7 +85,7 @@ export class UnaryRequest implements HttpReceiver {
     this.#answered = true;
     const { stream, headers } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
-    const rendering = new Rendering(stream, { type, bytes, line: false });
+    const rendering = new Rendering(this.#exchange, { type, bytes, line: false });
     const allHeaders = { ...headers, ...OK_HEADERS };
     // A small reply is sent at once, and a large one in parts.
     if (rendering.whole !== null) {
