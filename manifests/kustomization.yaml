@@ -10,6 +10,8 @@ images:
   - name: ghcr.io/quorate/quorate
     newTag: -set-images-in-your-kustomization
 patches:
+  # The operator gives its own image to Jobs and members. It reads that image from an annotation, which `images` replaces too.
+  # OPERATOR_IMAGE keeps a `value`, as in install.yaml and the chart, because Kubernetes rejects a variable with two sources.
   - patch: |
       apiVersion: apps/v1
       kind: Deployment
@@ -18,7 +20,18 @@ patches:
         namespace: quorate-system
       spec:
         template:
+          metadata:
+            annotations:
+              quorate-operator-image: ghcr.io/quorate/quorate
           spec:
             containers:
               - name: operator
                 imagePullPolicy: IfNotPresent
+                env:
+                  - name: ANNOTATED_IMAGE
+                    valueFrom:
+                      fieldRef:
+                        apiVersion: v1
+                        fieldPath: metadata.annotations['quorate-operator-image']
+                  - name: OPERATOR_IMAGE
+                    value: $(ANNOTATED_IMAGE)

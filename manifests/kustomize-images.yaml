@@ -1,5 +1,4 @@
-# The operator gives its own image to Jobs and members, and reads it from the variable OPERATOR_IMAGE. With this file, `images`
-# replaces that value too, also in a kustomization that has this folder as a resource.
+# A further field that `images` replaces, also in a kustomization that has this folder as a resource.
 images:
   - kind: Deployment
-    path: spec/template/spec/containers[]/env[]/value
+    path: spec/template/metadata/annotations/quorate-operator-image

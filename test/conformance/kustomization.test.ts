@@ -9,6 +9,7 @@ import { parse } from "yaml";
 import { DEFAULT_REPOSITORY } from "../../operator/runtime/config.ts";
 import { succeed, tool } from "../support/tools.ts";
 import { ROOT } from "../unit/conventions/scan.ts";
+import { operatorImageOf } from "./support/operator-image.ts";
 
 const BASE = join(ROOT, "manifests");
 const OWN = "registry.example/team/quorate";
@@ -19,9 +20,9 @@ const TAG = /^\w[\w.-]{0,127}$/;
 async function imagesIn(folder: string): Promise<string[]> {
   const documents = (await succeed([tool("kubectl"), "kustomize", folder])).split("\n---\n");
   const deployment = documents.find((text) => /^kind: Deployment$/m.test(text));
-  const { spec } = parse(deployment ?? "").spec.template;
-  const [{ image, env, imagePullPolicy }] = spec.containers;
-  return [image, env.find(({ name }) => name === "OPERATOR_IMAGE").value, imagePullPolicy];
+  const { template } = parse(deployment ?? "").spec;
+  const [{ image, imagePullPolicy }] = template.spec.containers;
+  return [image, operatorImageOf(template), imagePullPolicy];
 }
 
 function overlay(context: TestContext, change: object): string {
@@ -47,5 +48,19 @@ describe("manifests/kustomization.yaml", () => {
       [{ digest }, `${OWN}@${digest}`],
     ] as const)
       assert.deepEqual(await imagesIn(overlay(context, change)), [image, image, "IfNotPresent"]);
+  });
+
+  it("leaves the variables of other Deployments alone", async (context) => {
+    const folder = overlay(context, {});
+    const container = { name: "app", image: "app", env: [{ name: "CACHE", value: "redis:6379" }] };
+    const spec = { template: { spec: { containers: [container] } } };
+    const app = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "app" }, spec };
+    writeFileSync(join(folder, "app.yaml"), JSON.stringify(app));
+    const resources = [relative(folder, BASE), "app.yaml"];
+    const images = [{ name: "redis", newTag: "7.4" }];
+    writeFileSync(join(folder, "kustomization.yaml"), JSON.stringify({ resources, images }));
+    const [, value] =
+      /name: CACHE\s+value: (.*)/.exec(await succeed([tool("kubectl"), "kustomize", folder])) ?? [];
+    assert.equal(value, "redis:6379");
   });
 });

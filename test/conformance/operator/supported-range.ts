@@ -12,6 +12,7 @@ import { succeed, tool, until } from "../../support/tools.ts";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { CHART, objectsOf } from "../support/helm.ts";
 import type { End } from "../support/kubernetes.ts";
+import { operatorImageOf } from "../support/operator-image.ts";
 import { check } from "./crd/case.ts";
 import { changeCases } from "./crd/change-cases.ts";
 import { clusterCases } from "./crd/cluster-cases.ts";
@@ -185,13 +186,12 @@ export function describeEnd(end: End): void {
       forced: "example:kustomized",
       helm: "example:helm",
     };
-    const path = '{..image},{..env[?(@.name=="OPERATOR_IMAGE")].value}';
     for (const way of "plain kustomized helm forced plain helm plain".split(" ")) {
       await ways[way]();
-      const found = await kubectl(
-        `get deploy quorate-operator -n quorate-system -o jsonpath=${path}`,
-      );
-      assert.equal(found, `${expected[way]},${expected[way]}`, way);
+      const stored = await kubectl("get deploy quorate-operator -n quorate-system -o json");
+      const { template } = JSON.parse(stored).spec;
+      const found = [template.spec.containers[0].image, operatorImageOf(template)];
+      assert.deepEqual(found, [expected[way], expected[way]], way);
     }
   });
 }
