@@ -413,7 +413,7 @@ export interface Journal {
   readonly compacted?: { readonly revision: number; readonly at: string };
   /**
    * The UIDs of the claims that were larger than the size in the spec when that size was lowered, or when the journal was
-   * created. Any other large claim was enlarged on purpose, for example by an autoresizer.
+   * created. Any other large claim was enlarged on purpose, for example by an autoresizer. Absent in a journal of 0.3.0.
    */
   readonly oversizedClaims?: readonly string[] | undefined;
   /** The records of tasks that destroy data, keyed by the task's name and a digest of its action. Absent if there are none. */

@@ -169,16 +169,13 @@ export function crampedMember(view: ClusterView): MemberSlot | undefined {
 export function oversizedClaimsOf(
   claims: Iterable<Claim>,
   size: string | number,
-): readonly string[] | undefined {
+): readonly string[] {
   const larger = [...claims].filter((claim) => !meetsDemand(claim, { size }));
-  return larger.length === 0 ? undefined : larger.map(({ metadata }) => metadata.uid ?? "");
+  return larger.map(({ metadata }) => metadata.uid ?? "");
 }
 
 /** Returns the journal's `oversizedClaims` for the time when `size` is accepted. Only a smaller size adds claims. */
-export function nextOversizedClaims(
-  view: ClusterView,
-  size: string | number,
-): readonly string[] | undefined {
+export function nextOversizedClaims(view: ClusterView, size: string | number): readonly string[] {
   const claims = memberClaims(view).filter((claim) => mustNotExceed(view, claim, size));
   return oversizedClaimsOf(claims, size);
 }
@@ -186,7 +183,14 @@ export function nextOversizedClaims(
 /** Whether `size` is also an upper limit for the claim. That is so only if the user has lowered the size. */
 function mustNotExceed(view: ClusterView, { metadata }: Claim, size: string | number): boolean {
   const isLowered = quantityOf(size) < quantityOf(view.spec.storage.size);
-  return isLowered || view.journal.oversizedClaims?.includes(metadata.uid ?? "") === true;
+  const { oversizedClaims } = view.journal;
+  return isLowered || (oversizedClaims?.includes(metadata.uid ?? "") ?? hasUnfinishedMove(view));
+}
+
+/** Whether a move is running, or the last one has stopped early. A journal of 0.3.0 has no other sign of a lowered size. */
+function hasUnfinishedMove({ journal: { volumeMove, history } }: ClusterView): boolean {
+  const last = history.findLast(({ type }) => type === "MoveVolumes");
+  return volumeMove !== undefined || (last !== undefined && last.outcome !== "Done");
 }
 
 /** Whether the claim has the class of the newest spec, and is not too large for that spec. */

@@ -2,11 +2,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { findCondition } from "../../../operator/api/conditions.ts";
-import { PERSISTENT_VOLUME_CLAIM, QUORATE_TASK } from "../../../operator/kube/resources.ts";
+import { journalText } from "../../../operator/cluster/model/stored-journal.ts";
+import {
+  CONFIG_MAP,
+  PERSISTENT_VOLUME_CLAIM,
+  QUORATE_TASK,
+} from "../../../operator/kube/resources.ts";
 import * as environments from "./environments.ts";
 import { ObedientUser } from "./obedient-user.ts";
 import { at, claimUidOf } from "./problems.ts";
-import { MINUTE, lineageOf, started, voters } from "./settled.ts";
+import { MINUTE, lineageOf, settled, started, voters } from "./settled.ts";
 import { fillQuota } from "./theme-environments.ts";
 
 const { autoresizer, autoscaler, classInOneZone, disksInOneZone, fixedClass } = environments;
@@ -65,7 +70,7 @@ describe("a full cluster on a class that cannot expand", () => {
     fillQuota(sandbox);
     await untilStalled(sandbox, /raise spec.storage.size/);
     sandbox.edit({ storage: { size: "16Gi", ...storage } });
-    await untilStalled(sandbox, /move-volumes kv/);
+    await untilStalled(sandbox, /move-volumes kv -n data/);
   };
 
   for (const replicas of [1, 3])
@@ -100,6 +105,70 @@ describe("a full cluster on a class that cannot expand", () => {
       await untilHealthy(sandbox);
     }));
 });
+
+describe("a full cluster", () => {
+  it("needs only a larger size if its volumes are larger than their claims ask for", () =>
+    within(fixedClass, async (sandbox) => {
+      // A claim gets a whole local disk, or a provider rounds its size up.
+      for (const { metadata, status } of claimsOf(sandbox)) {
+        const larger = { ...status, capacity: { storage: "100Gi" } };
+        sandbox.api.setStatus(PERSISTENT_VOLUME_CLAIM, at(metadata.name), larger);
+      }
+      fillQuota(sandbox);
+      const user = new ObedientUser(sandbox);
+      user.start();
+      await sandbox.time.until(
+        "a second step, or health",
+        10 * MINUTE,
+        () => user.steps.length > 1 || (sandbox.isSettled(3) && sandbox.world.alarms.size === 0),
+      );
+      assert.deepEqual(user.steps, ["raises the size"]);
+    }));
+
+  for (const replicas of [1, 3])
+    it(`of ${replicas} is told to replace its members if nothing expands their volumes`, () =>
+      settled(
+        1,
+        async (sandbox) => {
+          // The class allows expansion, but its provisioner has no resizer. Such a claim gets no condition.
+          sandbox.volumes.isSlow = true;
+          fillQuota(sandbox);
+          await untilStalled(sandbox, /raise spec.storage.size/);
+          sandbox.edit({ storage: { size: "16Gi" } });
+          await pass(sandbox, 10 * MINUTE);
+          await untilStalled(sandbox, /data-kv-0.* replace each of these members/);
+          if (conditionOf(sandbox, "Stalled").message.includes("set spec.replicas to 3"))
+            sandbox.edit({ replicas: 3 });
+          await sandbox.time.until("three vote", 5 * MINUTE, () => voters(sandbox) === 3);
+          for (const member of ["kv-0", "kv-1", "kv-2"].slice(0, replicas))
+            sandbox.task(member, { replaceMember: { member } });
+          await untilHealthy(sandbox);
+        },
+        { replicas },
+      ));
+});
+
+it("a move to a smaller size that 0.3.0 has begun moves the remaining members too", () =>
+  within(fixedClass, async (sandbox) => {
+    const before = uidsOf(sandbox);
+    sandbox.edit({ storage: { size: "4Gi" } });
+    const upgrade = async () => {
+      await sandbox.time.until("four vote", 5 * MINUTE, () => voters(sandbox) === 4);
+      await sandbox.time.until("one has left", 5 * MINUTE, () => voters(sandbox) === 3);
+      const { volumeMove, ...rest } = sandbox.journal;
+      const journal = journalText({
+        ...rest,
+        oversizedClaims: undefined,
+        volumeMove: { ...volumeMove, crowding: undefined },
+      });
+      sandbox.api.store.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } }, "person");
+    };
+    assert.match(await move(sandbox, {}, upgrade), /^Complete/);
+    assert.deepEqual(
+      uidsOf(sandbox).filter((uid) => before.includes(uid)),
+      [],
+    );
+  }));
 
 describe("a lower quota", () => {
   it("is taken back if the data outgrows it in the middle of a move", () =>
@@ -151,7 +220,10 @@ describe("a move to volumes that only one zone has", () => {
     within(classInOneZone, async (sandbox, nodes) => {
       const before = uidsOf(sandbox);
       sandbox.edit(FAST);
-      assert.match(await move(sandbox), /^Failed: nothing was .* 3 of 3 members in one zone/);
+      assert.match(
+        await move(sandbox),
+        /^Failed: nothing was .* 3 of 3 members in one zone.* -n data$/,
+      );
       assert.deepEqual(uidsOf(sandbox), before);
       assert.match(await move(sandbox, { allowLessSpread: true }), /^Complete/);
       await untilHealthy(sandbox);

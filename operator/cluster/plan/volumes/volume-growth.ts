@@ -15,6 +15,7 @@ import { type ClusterView, memberClaims } from "../../model/cluster-view.ts";
 import { isTerminating } from "../../model/kube-types.ts";
 import { begin, finish, write } from "../../model/step.ts";
 import {
+  capacityOf,
   hasRoomIn,
   highestQuotaOfPods,
   quotaOf,
@@ -130,10 +131,25 @@ export function planVolumeWait(view: ClusterView): Action | null {
   const cause = conditions.find(({ type }) => type.endsWith("Error")) ?? conditions[0];
   const causeText = cause?.message ?? "";
   const message = causeText === "" ? text : `${text}: ${causeText}`;
-  // NaN if the claim has no condition. Such a change is never late.
-  const waitedMs = view.observed.now - Date.parse(cause?.lastTransitionTime ?? "");
-  const isLate = waitedMs > STALLED_AFTER_MS;
-  return isLate
-    ? stalled("AwaitVolumes", `${message}. ${STALLED_ADVICE}`)
+  // A StorageClass can allow expansion although nothing carries it out. The claim then gets no condition.
+  const isIgnored = cause === undefined && capacityOf(claim) < quantityOf(view.spec.storage.size);
+  const since = isIgnored ? timeOfLastGrowth(view) : cause?.lastTransitionTime;
+  // NaN if the time is unknown. Such a change is never late.
+  const waitedMs = view.observed.now - Date.parse(since ?? "");
+  return waitedMs > STALLED_AFTER_MS
+    ? stalled(
+        "AwaitVolumes",
+        `${message}. ${isIgnored ? adviceWithoutResizer(view) : STALLED_ADVICE}`,
+      )
     : wait("AwaitVolumes", message, WAIT_MS);
+}
+
+function adviceWithoutResizer({ voters }: ClusterView): string {
+  const growFirst = voters.length === 1 ? `${REMEDIES.growToThree()}, then ` : "";
+  return `No driver has begun the expansion. If the provisioner cannot expand volumes, ${growFirst}${REMEDIES.replaceEach()}`;
+}
+
+/** Returns when the size was last changed. If the history does not go back that far, returns the time of its oldest entry. */
+function timeOfLastGrowth({ journal: { history } }: ClusterView): string | undefined {
+  return (history.findLast(({ type }) => type === "GrowVolumes") ?? history[0])?.finishedAt;
 }

@@ -86,12 +86,13 @@ function refusedGrowth(view: ClusterView): string | null {
   const { storageClassName } = view.observed.cluster.spec.storage;
   const refused = refusedChanges(view, "expandClaim").filter(({ name }) => {
     // A refusal is reported only if both of these hold:
-    // - The claim requests too little. If Kubernetes refuses to lower a request, the request still covers the spec's size.
+    // - Both the request and the volume are too small. If Kubernetes refuses to lower a request, the request still covers the
+    //   spec's size. A volume can be larger than its request, for example a whole local disk.
     // - The claim has the spec's StorageClass. Otherwise it has to be replaced anyway.
     const claim = view.observed.claims.get(name);
     return (
       claim !== undefined &&
-      requestedBytes(claim) < wantedBytes &&
+      Math.max(requestedBytes(claim), capacityOf(claim)) < wantedBytes &&
       meetsDemand(claim, { storageClassName })
     );
   });
