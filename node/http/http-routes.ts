@@ -55,14 +55,16 @@ export function buildHttp(
   };
 }
 
+const API_VERSION = /^\/v\d(?:alpha|beta)?(?=\/|$)/;
+
 /** Reports the requests that `handler` rejects as the client's fault. A request for `/` is a health check, and does not count. */
 export function reportingRejections(handler: HttpHandler, onTurnedAway: OnTurnedAway): HttpHandler {
   return (request, respond) =>
     handler(request, (response) => {
       const { status } = response;
-      // The rest of a path may be a key, as in etcd's v2 API.
-      const [start = "/"] = /^\/[\w.-]{0,20}/.exec(request.target) ?? [];
-      if (status >= 400 && status < 500 && start !== "/") {
+      if (status >= 400 && status < 500 && /^\/[\w.-]/.test(request.target)) {
+        // Only the version of the API is recorded, because any other part of a path may be a key.
+        const [start = "another path"] = API_VERSION.exec(request.target) ?? [];
         const { remoteAddress, headers } = request;
         const caller = { remoteAddress, path: "", header: (name: string) => headers.get(name) };
         onTurnedAway(caller, `HTTP status ${status} for ${start}`);
