@@ -99,6 +99,8 @@ export const REMEDIES = {
   replaceForSize: (cluster: string): string =>
     `Move the members to new volumes of that size: kubectl quorate move-volumes ${cluster}`,
   moveVolumes: (cluster: string): string => `kubectl quorate move-volumes ${cluster}`,
+  cancelTask: (cluster: string, task: string): string =>
+    `kubectl quorate cancel ${cluster} ${task}`,
   makeDataFit: (): string =>
     "choose a larger size, or delete keys and defragment; then run the task again",
   makeRoomForMove: (): string =>

@@ -165,6 +165,17 @@ export const tooLargeToMove: Problem = {
   },
 };
 
+export const taskBehindMove: Problem = {
+  spec: { replicas: 3 },
+  later: async (sandbox) => {
+    sandbox.world.receiving.add("kv-3");
+    sandbox.edit(sizeOf("4Gi"));
+    sandbox.task("move", { moveVolumes: {} });
+    await sandbox.time.run(30_000);
+    sandbox.task("first", { moveLeader: {} });
+  },
+};
+
 export const noNodeForMove: Problem = {
   spec: { scheduling: { hosts: "Required" } },
   atStart: (sandbox) => new Topology(sandbox, ["a1"]).start(),

@@ -399,6 +399,18 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
     ],
     replaceForSize: [{ problem: problems.fixedVolumes, about: ["kv"], follow: move() }],
     moveVolumes: [{ problem: problems.edited(sizeOf("4Gi")), about: ["kv"], follow: move() }],
+    cancelTask: [
+      {
+        problem: problems.taskBehindMove,
+        about: ["kv", "move"],
+        follow: async (sandbox) => {
+          sandbox.api.store.delete(QUORATE_TASK, at("move"));
+          sandbox.edit(sizeOf("8Gi"));
+          const hasRun = (): boolean => sandbox.taskStatus("first")?.phase === "Complete";
+          await sandbox.time.until("the task has run", 10 * MINUTE, hasRun);
+        },
+      },
+    ],
     makeDataFit: [
       { problem: problems.tooLargeToMove, follow: move(edit(sizeOf("7Gi"))) },
       { problem: problems.tooLargeToMove, follow: move(shrinkData) },

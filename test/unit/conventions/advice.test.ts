@@ -5,7 +5,7 @@ import { readTree } from "./scan.ts";
 
 /** A sentence or clause in the imperative. One that only says where to look is no remedy. */
 const ADVICE =
-  /(?:[:.;,] |["`])(?:or |so |then )?(?:add|correct|create|delete|exempt|go to|install|let|move|put|raise|recover|remove|replace|restore|set|try|upgrade|use|kubectl) [^"`]*/gi;
+  /(?:[:.;,] |["`])(?:or |so |then )?(?:add|correct|create|delete|exempt|go to|install|let|move|put|raise|recover|remove|replace|restore|set|try|upgrade|use|kubectl(?! describe| quorate doctor| quorate usage)) [^"`]*/gi;
 
 const NOT_FOLLOWED: readonly RegExp[] = [
   // No cluster is left.

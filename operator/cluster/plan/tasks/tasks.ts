@@ -118,7 +118,7 @@ function describeWait(view: ClusterView, task: QuorateTask): string {
   if (ahead === null || ahead === task)
     return `waiting for ${operation === null ? "the cluster" : `the operation ${operation.type}`}`;
   const { name } = ahead.metadata;
-  const cancel = inNamespace(view, `kubectl quorate cancel ${cluster.metadata.name} ${name}`);
+  const cancel = inNamespace(view, REMEDIES.cancelTask(cluster.metadata.name, name));
   return `waiting for the QuorateTask ${name}. To stop that task, run ${cancel}`;
 }
 

@@ -8,7 +8,12 @@ it("a write that is canceled while it waits for room for its reply is answered, 
   const responses = new ResponseBudget(1);
   responses.take(1);
   const outcomes = [];
-  const call = { ended: false, hasBackpressure: false, end: (status) => outcomes.push(status) };
+  const call = {
+    remoteAddress: "client:1",
+    ended: false,
+    hasBackpressure: false,
+    end: (status) => outcomes.push(status),
+  };
   const write = { call, isRead: false, isBulky: true };
   new Forwarder({ responses }).unary(write, Buffer.alloc(0), () => outcomes.push("routed"));
   call.ended = true;
