@@ -26,6 +26,8 @@ import { syncDirectory } from "../process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
 const DRAFT_SUFFIX = ".part";
+/** Only root can read this folder of a new volume. Kubernetes does not change that for a pod that mounts the volume read-only. */
+const FSCK_FOLDER = "lost+found";
 
 export class ClaimStore implements ObjectStore {
   readonly #root: string;
@@ -101,6 +103,7 @@ export class ClaimStore implements ObjectStore {
       for (const entry of await this.#entries(folderKey)) {
         throwIfAborted(this.#root, signal);
         const key = folderKey === "" ? entry.name : `${folderKey}/${entry.name}`;
+        if (key === FSCK_FOLDER) continue;
         // Enter a folder only if it contains the prefix or lies below it.
         if (entry.isDirectory()) {
           if (`${key}/`.startsWith(prefix) || prefix.startsWith(`${key}/`)) pending.push(key);

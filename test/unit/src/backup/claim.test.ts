@@ -61,6 +61,12 @@ describe("ClaimStore", () => {
     await store.delete(KEY);
   });
 
+  it("does not enter lost+found, which only root can read on a new volume", async () => {
+    mkdirSync(join(root, "lost+found"));
+    writeFileSync(join(root, "lost+found/#12"), "recovered by fsck");
+    assert.deepEqual(await collect(store.list("", signal)), []);
+  });
+
   it("keeps an object that appears while the last one of its folder is deleted", async (context) => {
     await store.put(KEY, pieces("old"), { owner: OWNER, signal });
     const opendir = context.mock.method(files, "opendir", async (folder: string) => {
