@@ -2,7 +2,7 @@
 import type { SearchProgress, SearchRequest } from "../../cluster/model/backup-port.ts";
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import type { Job } from "../objects.ts";
-import { jobOutcome } from "../outcome.ts";
+import { jobOutcome, runningJob } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 import { attachArchivedState } from "./archive.ts";
 import { MEMORY_LIMIT, type TransferImage, buildJob } from "./job.ts";
@@ -37,6 +37,7 @@ export async function readSearch(
   const seen = await readJob(kube, ref);
   if (seen === null) return null;
   const outcome = jobOutcome(seen.job, seen.pods, now);
+  if (outcome.kind === "running") return runningJob(seen, outcome.note, now);
   if (outcome.kind !== "succeeded") return outcome;
   const { result } = outcome;
   return result.kind === "newest" ? { ...result, kind: "succeeded" } : { kind: "lost" };

@@ -30,7 +30,8 @@ type Built = Snapshot & { readonly follows?: true; readonly clusterId?: string }
 export const SPARE_NODE = "node-spare";
 const NODES = [SPARE_NODE, ...Array.from({ length: 9 }, (_, at) => `node-kv-${at}`)];
 /** Commands and flags that earlier releases reject. */
-const NEW_WORDS = /^(relay|replace|--relay|--build-only|--check-program|--min-revision|--raise-to)/;
+const NEW_WORDS =
+  /^(relay|replace|newest-|--relay|--build-only|--check-program|--min-revision|--raise-to)/;
 
 export class Restores {
   readonly #sandbox: Sandbox;
@@ -80,10 +81,10 @@ export class Restores {
     const { api, time } = this.#sandbox;
     const pass = (): void => {
       for (const job of expiredJobs(api, time, "verify")) api.store.delete(JOB, refTo(job));
-      for (const job of this.#placed("relay")) keepActive(api, job, SPARE_NODE);
-      for (const job of this.#placed("verify"))
+      for (const job of this.placed("relay")) keepActive(api, job, SPARE_NODE);
+      for (const job of this.placed("verify"))
         endJob(api, time, job, this.#cutOff(job) ?? this.#check(job), this.isMeshed);
-      for (const job of [...this.#placed("restore"), ...this.#placed("replace")])
+      for (const job of [...this.placed("restore"), ...this.placed("replace")])
         endJob(api, time, job, this.#cutOff(job) ?? this.#run(job), this.isMeshed);
       time.after(1_000, pass);
     };
@@ -107,7 +108,7 @@ export class Restores {
   }
 
   /** The due Jobs that a node accepts. The others stay pending. */
-  #placed(purpose: string): Job[] {
+  placed(purpose: string): Job[] {
     const { api, time } = this.#sandbox;
     return dueJobs(api, time, purpose).filter((job) => {
       const [node] = feasibleNodes(api, NAMESPACE, job.spec.template.spec, NODES);

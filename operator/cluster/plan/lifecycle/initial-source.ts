@@ -108,14 +108,18 @@ function failureOf(reason: SearchFailure["reason"], why: string): SearchFailure 
   return { reason, message };
 }
 
-/** A new nonce gives the Jobs other names, so `planLeftoverJobs` deletes the old ones. */
+/**
+ * A new nonce gives the Jobs other names, so `planLeftoverJobs` deletes the old ones. The new Jobs try the operator's image again,
+ * because the members' image may be from a release that cannot search.
+ */
 function searchAgain(
   view: ClusterView,
   operation: Restore,
   searchFailure: SearchFailure | undefined,
 ): Action {
   const { step } = operation;
-  return proceed(view, operation, { step, nonce: view.observed.entropy, searchFailure });
+  const nonce = view.observed.entropy;
+  return proceed(view, operation, { step, nonce, searchFailure, lacksOperatorImage: false });
 }
 
 interface Candidate {

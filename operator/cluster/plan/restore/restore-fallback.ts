@@ -4,10 +4,15 @@
  * program in the members' image, which may be from an earlier release.
  */
 import type { Action, Wait } from "../../model/action.ts";
-import type { CheckProgress, RelayProgress, RestoreProgress } from "../../model/backup-port.ts";
+import type {
+  CheckProgress,
+  RelayProgress,
+  RestoreProgress,
+  SearchProgress,
+} from "../../model/backup-port.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import type { Operation } from "../../model/journal.ts";
-import { relayJobName } from "../../model/names.ts";
+import { relayJobName, searchJobName } from "../../model/names.ts";
 import { proceed } from "../../model/step.ts";
 import { restoreImagesOf } from "../../objects/restore-images.ts";
 
@@ -44,14 +49,22 @@ export function planImageFallback(
 
 /** Plans to delete one of the restore's Jobs that cannot start with `image`. Returns null if none of them is blocked by it. */
 function planBlockedJobDeletion(
-  { observed: { cluster, check, restore, relay } }: ClusterView,
+  { observed: { cluster, check, restore, relay, searches = [] } }: ClusterView,
   { nonce }: Operation<"Restore">,
   image: string,
 ): Action | null {
-  const isBlocked = (job?: CheckProgress | RestoreProgress | RelayProgress | null): boolean =>
+  const isBlocked = (
+    job?: CheckProgress | RestoreProgress | RelayProgress | SearchProgress | null,
+  ): boolean =>
     job?.kind === "running" &&
     job.blockedImages?.includes(image) === true &&
     (job.idleMs ?? 0) >= PULL_WAIT_MS;
+  const search = searches.find(({ progress }) => isBlocked(progress));
+  if (search !== undefined)
+    return {
+      kind: "deleteHeldJob",
+      job: searchJobName(cluster.metadata.name, nonce, search.place),
+    };
   if (isBlocked(check)) return { kind: "deleteCheckJob" };
   if (isBlocked(restore)) return { kind: "deleteRestoreJob" };
   return isBlocked(relay)

@@ -67,6 +67,27 @@ describe("restoreNewest", () => {
     });
   });
 
+  describe("without the operator's image", () => {
+    const [OPERATOR, MEMBERS] = ["example.org/quorate:1.4.2", "example.org/quorate:1.3.0"];
+    const spec = { ...NEWEST, version: "1.3.0" };
+
+    it("searches with the members' image", async () => {
+      await created(spec, async (sandbox) => {
+        sandbox.restores.images.set(OPERATOR, "private");
+        await serves(sandbox, "Restored", WRITES);
+      });
+    });
+
+    it("tries that image again if the members' program cannot search", async () => {
+      await created(spec, async (sandbox) => {
+        sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
+        await stalls(sandbox, "Misconfigured");
+        sandbox.restores.images.delete(OPERATOR);
+        await serves(sandbox, "Restored", WRITES);
+      });
+    });
+  });
+
   it("is ignored if the claims of a deleted cluster have data", async () => {
     await created({ archive: ARCHIVE }, async (sandbox) => {
       await serves(sandbox, undefined, []);

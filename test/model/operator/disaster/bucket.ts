@@ -18,7 +18,7 @@ import {
 import { LINEAGE_VARIABLE, lastStateOf } from "../../../../src/backup/succession-notes.ts";
 import type { TransferFailure, TransferResult } from "../../../../src/backup/transfer/result.ts";
 import { clusterIdOf } from "../identities.ts";
-import { dueJobs, endJob, flagOf } from "../jobs.ts";
+import { endJob, flagOf } from "../jobs.ts";
 import type { Sandbox } from "../sandbox.ts";
 
 export interface StoredState extends Period {
@@ -68,9 +68,9 @@ export class Bucket {
     restores.bucket = (job) => this.#read(job);
     this.#every(ARCHIVE_EVERY_MS, () => this.#archive());
     this.#every(1_000, () => {
-      for (const job of dueJobs(api, time, "newest-archived"))
+      for (const job of restores.placed("newest-archived"))
         endJob(api, time, job, this.#search(this.archive));
-      for (const job of dueJobs(api, time, "newest-backup"))
+      for (const job of restores.placed("newest-backup"))
         endJob(api, time, job, this.#search(this.backups));
     });
   }
