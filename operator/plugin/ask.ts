@@ -34,7 +34,7 @@ export const ASK_COMMANDS = [
       claim: flag.text(null, "the volume claim to write to", { placeholder: "CLAIM" }),
       path: flag.text(null, "the prefix in the store, or the folder on the volume"),
     },
-    rejects: ["to", "backup", "at", "revision"],
+    rejects: ["to", "backup", "at", "to-time", "revision"],
     async run(session, flags, [cluster]) {
       const { store, claim, path } = flags;
       const hasBothOrNeither = (store === null) === (claim === null);
@@ -138,7 +138,7 @@ export const ASK_COMMANDS = [
       survivor: flag.text(null, "the member whose data to keep", { placeholder: "MEMBER" }),
       ...DATA_LOSS_FLAG,
     },
-    rejects: ["to", "backup", "at", "revision"],
+    rejects: ["to", "backup", "at", "to-time", "revision"],
     async run(session, flags, [name]) {
       const cluster = await clusterOf(session, name);
       const members = (cluster.status?.members ?? []).toSorted(byNewestLog);

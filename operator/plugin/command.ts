@@ -48,6 +48,9 @@ export const NAMING_FLAGS = {
   at: flag.map(flag.text(null, "the time in the archive to go back to"), (text) =>
     new Date(parseTime("--at", text)).toISOString(),
   ),
+  "to-time": flag.map(flag.text(null, "the same as --at"), (text) =>
+    new Date(parseTime("--to-time", text)).toISOString(),
+  ),
   revision: flag.integer(null, "the revision in the archive to go back to", { min: 1 }),
 };
 

@@ -9,6 +9,7 @@ import { usageError } from "./session.ts";
 export const RESTORE_SOURCE_FLAGS = {
   backup: NAMING_FLAGS.backup,
   at: NAMING_FLAGS.at,
+  "to-time": NAMING_FLAGS["to-time"],
   revision: NAMING_FLAGS.revision,
   store: flag.text(null, "the QuorateBackupStore to read from", { placeholder: "STORE" }),
   claim: flag.text(null, "the volume claim to read from", { placeholder: "CLAIM" }),
@@ -31,15 +32,17 @@ type Flags = flag.FlagValues<typeof RESTORE_SOURCE_FLAGS>;
 
 /** Names the state that the flags ask for, to follow the word "after". Throws a usage error unless they name exactly one. */
 export function describeRestorePoint(flags: Flags): string {
-  const { backup, key, at, revision, store, claim, cluster, "cluster-id": clusterId } = flags;
+  const { backup, key, revision, store, claim, cluster, "cluster-id": clusterId } = flags;
   const hasPlace = store !== null || claim !== null;
   if (store !== null && claim !== null)
     throw usageError("--store and --claim are mutually exclusive: remove one");
   if (!hasPlace && (key ?? cluster) !== null)
     throw usageError(`--${key === null ? "cluster" : "key"} needs --store STORE or --claim CLAIM`);
-  const moments = [at, revision === null ? null : `revision ${revision}`].filter(
-    (each) => each !== null,
-  );
+  const moments = [
+    flags.at,
+    flags["to-time"],
+    revision === null ? null : `revision ${revision}`,
+  ].filter((each) => each !== null);
   const archived = clusterId ?? cluster;
   if (archived !== null && (backup ?? key) !== null)
     throw usageError(
@@ -68,7 +71,8 @@ export function restoreSourceOf(flags: Flags, cluster: QuorateCluster): RestoreS
 
 /** The cluster's own archive supplies what the flags leave out. */
 function archivedMomentOf(flags: Flags, { metadata, spec }: QuorateCluster): ArchivedMoment {
-  const { at, revision, store, claim, cluster, "cluster-id": clusterID } = flags;
+  const { revision, store, claim, cluster, "cluster-id": clusterID } = flags;
+  const at = flags.at ?? flags["to-time"];
   const storeName = claim === null ? (store ?? spec.archive?.storeRef?.name) : undefined;
   const claimName = claim ?? spec.archive?.pvc?.claimName;
   if (storeName === undefined && claimName === undefined) throw noArchiveError(metadata.name);

@@ -26,9 +26,13 @@ export async function listSources(store: ObjectStore, options: ListOptions): Pro
   for (const folder of new Set(objects.map(({ key }) => archiveOfKey(key)))) {
     if (folder === null || (cluster !== null && placeOf(folder).cluster !== cluster)) continue;
     const archive = new ArchiveStore(store, folder);
-    const byId = Map.groupBy(await archive.inventory(signal), ({ clusterId }) => clusterId);
-    for (const [clusterId, histories] of byId)
-      sources.push(await archiveSource(archive, clusterId, histories, signal));
+    const histories = await archive.inventory(signal);
+    for (const history of histories) {
+      const sharesId = histories.some(
+        (other) => other !== history && other.clusterId === history.clusterId,
+      );
+      sources.push(await archiveSource(archive, history, sharesId, signal));
+    }
   }
   const { backups, broken } = await backupsAmong(store, objects, signal);
   for (const backup of backups)
@@ -47,24 +51,31 @@ function placeOf(folder: string): { readonly path: string; readonly cluster: str
   return { path: slash < 0 ? "/" : folder.slice(0, slash), cluster: folder.slice(slash + 1) };
 }
 
+/**
+ * Histories share an ID if members got older disks, or started empty with the same flags. Only a time then selects one of them.
+ * That time keeps its milliseconds, so that the restore includes the last write.
+ */
 async function archiveSource(
   archive: ArchiveStore,
-  clusterId: string,
-  histories: readonly History[],
+  history: History,
+  sharesId: boolean,
   signal: AbortSignal,
 ): Promise<ListedSource> {
+  const { clusterId } = history;
   const { path, cluster } = placeOf(archive.folder);
   const flags = [`--path=${path}`, `--cluster=${cluster}`, `--cluster-id=${clusterId}`];
   const named = { type: "archive", cluster, clusterId, flags } as const;
   const unknown = { from: null, to: null, revision: null, gaps: [] };
   try {
-    const spans = await restorableSpans(archive, histories, signal);
+    const spans = await restorableSpans(archive, [history], signal);
     const last = spans.at(-1);
     if (last === undefined)
       return { ...named, ...unknown, problem: "it has no snapshot with the log after it" };
     const first = spans.find(({ isTimed }) => isTimed);
+    const end = sharesId && last.isTimed ? [`--to-time=${new Date(last.toMs).toISOString()}`] : [];
     return {
       ...named,
+      flags: [...flags, ...end],
       from: first === undefined ? null : spanStartText(first.fromMs),
       to: timeText(last.toMs),
       revision: last.revision,

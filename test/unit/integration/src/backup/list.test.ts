@@ -1,7 +1,15 @@
 /** What a store can restore is found from its files alone. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { readArguments } from "../../../../../operator/plugin/arguments.ts";
@@ -28,6 +36,14 @@ const backups = ["kv/b", "other/deep/c", "kv/a"].map((name) => `${name}-${random
 const keys = backups.map((backup) => `${backup}/snapshot.db.gz`);
 
 const archive = (...args) => captured(runArchive, [...args, `--store-dir=${root}`]);
+
+/** Runs the restore that `archive fetch` has printed, without raising the revision. Returns the revision, or else the error. */
+async function restoredRevision(log: string, dataDir: string): Promise<number | string> {
+  const [, next] = /^next: quorate (.*) --min-revision=\S+ --data-dir=…$/m.exec(log) ?? [];
+  const rest = [`--data-dir=${dataDir}`, "--output=json"];
+  const { stdout, stderr } = await command([...next.split(" "), ...rest]);
+  return stdout === "" ? stderr : JSON.parse(stdout).revision;
+}
 
 before(async () => {
   const first = new StoredHistory(root, "data/kv", await MachineFixture.open(), NOON, 5n);
@@ -94,10 +110,7 @@ describe("quorate archive list", () => {
     for (const { flags, revision } of sources) {
       using work = scratch();
       const { log } = await archive("fetch", ...flags, `--dir=${work.path}/files`);
-      const [, next] = /^next: quorate (.*) --min-revision=\S+ --data-dir=…$/m.exec(log) ?? [];
-      const rest = [`--data-dir=${work.path}/data`, "--output=json"];
-      const { stdout, stderr } = await command([...next.split(" "), ...rest]);
-      assert.equal(JSON.parse(stdout || "{}").revision, revision, stderr);
+      assert.equal(await restoredRevision(log, `${work.path}/data`), revision);
     }
   });
 
@@ -114,6 +127,35 @@ describe("quorate archive list", () => {
     });
     assert.deepEqual(sourceOf(backup, "--store=s3"), { store: { storeRef, key: keys[2] } });
     assert.deepEqual(sourceOf(backup, "--claim=c"), { pvc: { claimName: "c", path: keys[2] } });
+  });
+
+  it("has a row for each history of a cluster that started empty with the same ID", async () => {
+    using work = scratch();
+    const inWork = (...args) => captured(runArchive, [...args, `--store-dir=${work.path}/store`]);
+    // The empty cluster is written first, so that its folder can be renamed to that of a second history.
+    for (const [startMs, writes] of [
+      [NOON + 1e6, 1],
+      [NOON + 250, 8],
+    ]) {
+      const machine = await MachineFixture.open();
+      const history = new StoredHistory(`${work.path}/store`, "kv", machine, startMs);
+      history.write(1);
+      await history.snapshot();
+      history.write(writes);
+      if (writes === 1) renameSync(`${work.path}/store/kv/5`, `${work.path}/store/kv/5-2`);
+    }
+    const { sources } = (await inWork("list")).result;
+    assert.deepEqual(
+      sources.map(({ revision }) => revision),
+      [3, 10],
+    );
+    for (const { flags, revision } of sources) {
+      const { log } = await inWork("fetch", ...flags, `--dir=${work.path}/files${revision}`);
+      assert.equal(await restoredRevision(log, `${work.path}/data${revision}`), revision);
+    }
+    const { flags } = readArguments(["restore", "new", "--store=s3", ...sources[1].flags]);
+    const { archive: source } = restoreSourceOf(flags, { metadata: { name: "new" }, spec: {} });
+    assert.deepEqual(source.at, { time: "2026-12-19T12:00:09.250Z" });
   });
 
   it("marks what is in a cold tier", async () => {
