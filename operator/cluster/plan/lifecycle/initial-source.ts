@@ -109,8 +109,8 @@ function failureOf(reason: SearchFailure["reason"], why: string): SearchFailure 
 }
 
 /**
- * A new nonce gives the Jobs other names, so `planLeftoverJobs` deletes the old ones. The new Jobs try the operator's image again,
- * because the members' image may be from a release that cannot search.
+ * A new nonce gives the Jobs other names, so `planLeftoverJobs` deletes the old ones. The new Jobs try the operator's image
+ * again, because the members' image may be from a release that cannot search.
  */
 function searchAgain(
   view: ClusterView,
