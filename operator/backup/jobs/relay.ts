@@ -83,7 +83,9 @@ export function buildRelayObjects(
     },
   });
   return [
-    owned(SERVICE, { spec: { selector, ports: [{ name: "tcp-relay", ...tcp(RELAY_PORT) }] } }),
+    owned(SERVICE, {
+      spec: { selector, ports: [{ name: "tcp-relay", port: RELAY_PORT, protocol: "TCP" }] },
+    }),
     ...(hasNetworkPolicy ? [policy] : []),
     owned(SECRET, { data: { key: key.toString("base64") } }),
   ];
