@@ -12,8 +12,8 @@ function missing(released: Names, now: Names): string[] {
 function reduced(released: Names, now: Names): string[] {
   return Object.entries(released)
     .filter(([name, words]) => {
-      const there = new Set((now[name] ?? "").split(" "));
-      return !words.split(" ").every((word) => there.has(word));
+      const there = new Set(["", ...(now[name] ?? "").split(" ")]);
+      return now[name] === undefined || !words.split(" ").every((word) => there.has(word));
     })
     .map(([name, words]) => `${name}: ${words} -> ${now[name] ?? "missing"}`);
 }
@@ -70,7 +70,9 @@ for (const release of RELEASES)
     });
 
     it("custom resources have all fields and enum values, and no new required fields", () => {
-      assert.deepEqual(reduced(released.resources, now.resources), []);
+      // A path that ends with "!" says that its field is required, which may be relaxed.
+      const fields = Object.entries(released.resources).filter(([path]) => !path.endsWith("!"));
+      assert.deepEqual(reduced(Object.fromEntries(fields), now.resources), []);
       const needed = Object.keys(now.resources).filter((path) => path.endsWith("!"));
       const added = needed.filter((path) => {
         const parent = path.slice(0, path.lastIndexOf("."));

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
+import { ControlGroup } from "../../../../../node/runtime/control-group.ts";
 import { loadConfig } from "../../../../../node/config/config.ts";
 import { peerDialer } from "../../../../../node/peer/dialer.ts";
 import { NO_PROGRESS_SECONDS } from "../../../../../node/peer/progress-deadline.ts";
@@ -190,8 +191,9 @@ describe("a snapshot transfer", () => {
   });
 
   it("sends few small rows in each turn, so that writes need not wait for long", async (context) => {
-    // To the sender, no other work takes any time.
+    // To the sender, no other work takes any time, and a processor is always free.
     context.mock.method(performance, "now", () => 0);
+    context.mock.method(ControlGroup.prototype, "runQueueMs", () => 0);
     const small = new MemoryBackend();
     const keys = Array.from({ length: 1_000 }, (_, at) => recordKeyAt(at + 1, 0));
     await small.commit(keys.map((key) => ({ type: "put", key, value: toRecordValue(key, key) })));

@@ -26,10 +26,10 @@ before(async () => {
 after(() => member.stop());
 
 /** Begins as many reads of the caller as are allowed. The returned function ends them. */
-function occupy({ remoteAddress }: Caller): () => void {
+function occupy(caller: Caller): () => void {
   const { diskReads } = member.running.member;
-  const ends = Array.from({ length: READS }, () => diskReads.beginRead(remoteAddress));
-  assert.equal(diskReads.mayRead(remoteAddress), false);
+  const ends = Array.from({ length: READS }, () => diskReads.beginRead(caller));
+  assert.equal(diskReads.mayRead(caller), false);
   return () => {
     for (const end of ends) end();
   };

@@ -1,6 +1,7 @@
 /** Calls reach the member's queues with their users, their methods, and their costs. */
 import assert from "node:assert/strict";
 import { after, before, it, type TestContext } from "node:test";
+import { WINDOW_COST_MIN } from "../../../../../node/consensus/write-window.ts";
 import { TurnEvents } from "../../../../../node/recorder/turn-events.ts";
 import { systemScheduler } from "../../../../../node/runtime/scheduler.ts";
 import {
@@ -50,6 +51,10 @@ it("a put overtakes another user's deletes and compares of many keys", async (t)
   const deletes = txnRequest({
     failure: [{ request: { kind: "requestDeleteRange", value: deleteRangeRequest(MANY) } }],
   });
+  // The window would otherwise grow with the speed of the machine.
+  const { window } = member.running.member.loop.proposals;
+  t.mock.method(window, "adjust", () => {});
+  window.cost = WINDOW_COST_MIN;
   for (const request of [compares, deletes]) {
     const release = fillStore(t);
     let answered = 0;

@@ -291,7 +291,12 @@ describe("TLS", () => {
     assert.equal(await talk(port, "GET / HTTP/1.1\r\n\r\n"), "");
     await overTls(port, { ca: cert }).catch(() => "");
     await overTls(port, { ca: cert, key, cert }).catch(() => "");
-    const known = [/timeout/i, /http request/, /peer did not return a certificate/, /SELF_SIGNED/];
+    const known = [
+      /sent nothing/,
+      /http request/,
+      /peer did not return a certificate/,
+      /SELF_SIGNED/,
+    ];
     await until("all reports", 5_000, () => refused.length === known.length);
     for (const [at, pattern] of known.entries()) assert.match(refused[at] ?? "", pattern);
     await until("no connection", 5_000, () => echo?.server.counters.connections === 0);
