@@ -14,6 +14,7 @@
  *
  * As in etcd, a record is identified by `main`, the revision of its transaction, and `sub`, its position in that transaction.
  */
+import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { LARGE_VALUE_BYTES } from "../backend/values/summary.ts";
 import { type Key, successor } from "../base/bytes.ts";
@@ -206,11 +207,15 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
   }
 }
 
+/** The size to assume for a value in LevelDB that has not been read yet. */
+export function assumedValueBytesOf({ values }: Pick<Backend, "values">): number {
+  return values.usesValueFiles && values.isConverted ? LARGE_VALUE_BYTES : UNBOUNDED_VALUE_BYTES;
+}
+
 /** Adds the sizes of a slice of `records` to the index. Returns false if no records were left. */
 async function readSizes(core: Core, records: Iterator<UnsizedRecord, void>): Promise<boolean> {
   const { values } = core.backend;
-  const areLargeValuesInFiles = values.usesValueFiles && values.isConverted;
-  const assumedValueBytes = areLargeValuesInFiles ? LARGE_VALUE_BYTES : UNBOUNDED_VALUE_BYTES;
+  const assumedValueBytes = assumedValueBytesOf(core.backend);
   // Tombstones and records in value files have a known size. Any other record has -1 here, and must be read from LevelDB.
   const sizes: (readonly [UnsizedRecord, number])[] = [];
   // The revision keys of the records with -1, in the same order.

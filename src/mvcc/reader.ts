@@ -8,6 +8,7 @@ import type { Key } from "../base/bytes.ts";
 import { SlabAllocator } from "../base/slabs.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
+import { assumedValueBytesOf } from "./key-sizes.ts";
 import type { Position } from "./pins.ts";
 import {
   isGet,
@@ -30,8 +31,6 @@ import type { RecordSource, Version } from "./version.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SORTED_LOAD_BYTES = 512 * 1024;
-/** The assumed size of a record outside the value files, which is unknown until it is loaded. */
-const SMALL_RECORD_BYTES = 1024;
 /**
  * The largest total size of the rows that `range` returns without a promise. `RowFields.take` returns one buffer, called a
  * part, at a time, and rows of this size fit well into the first one.
@@ -244,11 +243,12 @@ export class Reader {
   async #loadValues(selection: Selection, rows: RowFields, collector: RowCollector): Promise<void> {
     const { unloaded } = selection;
     const { values } = this.#core.backend;
+    const assumedBytes = assumedValueBytesOf(this.#core.backend);
     while (unloaded.length > 0) {
       let count = 0;
       for (let bytes = 0; count < unloaded.length && bytes < SORTED_LOAD_BYTES; count++) {
         const { main, sub } = unloaded[count] as Version;
-        bytes += Math.max(values.sizeOf(main, sub), SMALL_RECORD_BYTES);
+        bytes += Math.max(values.sizeOf(main, sub), assumedBytes);
       }
       for (const record of await this.records(unloaded.splice(0, count)))
         selection.addLoaded(record);

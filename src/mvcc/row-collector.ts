@@ -27,6 +27,9 @@ import type { CachedRecord } from "./value-cache.ts";
 
 /** Rows loaded at a time, which take a few milliseconds of the event loop. */
 export const LOAD_ROWS_MAX = 2_048;
+/** Rows in the first load, and in any load, of records that can have any size. */
+const UNBOUNDED_ROWS_FIRST = 16;
+const UNBOUNDED_ROWS_MAX = 64;
 /** A load of more rows than this bypasses the cache, since it would evict everything else. */
 const CACHE_ROWS_MAX = 128;
 /** Number of loads that run ahead while the rows of an earlier one are added. */
@@ -46,6 +49,7 @@ export class RowCollector implements RowTarget {
   #missing: MissingRows | null = null;
   /** Keys of the first `CACHE_ROWS_MAX` missing rows. Their records are cached, unless further rows are missing. */
   readonly #missingKeys: Key[] = [];
+  #unboundedRows = UNBOUNDED_ROWS_FIRST;
 
   constructor(core: Core, query: RangeQuery, position: Position, rows: RowFields) {
     this.#core = core;
@@ -134,12 +138,7 @@ export class RowCollector implements RowTarget {
       return;
     }
     // With so few missing rows, `#missingKeys` has the key of each.
-    const allPlaces = [...this.#missingKeys.keys()];
-    const records = await this.#loadEach(missing, allPlaces);
-    for (const [at, key] of this.#missingKeys.entries()) {
-      const [main, sub] = [missing.mains[at] as number, missing.subs[at] as number];
-      this.#core.index.cacheReadRecord(key, main, sub, records[at] as Uint8Array);
-    }
+    await this.#loadEach(missing, [...this.#missingKeys.keys()]);
   }
 
   /** Adds a row whose record is not in the cache. Returns false if it was added as a missing row, which `load` must fill. */
@@ -230,13 +229,33 @@ export class RowCollector implements RowTarget {
     return loaded;
   }
 
-  /** Loads some of the missing rows as separate records. `places` are indexes into the arrays of `missing`. */
-  async #loadEach(missing: MissingRows, places: readonly number[]): Promise<readonly Uint8Array[]> {
+  /**
+   * Loads some of the missing rows as separate records. `places` are indexes into the arrays of `missing`. In store format 1, a
+   * record can have any size. So a load then has few rows, and fewer still if the load before it had a large one.
+   */
+  async #loadEach(missing: MissingRows, places: readonly number[]): Promise<void> {
+    const { values } = this.#core.backend;
+    if (values.usesValueFiles && values.isConverted) {
+      await this.#loadAtOnce(missing, places);
+      return;
+    }
+    for (let from = 0; from < places.length;) {
+      const batch = places.slice(from, from + this.#unboundedRows);
+      const largestBytes = await this.#loadAtOnce(missing, batch);
+      this.#unboundedRows = Math.min(UNBOUNDED_ROWS_MAX, Math.ceil(TURN_BYTES / largestBytes));
+      from += batch.length;
+    }
+  }
+
+  /** Resolves with the size of the largest record. */
+  async #loadAtOnce(missing: MissingRows, places: readonly number[]): Promise<number> {
+    const { mains, subs } = missing;
     const records = await this.#core.storedRecords.load(
-      places.map((at) => missing.mains[at] as number),
-      places.map((at) => missing.subs[at] as number),
+      places.map((at) => mains[at] as number),
+      places.map((at) => subs[at] as number),
     );
     let copied = 0;
+    let largestBytes = 0;
     for (const [at, record] of records.entries()) {
       if (copied > TURN_BYTES) {
         copied = 0;
@@ -245,8 +264,13 @@ export class RowCollector implements RowTarget {
       const place = places[at] as number;
       if (this.#rows.isFull) this.#fileMissing(missing, place, record.length);
       else this.#rows.copy(missing.rows[place] as number, record);
+      if (missing.count <= CACHE_ROWS_MAX) {
+        const [main, sub] = [mains[place] as number, subs[place] as number];
+        this.#core.index.cacheReadRecord(this.#missingKeys[place] as Key, main, sub, record);
+      }
       copied += record.length;
+      largestBytes = Math.max(largestBytes, record.length);
     }
-    return records;
+    return largestBytes;
   }
 }
