@@ -30,6 +30,8 @@ const MIB = 1024 * 1024;
 const PROCESS_BYTES = 128 * MIB;
 /** V8 collects unused buffers only after they have grown by this many bytes, whatever the memory limit is. */
 const GARBAGE_BYTES = 64 * MIB;
+/** A kept value is in memory as the record that was read, as a copy of its value, and as the new record. */
+const KEPT_VALUE_COPIES = 3;
 /** The part of the heap for young objects, code, and requests. */
 const HEAP_OTHER_BYTES = 72 * MIB;
 /** The share of the heap that can be relied on. V8 may abort before the heap is full, if collections free little. */
@@ -67,6 +69,11 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
     // Clients are slowed down once a quarter of this budget is used, so that quarter has to hold the largest request.
     incompleteRequestBytes: share(2, defaultLimits.heldBytesMax, 4 * requestBytes),
   };
+}
+
+/** The most that one transaction can keep with `ignore_value` within `memoryBytes`. */
+export function keptValueBytesMax(memoryBytes: number): number {
+  return Math.floor((memoryBytes - PROCESS_BYTES) / KEPT_VALUE_COPIES);
 }
 
 /**

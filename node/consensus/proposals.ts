@@ -55,6 +55,8 @@ export interface Proposal {
   readonly caller?: Caller;
   /** The cost of the keys that the entry visits: see `keysCostOf`. */
   readonly keysCost?: number;
+  /** The size of the values that the entry stores without containing them: see `keptBytesOf`. */
+  readonly keptBytes?: number;
   /** True once the caller has gone, or no longer wants it. The proposal is then dropped, unless it was already submitted. */
   readonly isAbandoned?: boolean;
   /** True if it does no harm to apply the command twice, so that its client can repeat it after an unknown outcome. */
@@ -168,7 +170,7 @@ export class Proposals {
 
   /** Queues a proposal. Returns false if the proposal was rejected; its `onFailure` has been called then. */
   add(proposal: Proposal, now: number): boolean {
-    const cost = ENTRY_COST + proposal.data.length + (proposal.keysCost ?? 0);
+    const cost = ENTRY_COST + bytesInFlightOf(proposal) + (proposal.keysCost ?? 0);
     if (this.#stopped || (proposal.mayWait === true && !this.#makeRoom(proposal, cost))) {
       this.failedCount++;
       proposal.onFailure(this.#stopped ? "stopped" : "tooMany");
@@ -283,7 +285,7 @@ export class Proposals {
     // With nothing in flight, any proposal fits. Otherwise a proposal that is larger than the limit would never be submitted.
     return (
       this.#clientBytesInFlight === 0 ||
-      this.#clientBytesInFlight + proposal.data.length <= this.#budgetBytes * IN_FLIGHT_SHARE
+      this.#clientBytesInFlight + bytesInFlightOf(proposal) <= this.#budgetBytes * IN_FLIGHT_SHARE
     );
   }
 
@@ -310,7 +312,7 @@ export class Proposals {
   /** Adds a proposal to what clients have in flight, or subtracts it. Does nothing for one that is held, or the member's own. */
   #countInFlight({ proposal, cost, isLight }: Waiting, sign: 1 | -1): void {
     if (proposal.mayWait !== true || proposal.sentAtMs < 0) return;
-    this.#clientBytesInFlight += sign * proposal.data.length;
+    this.#clientBytesInFlight += sign * bytesInFlightOf(proposal);
     if (isLight) this.#lightCost += sign * cost;
     else this.#windowCost += sign * cost;
   }
@@ -446,4 +448,8 @@ export class Proposals {
     this.#bytes -= waiting.proposal.data.length;
     this.#countInFlight(waiting, -1);
   }
+}
+
+function bytesInFlightOf({ data, keptBytes = 0 }: Proposal): number {
+  return data.length + keptBytes;
 }

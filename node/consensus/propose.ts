@@ -25,7 +25,7 @@ import { writePhases, type Phases, type Trace } from "../stats/request-trace.ts"
 import { describeCommand } from "./describe-request.ts";
 import { fail, failWith } from "./fail.ts";
 import type { Replica } from "./replica.ts";
-import { keysCostOf, releasesLock } from "./write-cost.ts";
+import { keptBytesOf, keysCostOf, releasesLock } from "./write-cost.ts";
 
 const STALLED: ApiError = {
   code: "unavailable",
@@ -92,6 +92,7 @@ export class ProposalCall<Context> implements Proposal, Trace {
   /** Unlike the member's own proposals, a client's may be held back while too many bytes of proposals are in flight. */
   readonly mayWait = true;
   keysCost = 0;
+  keptBytes = 0;
   /** Whether it releases a lock or a lease. Others wait for that, so it is proposed even if its caller has left. */
   isRelease = false;
   readonly caller: UnaryCall;
@@ -194,6 +195,7 @@ function propose<Context extends Replica>(
   const entry = { kind: EntryKind.normal, data };
   const proposal = new ProposalCall(context, call, sequence, entry, answer);
   proposal.keysCost = keysCostOf(context.machine, write);
+  proposal.keptBytes = keptBytesOf(context.machine, write);
   proposal.isRelease = field === CommandField.leaseRevoke || releasesLock(context.machine, write);
   context.loop.propose(proposal);
 }

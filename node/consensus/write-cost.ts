@@ -5,6 +5,7 @@
 import { toKey } from "../../src/base/bytes.ts";
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import { NO_LEASE } from "../../src/lease/lessor.ts";
+import { assumedValueBytesOf } from "../../src/mvcc/key-sizes.ts";
 import type { Write } from "../../src/state-machine/portable-write.ts";
 import { toRangeEnd } from "../../src/state-machine/range-end.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -38,6 +39,40 @@ function keyCountOf(
   { key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
 ): number {
   return rangeEnd.length === 0 ? 1 : store.count(toKey(key), toRangeEnd(rangeEnd));
+}
+
+/**
+ * Returns the size of the values that the write's puts with `ignoreValue` store again, although the request does not contain
+ * them. A transaction counts with its larger branch. A value whose size only the disk knows counts as `unknownBytes`.
+ */
+export function keptBytesOf(
+  machine: StateMachine,
+  op: Write | RequestOp["request"],
+  unknownBytes?: number,
+): number {
+  if (op?.kind === "txn" || op?.kind === "requestTxn") {
+    const { success, failure } = op.value;
+    return Math.max(
+      branchKeptBytesOf(machine, success, unknownBytes),
+      branchKeptBytesOf(machine, failure, unknownBytes),
+    );
+  }
+  if ((op?.kind !== "put" && op?.kind !== "requestPut") || !op.value.ignoreValue) return 0;
+  const { backend, store } = machine;
+  const version = store.current(toKey(op.value.key));
+  if (version === null) return 0;
+  const bytes = store.sizeOf(version.key) ?? backend.values.sizeOf(version.main, version.sub);
+  return bytes >= 0 ? bytes : (unknownBytes ?? assumedValueBytesOf(backend));
+}
+
+function branchKeptBytesOf(
+  machine: StateMachine,
+  ops: readonly RequestOp[],
+  unknownBytes: number | undefined,
+): number {
+  let bytes = 0;
+  for (const { request } of ops) bytes += keptBytesOf(machine, request, unknownBytes);
+  return bytes;
 }
 
 /** Whether the write deletes a single key that has a lease, perhaps under a condition. That is how a lock is released. */

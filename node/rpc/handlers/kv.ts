@@ -2,6 +2,7 @@
  * The handlers of etcd's KV service. Reads are served by `range/`, and writes are proposed to Raft. The received `message` is
  * only borrowed, so a handler that has to wait copies it.
  */
+import { totalmem } from "node:os";
 import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
@@ -18,15 +19,17 @@ import type { RequestOp, TxnRequest } from "../../../src/api/gen/kv.ts";
 import { encodePutResponseRaw } from "../../../src/api/fast-encoders.ts";
 import { openReader } from "../../../src/api/reader.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../../src/api/validate.ts";
-import { copyBytes, toKey } from "../../../src/base/bytes.ts";
+import { copyBytes } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { UnaryCall } from "../../../src/grpc/service.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
 import type { OpReply, Reply } from "../../../src/state-machine/reply.ts";
-import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
+import { keptValueBytesMax } from "../../config/memory.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { corruptError, linearize, nonVoterError, proposeCall } from "../../consensus/propose.ts";
+import { keptBytesOf } from "../../consensus/write-cost.ts";
+import { memoryLimitBytes } from "../../runtime/process-limits.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
 import { Intent } from "../../recorder/writers.ts";
 import type { KvContext } from "../context.ts";
@@ -165,35 +168,19 @@ function proposeWrite(
 }
 
 /**
- * Rejects a transaction whose puts with `ignoreValue` would rewrite too much. Such a request is tiny, but every member must hold
- * all these values in memory to apply it.
+ * Rejects a transaction whose puts with `ignoreValue` would rewrite more than fits into the memory. Such a request is tiny, but
+ * every member must hold all these values to apply it.
  */
 function keptValuesError({ config, machine }: KvContext, request: TxnRequest): Error | null {
-  const bytesMax = 2 * Math.max(config.storeBufferBytes, config.maxRequestBytes);
-  if (keptBytes(machine, request) <= bytesMax) return null;
+  const bytes = keptBytesOf(machine, { kind: "txn", value: request }, /* unknownBytes */ 0);
+  const allowedBytes = 2 * Math.max(config.storeBufferBytes, config.maxRequestBytes);
+  if (bytes <= allowedBytes) return null;
+  const bytesMax = Math.max(allowedBytes, keptValueBytesMax(memoryLimitBytes() ?? totalmem()));
+  if (bytes <= bytesMax) return null;
   return new QuorateError(
     "resourceExhausted",
-    `the puts with ignore_value would rewrite more than ${bytesMax} bytes: use several transactions, or raise --store-buffer-bytes`,
+    `the puts with ignore_value would rewrite more than ${bytesMax} bytes: use several transactions, or raise the memory limit`,
   );
-}
-
-/** The size of the values that the larger branch would keep, as far as it is known without the disk. */
-function keptBytes(machine: StateMachine, { success, failure }: TxnRequest): number {
-  return Math.max(keptBytesOfOps(machine, success), keptBytesOfOps(machine, failure));
-}
-
-function keptBytesOfOps(machine: StateMachine, ops: readonly RequestOp[]): number {
-  const { backend, store } = machine;
-  let bytes = 0;
-  for (const { request } of ops) {
-    if (request?.kind === "requestTxn") bytes += keptBytes(machine, request.value);
-    if (request?.kind !== "requestPut" || !request.value.ignoreValue) continue;
-    const version = store.current(toKey(request.value.key));
-    if (version === null) continue;
-    bytes +=
-      store.sizeOf(version.key) ?? Math.max(0, backend.values.sizeOf(version.main, version.sub));
-  }
-  return bytes;
 }
 
 function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError): void {

@@ -182,21 +182,51 @@ describe("a large transaction", () => {
   });
 });
 
-describe("a transaction whose puts keep large values", () => {
-  it("is rejected if they would fill the store's buffer twice", async (t) => {
-    const small = await AuthMember.start(["--unsafe-no-fsync", "--store-buffer-bytes=2000000"]);
-    const own = new MemberClient(small.endpoint);
-    t.after(async () => {
-      own.close();
-      await small.stop();
-    });
-    const keys = ["a", "b", "c", "d"].map((key) => Buffer.from(key));
-    for (const key of keys) await own.call("KV/Put", { key, value: Buffer.alloc(1_100_000) });
-    const puts = keys.map((key) => ({ requestPut: { key, ignoreValue: true } }));
+describe("puts that keep large values", () => {
+  const VALUE_BYTES = 1_100_000;
+  const keys = ["a", "b", "c", "d", "e"].map((key) => Buffer.from(key));
+  const puts = keys.map((key) => ({ requestPut: { key, ignoreValue: true } }));
+  let small: AuthMember;
+  let own: MemberClient;
+
+  before(async () => {
+    small = await AuthMember.start([
+      "--unsafe-no-fsync",
+      "--store-buffer-bytes=2000000",
+      "--proposal-budget-bytes=2000000",
+    ]);
+    own = new MemberClient(small.endpoint);
+    for (const key of keys) await own.call("KV/Put", { key, value: Buffer.alloc(VALUE_BYTES) });
+  });
+  after(async () => {
+    own.close();
+    await small.stop();
+  });
+
+  it("may exceed the store's buffer in a transaction, but not the memory", async (t) => {
+    const all = { success: [{ requestTxn: { success: puts } }] };
+    await own.call("KV/Txn", all);
+    t.mock.method(process, "constrainedMemory", () => 128 * 1024 * 1024 + 15_000_000);
     await own.call("KV/Txn", { success: puts.slice(1), failure: puts.slice(1) });
     await assert.rejects(
-      own.call("KV/Txn", { success: [{ requestTxn: { success: puts } }] }),
-      /RESOURCE_EXHAUSTED.*ignore_value would rewrite more than 4000000 bytes/,
+      own.call("KV/Txn", all),
+      /RESOURCE_EXHAUSTED.*ignore_value would rewrite more than 5000000 bytes/,
     );
+  });
+
+  it("enter the log no faster than puts that contain the values", async (t) => {
+    const { proposals } = small.running.member.loop;
+    const takeUnsent = proposals.takeUnsent.bind(proposals);
+    const added = t.mock.method(proposals, "add").mock;
+    const counts: number[] = [];
+    // Holds the puts until all have arrived.
+    proposals.takeUnsent = (now, admitted, term) => {
+      const taken = takeUnsent(now, added.callCount() < keys.length ? "noClients" : admitted, term);
+      if (taken.length > 0) counts.push(taken.length);
+      return taken;
+    };
+    t.after(() => (proposals.takeUnsent = takeUnsent));
+    await Promise.all(puts.map(({ requestPut }) => own.call("KV/Put", requestPut)));
+    assert.deepEqual(counts, [1, 1, 1, 1, 1]);
   });
 });
