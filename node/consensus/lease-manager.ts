@@ -115,6 +115,7 @@ export class LeaseManager {
     const { alarms, lessor } = this.#context.machine;
     const now = this.#clock.now();
     this.#confirmIfStalled(now);
+    lessor.continuePromotion();
     // A lease whose renewal waits for a confirmation must not expire meanwhile.
     for (const { id } of this.#waitingRenewals) lessor.postpone(id, now);
     if (!lessor.isPrimary || this.#stallConfirmation !== null) return;

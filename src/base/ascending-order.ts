@@ -3,8 +3,14 @@
  * every step, which takes ten times as long: it blocks the event loop for a tenth of a second with a hundred thousand items.
  */
 
-/** Returns the indexes of `numbers`, sorted by ascending value. Equal numbers keep their order. No number may be NaN. */
-export function ascendingOrder(numbers: Float64Array): Uint32Array {
+/** Fewer numbers are sorted without a pause. */
+const PAUSING_LENGTH_MIN = 16_384;
+
+/**
+ * Returns the indexes of `numbers`, sorted by ascending value, and yields after each pass over many numbers. Equal numbers keep
+ * their order. No number may be NaN.
+ */
+export function* ascendingOrder(numbers: Float64Array): Generator<undefined, Uint32Array> {
   const { length } = numbers;
   let from = new Uint32Array(length);
   let into = new Uint32Array(length);
@@ -15,6 +21,7 @@ export function ascendingOrder(numbers: Float64Array): Uint32Array {
       mergeRuns(numbers, from, into, left, middle, Math.min(middle + width, length));
     }
     [from, into] = [into, from];
+    if (length >= PAUSING_LENGTH_MIN) yield;
   }
   return from;
 }

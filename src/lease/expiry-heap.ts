@@ -66,27 +66,6 @@ export class ExpiryHeap<T> {
     this.#siftDown(last);
   }
 
-  /**
-   * Replaces the content of the heap, which is faster than a `set` for each entry. `times` has the time of each entry, and
-   * `order` has the indexes of `entries`, sorted by ascending time.
-   */
-  fill(entries: readonly HeapEntry<T>[], times: Float64Array, order: Uint32Array): void {
-    const filled: HeapEntry<T>[] = [];
-    const positions = new Uint32Array(order.length);
-    for (const index of order) {
-      positions[index] = filled.length;
-      filled.push(entries[index] as HeapEntry<T>);
-    }
-    // A separate loop, because visiting the entries in the order of their allocation is faster than in sorted order.
-    for (let index = 0; index < entries.length; index++) {
-      const entry = entries[index] as HeapEntry<T>;
-      entry.at = times[index] as number;
-      entry.position = positions[index] as number;
-    }
-    // A sorted array is a heap.
-    this.#entries = filled;
-  }
-
   clear(): void {
     this.#entries = [];
   }

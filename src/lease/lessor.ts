@@ -34,6 +34,8 @@ const CHECKPOINTS_PER_BATCH = 1_000;
 /** Keeps expiries from filling the log ahead of other writes. */
 const REVOKES_IN_FLIGHT = 16;
 const REVOKE_RETRY_MS = 3_000;
+/** So many leases are promoted or listed in one turn, which takes about 20 ms at most. */
+const LEASES_PER_SLICE = 20_000;
 
 export type GrantOutcome =
   | { readonly kind: "granted"; readonly ttl: number }
@@ -146,6 +148,14 @@ interface PendingRevoke {
   retryMs: number;
 }
 
+/** A promotion that has not yet put all leases into the heaps. */
+interface Promotion {
+  readonly atMs: number;
+  /** The time from which the leases' remaining seconds count. */
+  readonly fromMs: number;
+  readonly leases: Iterator<Lease, undefined>;
+}
+
 /**
  * The TTL to propose for a requested one: at least one and a half election timeouts, in whole seconds, so that a lease survives
  * an election. Only the proposer may call this: members may have different configurations, but must apply the entry alike.
@@ -162,12 +172,13 @@ export class Lessor {
   readonly #leases = new Map<bigint, Lease>();
   readonly #leaseOfKey = new Map<Key, Lease>();
   #primary = false;
-  /** Deadlines of leases whose revoke is not proposed yet; empty unless this member leads. */
+  /** Deadlines of leases whose revoke is not proposed yet; empty unless this member leads. See also `#promotion`. */
   readonly #expiries = new ExpiryHeap<Lease>();
   /** The times at which the leases' next checkpoints are due; also empty unless this member leads. */
   readonly #checkpoints = new ExpiryHeap<Lease>();
   /** Leases whose revoke is proposed, at most `REVOKES_IN_FLIGHT`. */
   readonly #revoking = new Map<bigint, PendingRevoke>();
+  #promotion: Promotion | null = null;
 
   // Statistics for the metrics, since this lessor was created.
 
@@ -216,6 +227,14 @@ export class Lessor {
 
   /** Ids of all leases: on the leader by time left, on other members by id. */
   list(): readonly bigint[] {
+    const listing = this.listInSlices();
+    let step = listing.next();
+    while (step.done !== true) step = listing.next();
+    return step.value;
+  }
+
+  /** Like `list`, but yields between slices. The result has the leases that exist at the first step. */
+  *listInSlices(): Generator<undefined, readonly bigint[]> {
     const ids = new BigInt64Array(this.#leases.size);
     const deadlines = new Float64Array(this.#leases.size);
     let next = 0;
@@ -225,7 +244,8 @@ export class Lessor {
     }
     if (!this.#primary) return [...ids.sort()];
     const listed: bigint[] = [];
-    for (const at of ascendingOrder(deadlines)) listed.push(ids[at] as bigint);
+    for (const at of yield* ascendingOrder(deadlines))
+      if (listed.push(ids[at] as bigint) % LEASES_PER_SLICE === 0) yield;
     return listed;
   }
 
@@ -276,6 +296,7 @@ export class Lessor {
     if (lease.proposedTtl === checkpoint.remainingTtl) lease.proposedTtl = null;
     if (lease.remainingTtl === checkpoint.remainingTtl) return;
     assert(checkpoint.remainingTtl >= 0, "a checkpoint leaves no negative time");
+    this.#promoteLease(lease);
     lease.remainingTtl = Math.min(checkpoint.remainingTtl, lease.ttl);
     this.#store(lease);
     if (!this.#primary) return;
@@ -327,19 +348,32 @@ export class Lessor {
 
   /**
    * Called when this member begins to lead. Each lease gets the time left at its last checkpoint, or its full TTL, plus
-   * `extendMs` (an election timeout) for the time without a leader.
+   * `extendMs` (an election timeout) for the time without a leader. All deadlines hold at once, but a lease is revoked or
+   * checkpointed only after `continuePromotion` has reached it.
    */
   promote(nowMs: number, extendMs: number): void {
     this.demote();
     this.#primary = true;
-    const leases = [...this.#leases.values()];
-    const deadlines = new Float64Array(leases.length);
-    let next = 0;
-    for (const lease of leases) deadlines[next++] = nowMs + extendMs + secondsLeft(lease) * 1000;
-    const order = ascendingOrder(deadlines);
-    const entries = leases.map((lease) => lease.expiry);
-    this.#expiries.fill(entries, deadlines, order);
-    for (const lease of leases) this.#scheduleCheckpoint(lease, nowMs, FIRST_CHECKPOINT_MS);
+    this.#promotion = { atMs: nowMs, fromMs: nowMs + extendMs, leases: this.#leases.values() };
+    this.continuePromotion();
+  }
+
+  /** Called at each tick. Puts the next slice of leases into the heaps, because all at once could stall a new leader. */
+  continuePromotion(): void {
+    for (let count = 0; this.#promotion !== null && count < LEASES_PER_SLICE; count++) {
+      const lease = this.#promotion.leases.next().value;
+      if (lease === undefined) this.#promotion = null;
+      else this.#promoteLease(lease);
+    }
+  }
+
+  /** Puts the lease into the heaps, unless it has been there since the promotion began. */
+  #promoteLease(lease: Lease): void {
+    const promotion = this.#promotion;
+    if (promotion === null || this.#expiries.has(lease.expiry) || this.#revoking.has(lease.id))
+      return;
+    this.#expiries.set(lease.expiry, promotion.fromMs + secondsLeft(lease) * 1000);
+    this.#scheduleCheckpoint(lease, promotion.atMs, FIRST_CHECKPOINT_MS);
   }
 
   /**
@@ -351,6 +385,7 @@ export class Lessor {
     this.#expiries.clear();
     this.#checkpoints.clear();
     this.#revoking.clear();
+    this.#promotion = null;
   }
 
   renew(id: bigint, nowMs: number, renewer?: Renewer): RenewOutcome {
@@ -375,6 +410,7 @@ export class Lessor {
   postpone(id: bigint, nowMs: number): void {
     const lease = this.#leases.get(id);
     if (!this.#primary || lease === undefined) return;
+    this.#promoteLease(lease);
     const deadlineMs = this.#deadlineOf(lease);
     const untilMs = nowMs + lease.ttl * 1000;
     if (deadlineMs > nowMs && deadlineMs < untilMs) this.#expiries.set(lease.expiry, untilMs);
@@ -447,7 +483,8 @@ export class Lessor {
   #deadlineOf(lease: Lease): number {
     const heapDeadlineMs = this.#expiries.timeOf(lease.expiry);
     if (heapDeadlineMs < Infinity) return heapDeadlineMs;
-    return this.#revoking.get(lease.id)?.deadlineMs ?? Infinity;
+    const promotedMs = (this.#promotion?.fromMs ?? Infinity) + secondsLeft(lease) * 1000;
+    return this.#revoking.get(lease.id)?.deadlineMs ?? promotedMs;
   }
 
   #store(lease: Lease): void {

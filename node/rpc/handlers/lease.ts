@@ -384,12 +384,14 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
   async run(context) {
     await linearize(context);
     const bytes = context.machine.lessor.size * LISTED_ITEM_BYTES;
-    return await withinBudget(context, bytes, () => listLocalLeases(context));
+    return await withinBudget(context, bytes, async () =>
+      toLeasesResponse(context, await inTurns(context.machine.lessor.listInSlices())),
+    );
   },
   finish: finishWithPermissionCheck(leasesPermissionError),
   // Without a leader, the member lists its own leases. etcd answers without a quorum, and `etcdctl lease list` has no time limit.
   withoutLeader(context, principal) {
-    const response = listLocalLeases(context);
+    const response = toLeasesResponse(context, context.machine.lessor.list());
     const error =
       authRevisionError(context, principal) ?? leasesPermissionError(context, principal, response);
     if (error !== null) throw toError(error);
@@ -418,9 +420,16 @@ async function withinBudget<Response>(
   }
 }
 
-function listLocalLeases(context: LeaseContext): LeaseLeasesResponse {
-  const { lessor, store } = context.machine;
-  return { header: headerOf(context, store.revision), leases: lessor.list().map((id) => ({ id })) };
+function toLeasesResponse(context: LeaseContext, ids: readonly bigint[]): LeaseLeasesResponse {
+  const header = headerOf(context, context.machine.store.revision);
+  return { header, leases: ids.map((id) => ({ id })) };
+}
+
+/** Runs the work to its end, and waits for a turn whenever it yields. */
+async function inTurns<Result>(work: Generator<undefined, Result>): Promise<Result> {
+  let step = work.next();
+  for (; step.done !== true; step = work.next()) await systemScheduler.turn(UNKNOWN_CALLER);
+  return step.value;
 }
 
 /**
@@ -500,11 +509,8 @@ async function describeLease(
 }
 
 async function encodeSorted(keys: readonly Key[]): Promise<Uint8Array[]> {
-  const sorting = sortInSlices(keys, compareKeys);
-  let step = sorting.next();
-  for (; step.done !== true; step = sorting.next()) await systemScheduler.turn(UNKNOWN_CALLER);
   const encoded: Uint8Array[] = [];
-  for (const key of step.value)
+  for (const key of await inTurns(sortInSlices(keys, compareKeys)))
     if (encoded.push(fromKey(key)) % KEYS_PER_TURN === 0)
       await systemScheduler.turn(UNKNOWN_CALLER);
   return encoded;

@@ -11,7 +11,7 @@ describe("ascendingOrder", () => {
       fc.property(numbers, (given) => {
         const positions = Array.from(given.keys());
         const sorted = positions.toSorted((a, b) => compare(given[a], given[b]));
-        assert.deepEqual([...ascendingOrder(Float64Array.from(given))], sorted);
+        assert.deepEqual([...ascendingOrder(Float64Array.from(given)).next().value], sorted);
       }),
     );
   });

@@ -5,7 +5,6 @@ import fc from "fast-check";
 
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
-import { ascendingOrder } from "../../../../src/base/ascending-order.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
 import { ExpiryHeap, heapEntry } from "../../../../src/lease/expiry-heap.ts";
 import { Lessor } from "../../../../src/lease/lessor.ts";
@@ -113,8 +112,7 @@ describe("ExpiryHeap against a sorted list", () => {
           if (action.kind === "fill") {
             heap.clear();
             assert.ok(entries.every((entry) => !heap.has(entry)));
-            const together = Float64Array.from(action.at);
-            heap.fill(entries, together, ascendingOrder(together));
+            for (const entry of entries) heap.set(entry, action.at[entry.item] ?? 0);
             for (const [each, at] of action.at.entries()) times.set(each, at);
           } else if (action.kind === "set") {
             heap.set(entries[action.item] ?? heapEntry(action.item), action.at);

@@ -361,3 +361,43 @@ describe("Lessor, on the leader,", () => {
       assert.equal(lessor.size, 0);
     });
 });
+
+describe("Lessor: very many leases", () => {
+  const COUNT = 20_010;
+  const LAST = BigInt(COUNT);
+
+  /** The last five leases have a TTL of 10 s, and the others of an hour. */
+  function promoted(): Lessor {
+    const { lessor } = setup();
+    for (let id = 1; id <= COUNT; id++) lessor.grant(BigInt(id), id > COUNT - 5 ? 10 : 3_600, 0);
+    lessor.promote(0, ELECTION_MS);
+    return lessor;
+  }
+
+  it("are promoted in slices, and have their deadlines from the start", () => {
+    const lessor = promoted();
+    assert.equal(lessor.secondsLeft(LAST, 4_000), 7);
+    assert.deepEqual(lessor.renew(LAST - 1n, 5_000), { kind: "renewed", ttl: 10 });
+    lessor.postpone(LAST - 2n, 5_000);
+    lessor.checkpoint({ id: LAST - 3n, remainingTtl: 2 }, 5_000);
+    assert.equal(lessor.secondsLeft(LAST - 3n, 5_000), 6, "a checkpoint shortens no deadline");
+    lessor.revoke(LAST - 4n);
+    assert.deepEqual(lessor.renew(LAST, 11_000), { kind: "expiring" });
+    assert.deepEqual(lessor.takeDueRevokes(11_000), [LAST - 3n]);
+    lessor.continuePromotion();
+    assert.deepEqual(lessor.takeDueRevokes(11_000), [LAST]);
+    assert.equal(lessor.secondsLeft(LAST - 1n, 11_000), 4);
+    assert.equal(lessor.secondsLeft(LAST - 2n, 11_000), 4);
+  });
+
+  it("are listed in slices, as they were at the first step", () => {
+    const lessor = promoted();
+    const listing = lessor.listInSlices();
+    let step = listing.next();
+    assert.equal(step.done, false);
+    lessor.revoke(LAST);
+    while (step.done !== true) step = listing.next();
+    assert.equal(step.value.length, COUNT);
+    assert.deepEqual(step.value.slice(4, 7), [LAST, 1n, 2n]);
+  });
+});
