@@ -12,19 +12,20 @@ const BLOCK = /(?<=<!-- heavy: (\w+) -->\n)[^]*?(?=^ *<!-- \/heavy -->)/gm;
 interface Row {
   readonly load: string;
   readonly a: Outcome;
-  readonly b: Outcome;
+  /** Absent if etcd's trial has failed. */
+  readonly b: Outcome | undefined;
 }
 
 export function writeHeavyPages(all: Readonly<Record<string, Outcomes>>): void {
   for (const path of PAGES) writeFileSync(path, withHeavyFigures(readFileSync(path, "utf8"), all));
 }
 
-/** Throws unless `all` has both products for every load. */
+/** Throws unless `all` has Quorate's figures for every load. */
 export function withHeavyFigures(page: string, all: Readonly<Record<string, Outcomes>>): string {
   const rows = Object.keys(LOADS).map((load): Row => {
     const { a, b } = all[load] ?? {};
-    if (a === undefined || b === undefined)
-      throw new Error(`the pages need the figures of Quorate and etcd for the load ${load}`);
+    if (a === undefined)
+      throw new Error(`the pages need the figures of Quorate for the load ${load}`);
     return { load, a, b };
   });
   return page.replaceAll(
@@ -46,26 +47,28 @@ function table(rows: readonly Row[]): string {
     heads,
     rows.map(({ load, a, b }) => {
       const both = (figure: keyof Outcome, digits: number = 0): string =>
-        `${a[figure].toFixed(digits)} / ${b[figure].toFixed(digits)}`;
-      const ratio =
-        b.perSecond > 0 ? (a.perSecond / b.perSecond).toFixed(1) : "etcd completes none";
+        `${a[figure].toFixed(digits)} / ${b?.[figure].toFixed(digits) ?? "-"}`;
       const cells = [
         both("badPercent"),
         both("p99Ms"),
         both("newcomerSeconds", 1),
         both("leasesLost"),
       ];
-      return [LOADS[load] ?? load, ...cells, ratio];
+      return [LOADS[load] ?? load, ...cells, b === undefined ? "-" : ratioOf(a, b)];
     }),
   );
+}
+
+function ratioOf(a: Outcome, b: Outcome): string {
+  return b.perSecond > 0 ? (a.perSecond / b.perSecond).toFixed(2) : "etcd completes none";
 }
 
 function headline(rows: readonly Row[]): string {
   const steady = rows.filter(({ load }) => !DELETES.has(load));
   const badMax = (side: "a" | "b"): number =>
-    Math.ceil(Math.max(...steady.map((row) => row[side].badPercent)));
+    Math.ceil(Math.max(...steady.map((row) => row[side]?.badPercent ?? 0)));
   const lost = (side: "a" | "b"): number =>
-    rows.reduce((sum, row) => sum + row[side].leasesLost, 0);
+    rows.reduce((sum, row) => sum + (row[side]?.leasesLost ?? 0), 0);
   const { load, a } = assertDefined(
     rows.toSorted((x, y) => y.a.p99Ms - x.a.p99Ms)[0],
     "there are loads",

@@ -53,6 +53,8 @@ it("a trial counts the heavy tenant's work, and each floor can be missed", async
   );
   const pages = PAGES.map((path) => withHeavyFigures(readFileSync(path, "utf8"), all)).join("");
   assert.match(pages, /at most 5% of .* up to 77% do/);
-  assert.match(pages, /\| 5,000 callers put 100 bytes \| 5 \/ 77 \|.* 2\.0 \|/);
-  assert.throws(() => withHeavyFigures("", { ...all, puts: { a: good } }), /for the load puts/);
+  assert.match(pages, /\| 5,000 callers put 100 bytes \| 5 \/ 77 \|.* 2\.00 \|/);
+  const alone = withHeavyFigures(pages, { ...all, puts: { a: good } });
+  assert.match(alone, /\| 5,000 callers put 100 bytes \| 5 \/ - \|.* - \|/);
+  assert.throws(() => withHeavyFigures("", { ...all, puts: { b: good } }), /for the load puts/);
 });
