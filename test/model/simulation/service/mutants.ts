@@ -34,8 +34,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a new leader does not extend the leases": {
     file: "src/lease/lessor.ts",
-    find: "deadlines[next++] = nowMs + extendMs + secondsLeft(lease) * 1000;",
-    replace: "deadlines[next++] = nowMs - 2000 + secondsLeft(lease) * 1000;",
+    find: "fromMs: nowMs + extendMs,",
+    replace: "fromMs: nowMs - 2000,",
     claim: "a lease lives as long as promised",
   },
   "a member without a leader answers linearizable reads": {
