@@ -125,6 +125,12 @@ export const KEY_DOCS: readonly KeyDoc[] = [
       "Name of the VolumeSnapshot. The operator removes it when the data belongs to the new cluster; until then no member starts with it.",
   },
   {
+    name: "quorate.io/initial-size",
+    kind: "annotation",
+    on: "PersistentVolumeClaim of a move's additional member",
+    means: "The size that the move tests, even if an autoresizer enlarges the claim.",
+  },
+  {
     name: "quorate.io/schedule",
     kind: "label",
     on: "QuorateBackup, Jobs of a schedule and their pods",

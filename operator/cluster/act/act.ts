@@ -32,7 +32,7 @@ import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal } from "../model/journal.ts";
 import { certificateSecret, createdCa, passwordSecret, rotatedCa } from "./issue-certificates.ts";
 import { JOURNAL_KEY, JOURNAL_REVISION, type Observer, readBootFiles } from "../observe/observe.ts";
-import { claimName, clusterNames } from "../model/names.ts";
+import { INITIAL_SIZE_ANNOTATION, claimName, clusterNames } from "../model/names.ts";
 import { resizePatch } from "../model/pod-resources.ts";
 import { claimPatch, type ClaimChange, withStorageClass } from "../model/volumes.ts";
 import type { ConfigMap, Secret, StatefulSet } from "../model/kube-types.ts";
@@ -204,7 +204,8 @@ async function createNewVolume(
     storageClassName ?? accepted.storageClassName,
   );
   const claim = buildClaim(cluster, { ...spec, storage }, size, volumeAttributesClassName);
-  claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };
+  const annotations = { ...claim.metadata.annotations, [INITIAL_SIZE_ANNOTATION]: String(size) };
+  claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal), annotations };
   await kube.create(PERSISTENT_VOLUME_CLAIM, claim);
 }
 

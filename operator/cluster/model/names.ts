@@ -27,6 +27,8 @@ export const INHERITED_ANNOTATION = "quorate.io/inherited";
  * cluster. No pod may start with the claim before that, since its member would join the cluster that the snapshot comes from.
  */
 export const COPY_ANNOTATION = "quorate.io/copy-of";
+/** On the claim that a move creates for its surge member: the size that the claim requested at first. */
+export const INITIAL_SIZE_ANNOTATION = "quorate.io/initial-size";
 
 /** The member's container in its pod. */
 export const CONTAINER = "quorate";

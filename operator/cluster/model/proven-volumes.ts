@@ -10,9 +10,10 @@
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
-import { quantityOf } from "../../api/quantity.ts";
+import { parseQuantity, quantityOf } from "../../api/quantity.ts";
 import { type ClusterView, type MemberSlot, memberClaims } from "./cluster-view.ts";
 import type { Claim } from "./kube-types.ts";
+import { INITIAL_SIZE_ANNOTATION } from "./names.ts";
 import { specOf } from "./observed-state.ts";
 import { isDiskLow } from "./space.ts";
 import { isSurge } from "./surge.ts";
@@ -47,6 +48,16 @@ export function meetsDemand(claim: Claim, { storageClassName, size }: Demand): b
     (storageClassName === undefined || claim.spec?.storageClassName === storageClassName) &&
     (size === undefined || bytes <= quantityOf(size))
   );
+}
+
+/**
+ * Returns the claim of a surge member with the request that the move gave it. That is the size that the member tests, even if an
+ * autoresizer enlarges the claim during the join. A claim that the StatefulSet has created is returned as it is.
+ */
+export function asCreated(claim: Claim): Claim {
+  const storage = claim.metadata.annotations?.[INITIAL_SIZE_ANNOTATION] ?? "";
+  if (parseQuantity(storage) === null) return claim;
+  return { ...claim, spec: { ...claim.spec, resources: { requests: { storage } } } };
 }
 
 /** Returns the settings in `asked` that need new volumes, or null if the existing volumes can be changed in place. */
@@ -122,7 +133,10 @@ export function provingClaims(view: ClusterView): Claim[] {
       ? slot.ordinal < awakeMemberCount(view)
       : slot.member?.isLearner === false;
   };
-  return slots.flatMap((slot) => (slot.claim !== null && proves(slot) ? [slot.claim] : []));
+  return slots.flatMap((slot) => {
+    if (slot.claim === null || !proves(slot)) return [];
+    return isSurge(view, slot) ? asCreated(slot.claim) : slot.claim;
+  });
 }
 
 /** The number of members. For a cluster that hibernates, this is the number that it had before. */

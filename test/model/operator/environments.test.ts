@@ -357,4 +357,30 @@ describe("claims that an autoresizer has enlarged", () => {
       assert.ok(uidsOf(sandbox).every((uid) => !before.includes(uid)));
       assert.equal(sandbox.cluster.status.outdatedVolumes, undefined);
     }));
+
+  /** Moves to 6Gi, and sets `size` once the claim of the joining member has grown to 12Gi. */
+  const moveWithSlowJoin = (sandbox, size) => {
+    sandbox.edit({ storage: { size: "6Gi" } });
+    sandbox.world.receiving.add("kv-3");
+    return move(sandbox, {}, async () => {
+      await sandbox.time.until("a learner", MINUTE, () => lineageOf(sandbox).seats.length === 4);
+      await pass(sandbox, 2 * MINUTE);
+      assert.equal(claimsOf(sandbox)[3].status.capacity.storage, String(12 * 2 ** 30));
+      sandbox.edit({ storage: { size } });
+      sandbox.world.receiving.delete("kv-3");
+    });
+  };
+
+  it("prove a smaller size, although they grew while the additional member joined", () =>
+    within(autoresizer, async (sandbox) => {
+      assert.match(await moveWithSlowJoin(sandbox, "6Gi"), /^Complete/);
+      await untilHealthy(sandbox);
+      assert.equal(sandbox.cluster.status.outdatedVolumes, undefined);
+    }));
+
+  it("prove no size below the one that they were created with", () =>
+    within(autoresizer, async (sandbox) => {
+      assert.match(await moveWithSlowJoin(sandbox, "4Gi"), /^Failed: .*kv-3 no longer matches/);
+      assert.equal(sandbox.journal.accepted.spec.storage.size, "8Gi");
+    }));
 });

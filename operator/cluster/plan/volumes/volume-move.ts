@@ -21,6 +21,7 @@ import type { FinishedOperation, Journal, VolumeMove } from "../../model/journal
 import { claimName } from "../../model/names.ts";
 import { specOf } from "../../model/observed-state.ts";
 import {
+  asCreated,
   awaitsProof,
   crampedMember,
   isMoveWanted,
@@ -181,7 +182,7 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
     return "the number of members has changed during the move";
   // During a move, the surge is over only if `surge-end.ts` has given up on the surge member.
   if (journal.surge?.isOver === true) return failedJoinText(view, slot);
-  if (slot.claim !== null && !suitsNewestSpec(view, slot.claim))
+  if (slot.claim !== null && !suitsNewestSpec(view, asCreated(slot.claim)))
     return `the volume of the additional member ${slot.name} no longer matches spec.storage`;
   const excess = excessDataText(view);
   if (excess !== null) return excess;
