@@ -103,7 +103,8 @@ function themeIn(environment: Environment, pair?: readonly [string, string]): Th
   }
   const finale = async (scene: Scene): Promise<void> => {
     const { sandbox, chaos, random } = scene;
-    await sandbox.time.until("it is ready", 20 * MINUTE, () => sandbox.isSettled(chaos.replicas));
+    // Operators are still being killed, so this gets as long as the faults of any other run.
+    await sandbox.time.until("it is ready", 60 * MINUTE, () => sandbox.isSettled(chaos.replicas));
     cause(scene, pair[0]);
     await sandbox.time.run(random.between(0, MINUTE));
     cause(scene, pair[1]);
