@@ -185,8 +185,8 @@ export const STALLED_REASONS = {
     "Uncordon the node. If the member's volume is on that node and the node stays out of service, replace the member.",
   ),
   NoNodeForVolume: info(
-    "The pod of a member has waited for repair.notReadyAfter, and no node matches the node affinity of its volume.",
-    "Bring back or add such a node. If the volume was lost with its node, replace the member.",
+    "The pod of a member has waited for repair.notReadyAfter, and no node matches the node affinity of its volume. With scheduling.hosts: Required, the nodes of other members do not count.",
+    "Bring back or add such a node. If that is not possible, replace the member.",
   ),
   NoStorageClass: info(
     "Claims cannot be bound: their StorageClass does not exist, or they specify none and there is no default.",

@@ -130,7 +130,10 @@ export interface ObservedState {
   readonly refusedClaimChanges: ReadonlyMap<string, string>;
   /** Claims with a volume on a node that does not exist any more. */
   readonly strandedClaims: ReadonlySet<string>;
-  /** Claims of pending pods whose volumes match no node, whatever the label. These include the stranded claims. */
+  /**
+   * Claims of pending pods whose volumes match no node, whatever the label. These include the stranded claims. If each member
+   * needs a node of its own, the nodes of other members do not count.
+   */
   readonly claimsWithoutNode: ReadonlySet<string>;
   /**
    * The number of zones and nodes in which the StorageClass of the newest spec may create volumes. Absent if no task asks for a

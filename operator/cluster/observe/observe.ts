@@ -178,7 +178,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet, document),
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
     hashes: await askHashes(admin, journal, access.members),
-    ...(await findClaimsWithoutNode(kube, ownPods, ownClaims)),
+    ...(await findClaimsWithoutNode(kube, ownPods, ownClaims, document)),
     placesOfClass: await countPlacesOfClass(kube, { cluster, tasks, claims: ownClaims }),
     owned,
     served,

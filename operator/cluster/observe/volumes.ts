@@ -42,7 +42,11 @@ export async function findClaimsWithoutNode(
   kube: KubeApi,
   pods: ReadonlyMap<string, Pod>,
   claims: ReadonlyMap<string, Claim>,
+  journal?: Journal,
 ): Promise<Pick<ObservedState, "strandedClaims" | "claimsWithoutNode">> {
+  const isTaken = ({ metadata }: KubeObject): boolean =>
+    journal?.accepted.spec.scheduling.hosts === "Required" &&
+    [...pods.values()].some(({ spec }) => spec?.nodeName === metadata.name);
   const strandedClaims = new Set<string>();
   const claimsWithoutNode = new Set<string>();
   for (const [name, claim] of claims) {
@@ -53,9 +57,8 @@ export async function findClaimsWithoutNode(
     const terms = (await readVolumeNodeTerms(kube, volume)) ?? [];
     if (await areHostsGone(kube, terms)) strandedClaims.add(name);
     // A pod that has a node needs no list of nodes, which is long for a zone.
-    const isUnscheduled = pod.spec?.nodeName === undefined;
-    if (strandedClaims.has(name) || (isUnscheduled && (await listNodes(kube, terms))?.length === 0))
-      claimsWithoutNode.add(name);
+    const nodes = pod.spec?.nodeName === undefined ? await listNodes(kube, terms) : null;
+    if (strandedClaims.has(name) || nodes?.every(isTaken) === true) claimsWithoutNode.add(name);
   }
   return { strandedClaims, claimsWithoutNode };
 }

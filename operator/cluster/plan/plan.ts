@@ -75,7 +75,7 @@ import {
 } from "./security/tls-migration.ts";
 import {
   planJoinStart,
-  planOddVoterCount,
+  planScalingBeforeRollout,
   planScaling,
   planScalingWithAbsentMembers,
 } from "./membership/scaling.ts";
@@ -208,7 +208,7 @@ const AT_REST: readonly Decision[] = [
   disruptive(planTlsMigrationStart),
   planPreconditions,
   planCaRotationStart,
-  planOddVoterCount,
+  planScalingBeforeRollout,
   planRolloutStart,
   planScaling,
   planRecreateCountReset,

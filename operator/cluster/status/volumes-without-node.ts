@@ -15,11 +15,12 @@ export function volumesWithoutNodeMessage(view: ClusterView): string | null {
 }
 
 function messageOf(view: ClusterView, slot: MemberSlot): string {
-  const message = `no node matches the volume of ${slot.name}: ${REMEDIES.addNodeForVolume()}`;
+  const node = view.spec.scheduling.hosts === "Required" ? "node without another member" : "node";
+  const message = `no ${node} matches the volume of ${slot.name}: ${REMEDIES.addNodeForVolume()}`;
   if (!canRemove(view, slot)) return message;
   const command = inNamespace(
     view,
     REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name),
   );
-  return `${message}. If the volume was lost with its node, an empty member can take its place: ${command}`;
+  return `${message}. If that is not possible, an empty member can take its place: ${command}`;
 }

@@ -7,6 +7,7 @@ import { journalText } from "../../../operator/cluster/model/stored-journal.ts";
 import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
+  POD,
   QUORATE_TASK,
 } from "../../../operator/kube/resources.ts";
 import * as environments from "./environments.ts";
@@ -335,6 +336,47 @@ it("a volume that no node matches is reported with the command to replace it, an
     await pass(sandbox, 60 * MINUTE);
     assert.equal(claimUidOf(sandbox, "kv-1"), uid);
   }));
+
+describe("a new pod that waits for a node of its own", () => {
+  const withWaitingPod = (act) =>
+    within(
+      fixedClass,
+      async (sandbox, nodes) => {
+        sandbox.edit({ replicas: 5 });
+        await sandbox.time.until("a pod waits", MINUTE, () => nodes.needsNode);
+        await act(sandbox, nodes);
+      },
+      { scheduling: { hosts: "Required" } },
+    );
+
+  it("is removed before a rollout frees a node, if the spec no longer asks for it", () =>
+    withWaitingPod(async (sandbox) => {
+      sandbox.edit({ server: { extraArgs: { "log-level": "debug" } } });
+      await sandbox.time.run(20_000);
+      sandbox.edit({ replicas: 3 });
+      const isRolling = () => sandbox.journal.operation?.type === "Roll";
+      await sandbox.time.until("a rollout", MINUTE, isRolling);
+      assert.equal(sandbox.world.podOf("kv-3"), null);
+      await untilHealthy(sandbox);
+    }));
+
+  it("may take the node of a deleted pod, and the status then says how to get that member back", () =>
+    withWaitingPod(async (sandbox, nodes) => {
+      const { nodeName } = sandbox.world.podOf("kv-1").spec;
+      sandbox.api.store.delete(POD, at("kv-1"), { gracePeriodSeconds: 0 });
+      // The scheduler gets to the waiting pod before the StatefulSet has recreated the other one.
+      sandbox.api.store.amend(POD, at("kv-3"), (pod) => {
+        pod.spec = { ...pod.spec, nodeName };
+        delete pod.status;
+      });
+      nodes.addNode("a");
+      nodes.addNode("b");
+      await pass(sandbox, 5 * MINUTE);
+      await untilStalled(sandbox, /no node .* volume of kv-1.* replace kv kv-1/);
+      new ObedientUser(sandbox).start();
+      await untilHealthy(sandbox);
+    }));
+});
 
 describe("claims that an autoresizer has enlarged", () => {
   it("are not outdated, even after the size in the spec was raised a little", () =>

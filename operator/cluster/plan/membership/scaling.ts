@@ -75,11 +75,13 @@ function beginJoin(view: ClusterView, { name }: MemberSlot): Action {
 }
 
 /**
- * Continues scaling if the number of voters is even. It runs before a rollout is planned, so that the number is odd when pods
- * restart. Four voters tolerate only one failure, as three do.
+ * Continues scaling until the number of voters is odd and every pod is a voter, so that pods can restart safely. Four voters
+ * tolerate only one failure, as three do. A pod that has not joined may be waiting for a node, and would take that of a restarting
+ * member, whose volume may allow no other.
  */
-export function planOddVoterCount(view: ClusterView): Action | null {
-  return view.voters.length % 2 === 0 ? planScaling(view) : null;
+export function planScalingBeforeRollout(view: ClusterView): Action | null {
+  const voterCount = view.voters.length;
+  return voterCount % 2 === 0 || voterCount < view.journal.size ? planScaling(view) : null;
 }
 
 /**
