@@ -75,6 +75,7 @@ import {
 } from "./security/tls-migration.ts";
 import {
   planJoinStart,
+  planLeftoverClaim,
   planScalingBeforeRollout,
   planScaling,
   planScalingWithAbsentMembers,
@@ -186,6 +187,7 @@ const BETWEEN_OPERATIONS: readonly Decision[] = [
   planForcedDeletion,
   planSeedAgain,
   planMemberRepair,
+  planLeftoverClaim,
   planVolumeMoveEnd,
   planSurgeEnd,
   planJoinStart,

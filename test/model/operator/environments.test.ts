@@ -337,6 +337,24 @@ it("a volume that no node matches is reported with the command to replace it, an
     assert.equal(claimUidOf(sandbox, "kv-1"), uid);
   }));
 
+for (const [onScaleIn, claimCount] of [
+  ["Delete", 1],
+  ["Retain", 3],
+])
+  it(`a scale-in that an edit interrupts during an outage still follows the policy ${onScaleIn}`, () =>
+    within(fixedClass, async (sandbox) => {
+      const { time, world } = sandbox;
+      sandbox.edit({ replicas: 1, storage: { retention: { onScaleIn } } });
+      await time.until("a pod is stopping", MINUTE, () => sandbox.journal.size === 2);
+      world.cut.add("kv-0");
+      sandbox.edit({ server: { extraArgs: { "log-level": "debug" } } });
+      const isAbandoned = () => sandbox.journal.history.at(-1).outcome === "Abandoned";
+      await time.until("it is abandoned", MINUTE, isAbandoned);
+      world.cut.clear();
+      await untilHealthy(sandbox);
+      assert.equal(claimsOf(sandbox).length, claimCount);
+    }));
+
 describe("a new pod that waits for a node of its own", () => {
   const withWaitingPod = (act) =>
     within(

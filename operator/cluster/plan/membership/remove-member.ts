@@ -38,7 +38,7 @@ export function planRemoveMemberStep(
  *
  * - While the member is in the member list, any other work that is waiting, such as a repair or a newer spec.
  * - After that, the removal cannot be undone, so only an outage or a step that cannot continue (a "dead end") interrupts it. That
- *   leaves only a pod and a claim behind, which block nothing.
+ *   leaves only a pod and a claim behind, and `planLeftoverClaim` deletes the claim later.
  */
 export function exitOfRemoval(view: ClusterView, { member }: { readonly member: string }): Exit {
   const isInMemberList = slotOf(view, member)?.member != null;

@@ -14,7 +14,7 @@
  */
 import { type Action, stalled, awaitMemberList } from "../../model/action.ts";
 import { durationMs } from "../../../../src/process/duration.ts";
-import { unreadySince } from "../../model/kube-types.ts";
+import { isTerminating, unreadySince } from "../../model/kube-types.ts";
 import { neededMembers, whyRemovalIsUnsafe } from "../../model/safe-copies.ts";
 import { begin, write } from "../../model/step.ts";
 import { mayBlockReplacementPod, isSurge } from "../../model/surge.ts";
@@ -153,12 +153,32 @@ function mustStay(view: ClusterView, slot: MemberSlot): boolean {
 }
 
 function beginRemoval(view: ClusterView, slot: MemberSlot): Action {
-  const { spec } = view;
-  const deletesClaim = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
   return begin(view, {
     type: "RemoveMember",
     step: "Leave",
     member: slot.name,
-    claimUid: deletesClaim ? (slot.claim?.metadata.uid ?? null) : null,
+    claimUid: deletesClaim(view, slot) ? (slot.claim?.metadata.uid ?? null) : null,
   });
+}
+
+function deletesClaim(view: ClusterView, slot: MemberSlot): boolean {
+  return view.spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
+}
+
+/** Deletes the claim that a removal has left behind, because it was interrupted after it had scaled the pod away. */
+export function planLeftoverClaim(view: ClusterView): Action | null {
+  const { journal, memberList, slots } = view;
+  if (memberList === null) return null;
+  for (const slot of slots) {
+    const { claim, member, ordinal, pod } = slot;
+    if (ordinal < journal.size || member !== null || pod !== null) continue;
+    if (claim === null || isTerminating(claim) || !deletesClaim(view, slot)) continue;
+    const last = journal.history.findLast((each) => each.member === slot.name);
+    if (last?.type !== "RemoveMember" || last.outcome !== "Abandoned") continue;
+    const { name, uid = "", creationTimestamp = "" } = claim.metadata;
+    // A newer claim of the same name belongs to the user.
+    if (Date.parse(creationTimestamp) <= Date.parse(last.startedAt))
+      return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+  }
+  return null;
 }
