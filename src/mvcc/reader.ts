@@ -63,7 +63,11 @@ export class Reader {
   }
 
   /** Implements `Store.range`. `scratch` is a buffer of the caller's, into which the record of a single key may be read. */
-  range(query: RangeQuery, scratch: Uint8Array | null): RangeOutcome | Promise<RangeOutcome> {
+  range(
+    query: RangeQuery,
+    scratch: Uint8Array | null,
+    caller: RowFields["caller"],
+  ): RangeOutcome | Promise<RangeOutcome> {
     const core = this.#core;
     core.counts.ranges++;
     // The cache has only the newest record of each key. During a write, that record may not be visible to readers yet.
@@ -75,7 +79,7 @@ export class Reader {
     if (error !== null) return error;
     const position = this.#readPosition(query);
     if (isGet(query)) return this.#get(query.key, position, scratch);
-    const rows = new RowFields();
+    const rows = new RowFields(undefined, Infinity, caller);
     const summary = this.#list(query, position, rows, /* wantsCount */ true);
     // The rows can be returned at once only if the list has ended, no row is in a value file (`filed`), and they are small.
     if (summary instanceof Promise || rows.filed !== null || rows.bytes > SYNCHRONOUS_BYTES_MAX) {

@@ -11,7 +11,7 @@ import type { Backend, ValueRead } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BackendBuffer } from "../backend/buffer.ts";
 import { assert } from "../base/assert.ts";
-import { EMPTY, type Key, toKey } from "../base/bytes.ts";
+import { EMPTY, type Key, successor, toKey } from "../base/bytes.ts";
 import { type CheckpointHeader, type CheckpointSink, writeCheckpoint } from "./checkpoint.ts";
 import type { Change, ChangeSlice, EventRecord, History, Hold } from "./change.ts";
 import {
@@ -204,9 +204,12 @@ export class Store implements History {
     return this.#core.index.current(key);
   }
 
-  /** Like `current` for the keys [key, end) in order, until the visitor returns false. */
-  forEachCurrent(key: Key, end: Key, visitor: (version: Version) => boolean): void {
-    this.forEachAt(key, end, { main: this.#core.headMain, sub: this.#core.headSub }, visitor);
+  /** The current keys of a range, in order. Deleted keys take no time, but the caller must limit how many keys it takes. */
+  *keysIn(key: Key, end: Key | null): Generator<Key> {
+    const { index } = this.#core;
+    end ??= successor(key);
+    for (let at = index.firstLive(key, end); at !== null; at = index.firstLive(successor(at), end))
+      yield at;
   }
 
   /** The version of `key` at a position in the history. The caller must have pinned the position, or have just obtained it. */
@@ -324,8 +327,9 @@ export class Store implements History {
   range(
     query: RangeQuery,
     scratch: Uint8Array | null = null,
+    caller?: RowFields["caller"],
   ): RangeOutcome | Promise<RangeOutcome> {
-    return this.#reader.range(query, scratch);
+    return this.#reader.range(query, scratch, caller);
   }
 
   /**

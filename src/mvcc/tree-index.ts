@@ -124,10 +124,20 @@ export class TreeIndex {
         this.#isFound = true;
         return end === OPEN_END || key < end ? key : null;
       }
-      const next = this.#nextLeafKey;
+      const next = this.#nextLiveSubtreeKey();
       if (next === null || (end !== OPEN_END && next >= end)) return null;
       this.#seek(next);
     }
+  }
+
+  /** Returns the lower bound of the first subtree behind the cursor's leaf that has a live key, or null if there is none. */
+  #nextLiveSubtreeKey(): Key | null {
+    for (let depth = this.#depth - 1; depth >= 0; depth--) {
+      const { liveCounts, separators } = this.#path[depth] as Inner;
+      for (let at = this.#childPositions[depth] as number; at < separators.length; at++)
+        if ((liveCounts[at + 1] as number) > 0) return separators[at] as Key;
+    }
+    return null;
   }
 
   /** Adds a put at (main, sub), the newest revision of all. Returns the previous version, or null if the key was absent. */

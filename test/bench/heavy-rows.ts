@@ -9,6 +9,7 @@ export const LOADS: Readonly<Record<string, string>> = {
   compare: "32 callers put if none of 100,000 keys has changed",
   pages: "1,000 callers list 200 KB",
   "spread-lists": "200 callers list 4 MB, each on its own connection",
+  streams: "200 callers list 4 MB with `RangeStream`, each on its own connection",
   gets: "5,000 callers get 100 bytes",
   import: "256 callers import values of 500 KB",
   puts: "5,000 callers put 100 bytes",

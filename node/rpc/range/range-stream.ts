@@ -21,14 +21,10 @@ import { fail, failWith } from "../../consensus/fail.ts";
 import { corruptError, linearize, takeoverError } from "../../consensus/propose.ts";
 import type { KvContext } from "../context.ts";
 import type { Principal } from "../access/principal.ts";
-import {
-  failIfAuthChanged,
-  failRevision,
-  KEY_ROW_BYTES,
-  recordDuration,
-  toQuery,
-} from "./range.ts";
+import { failIfAuthChanged, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
+import { firstRowBytesOf } from "./read-size.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { RequestStream } from "../row.ts";
 
 /** Rows of the first message, as in etcd. */
@@ -77,6 +73,7 @@ export class RangeStream implements RequestStream {
     try {
       const error = await this.#awaitReadable(serializable);
       if (error !== null) throw toError(error);
+      await systemScheduler.turn(this.#call);
       if (this.#call.ended || failIfAuthChanged(this.#context, this.#call, principal)) return;
       if (query.countOnly) await this.#sendCount(query);
       else await this.#sendRows(query, principal);
@@ -103,21 +100,27 @@ export class RangeStream implements RequestStream {
   }
 
   async #sendCount(query: RangeQuery): Promise<void> {
-    const outcome = await this.#context.machine.store.range(query);
+    const outcome = await this.#context.machine.store.range(query, null, this.#call);
     if (outcome.kind !== "rows") failRevision(this.#call, outcome);
     else this.#finish(NO_ROWS, outcome.revision, outcome.count);
   }
 
   async #sendRows(query: RangeQuery, principal: Principal | null): Promise<void> {
-    const { responses, machine } = this.#context;
+    const { responses, machine, config } = this.#context;
     const reader = new ReadAhead(
       query,
       (partOfRange, rows) => this.#read(partOfRange, rows),
       (bytes) => (responses.aheadBytes += bytes),
+      this.#call,
     );
     this.#reader = reader;
     let sentRows = 0;
-    let rowBytes = this.#firstRowBytes(query);
+    let rowBytes = firstRowBytesOf(
+      machine.store,
+      query,
+      FIRST_MESSAGE_ROWS,
+      config.maxRequestBytes,
+    );
     for (let rowsMax = FIRST_MESSAGE_ROWS; ;) {
       while (this.#call.roomBytes < rowBytes)
         await this.#pause(reader, (resume) => this.#call.onRoom(rowBytes, resume));
@@ -158,18 +161,6 @@ export class RangeStream implements RequestStream {
     }
   }
 
-  /** Estimates the average size of the first rows from the current records, which the index usually knows. */
-  #firstRowBytes({ key, end, keysOnly }: RangeQuery): number {
-    const { machine, config } = this.#context;
-    if (keysOnly) return KEY_ROW_BYTES;
-    const keys: Key[] = end === null ? [key] : [];
-    if (end !== null)
-      machine.store.forEachCurrent(key, end, (first) => keys.push(first.key) < FIRST_MESSAGE_ROWS);
-    let bytes = KEY_ROW_BYTES;
-    for (const each of keys) bytes += machine.store.sizeOf(each) ?? config.maxRequestBytes;
-    return Math.ceil(bytes / Math.max(1, keys.length));
-  }
-
   async #read(query: RangeQuery, rows: RowFields): Promise<RangeSummary | RevisionError> {
     const { machine, stats, config } = this.#context;
     const reading = Promise.resolve(machine.store.rangeInto(query, rows, /* wantsCount */ false));
@@ -184,7 +175,7 @@ export class RangeStream implements RequestStream {
   async #countFrom(from: Key, query: RangeQuery, firstRevision: number): Promise<number | null> {
     const revision = query.revision > 0 ? query.revision : firstRevision;
     const rest: RangeQuery = { ...query, key: from, revision, limit: 0, countOnly: true };
-    const outcome = await this.#context.machine.store.range(rest);
+    const outcome = await this.#context.machine.store.range(rest, null, this.#call);
     if (outcome.kind === "rows") return outcome.count;
     failRevision(this.#call, outcome);
     return null;
@@ -223,14 +214,14 @@ export class RangeStream implements RequestStream {
     return Math.max(1, next);
   }
 
-  /** Resolves when `wait` calls back, which it never does if the call ends. */
+  /** Resolves in the client's next turn after `wait` has called back, which it never does if the call ends. */
   #pause(reader: ReadAhead, wait: (resume: () => void) => void): Promise<void> {
     return new Promise((resolve) => {
       const releaseTimer = setTimeout(() => reader.release(), PAUSE_MS);
       wait(() => {
         clearTimeout(releaseTimer);
         this.#reportQueuedBytes(this.#call.queuedBytes);
-        resolve();
+        systemScheduler.onTurn(this.#call, resolve);
       });
     });
   }

@@ -45,6 +45,8 @@ import { ReadCall } from "./read-call.ts";
 
 /** The typical size of a row without its value. */
 export const KEY_ROW_BYTES = 100;
+/** A range with more keys is assumed to need the disk. With a limit, even a short range can have any number of keys. */
+const CHECKED_KEYS_MAX = 1_024;
 /** A get reads its record into this buffer, and copies the record to the connection before the next get begins. */
 const scratch: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
 
@@ -234,7 +236,7 @@ function serveKey(
 ): Promise<void> | null {
   let outcome: RangeOutcome | Promise<RangeOutcome>;
   try {
-    outcome = context.machine.store.range(query, scratch);
+    outcome = context.machine.store.range(query, scratch, call);
   } catch (error) {
     return Promise.reject(error);
   }
@@ -355,10 +357,9 @@ function isInMemory(context: KvContext, query: RangeQuery): boolean {
   if (query.revision > 0) return false;
   const { store } = context.machine;
   if (query.end === null) return (store.current(query.key)?.record ?? null) !== null;
-  let areAllInMemory = true;
-  // The visit ends as soon as the callback returns false.
-  store.forEachCurrent(query.key, query.end, ({ record }) => (areAllInMemory = record !== null));
-  return areAllInMemory;
+  return store
+    .keysIn(query.key, query.end)
+    .every((key, at) => at < CHECKED_KEYS_MAX && store.current(key)?.record !== null);
 }
 
 /** Ends the call because the revision is compacted or in the future. */

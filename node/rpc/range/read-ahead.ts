@@ -14,6 +14,7 @@
  */
 import { giveBuffer } from "../../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../../src/base/bytes.ts";
+import type { Caller } from "../../../src/base/fair-queue.ts";
 import type { RangeQuery, RangeSummary, RevisionError } from "../../../src/mvcc/range.ts";
 import { keyOf } from "../../../src/mvcc/record.ts";
 import { RowFields, RowsReleased, splitFields } from "../../../src/mvcc/row-fields.ts";
@@ -74,15 +75,17 @@ class Window {
     bytesMax: number,
     read: ReadPage,
     onHeld: (bytes: number) => void,
+    caller: Caller | undefined,
   ) {
     this.query = query;
     this.rowsBefore = rowsBefore;
-    this.rows = new RowFields((addedBytes) => {
+    const countHeld = (addedBytes: number): void => {
       onHeld(addedBytes);
       // Stops the read once the window has outgrown its memory. A window of one row cannot be made smaller, so it may be larger.
       if (addedBytes > 0 && this.rows.heldBytes > bytesMax && query.limit > 1)
         throw new WindowTooLarge();
-    });
+    };
+    this.rows = new RowFields(countHeld, Infinity, caller);
     this.page = read(query, this.rows);
     // The promise is awaited later, or never if the client does not read.
     this.page.catch(() => {});
@@ -93,6 +96,7 @@ export class ReadAhead {
   readonly #query: RangeQuery;
   readonly #read: ReadPage;
   readonly #onHeld: (bytes: number) => void;
+  readonly #caller: Caller | undefined;
   /** The query's limit, or Infinity if it has none. */
   readonly #limit: number;
   #revision = 0;
@@ -113,8 +117,9 @@ export class ReadAhead {
   /** The most rows in a window. It is lowered when rows turn out to be large, and raised again with each window that fits. */
   #windowRowsMax = Number.POSITIVE_INFINITY;
 
-  /** `onHeld` is called with each change of the memory that is held for rows. */
-  constructor(query: RangeQuery, read: ReadPage, onHeld: (bytes: number) => void) {
+  /** `onHeld` is called with each change of the memory that is held for rows. Long reads continue in the turns of `caller`. */
+  constructor(query: RangeQuery, read: ReadPage, onHeld: (bytes: number) => void, caller?: Caller) {
+    this.#caller = caller;
     this.#query = query;
     this.#read = read;
     this.#onHeld = onHeld;
@@ -230,7 +235,7 @@ export class ReadAhead {
     const revision = this.#query.revision > 0 ? this.#query.revision : this.#revision;
     const limit = Math.min(rowsMax, this.#limit - rowsBefore);
     const query = { ...this.#query, key, revision, limit };
-    return new Window(query, rowsBefore, bytesMax, this.#read, this.#onHeld);
+    return new Window(query, rowsBefore, bytesMax, this.#read, this.#onHeld, this.#caller);
   }
 
   /** Resolves with the result of the current window's read. If its rows are too large, retries with fewer rows. */

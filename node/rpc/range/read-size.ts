@@ -6,7 +6,7 @@ import {
   rangeRequest,
   type TxnRequest,
 } from "../../../src/api/gen/kv.ts";
-import type { Key } from "../../../src/base/bytes.ts";
+import type { RangeQuery } from "../../../src/mvcc/range.ts";
 import { PART_BYTES } from "../../../src/mvcc/row-fields.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { KEY_ROW_BYTES, toQuery } from "./range.ts";
@@ -49,19 +49,23 @@ export function replyBytesOf(store: Store, ranges: readonly RangeRequest[]): num
 }
 
 function rangeBytesOf(store: Store, range: RangeRequest): number {
-  const { key, end, limit, countOnly, keysOnly } = toQuery(range);
-  const rowBytesOf = (each: Key): number =>
-    KEY_ROW_BYTES + (keysOnly ? 0 : (store.sizeOf(each) ?? store.averageRecordBytes));
+  const query = toQuery(range);
+  const { key, end, limit, countOnly } = query;
   if (countOnly) return 0;
-  if (end === null) return rowBytesOf(key);
-  const rows = Math.min(store.count(key, end), limit > 0 ? limit : Infinity);
-  const sample: Key[] = [];
-  store.forEachCurrent(
-    key,
-    end,
-    (version) => sample.push(version.key) < Math.min(rows, SAMPLED_ROWS),
-  );
+  const rows = end === null ? 1 : Math.min(store.count(key, end), limit > 0 ? limit : Infinity);
   return (
-    (rows * sample.reduce((sum, each) => sum + rowBytesOf(each), 0)) / Math.max(1, sample.length)
+    rows * firstRowBytesOf(store, query, Math.min(rows, SAMPLED_ROWS), store.averageRecordBytes)
   );
+}
+
+/** Estimates the average size of the first `rows` rows. A record whose size the index does not know counts as `unknownBytes`. */
+export function firstRowBytesOf(
+  store: Store,
+  { key, end, keysOnly }: RangeQuery,
+  rows: number,
+  unknownBytes: number,
+): number {
+  const keys = keysOnly ? [] : [...store.keysIn(key, end).take(rows)];
+  const bytes = keys.reduce((sum, each) => sum + (store.sizeOf(each) ?? unknownBytes), 0);
+  return KEY_ROW_BYTES + Math.ceil(bytes / Math.max(1, keys.length));
 }

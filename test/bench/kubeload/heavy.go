@@ -40,16 +40,19 @@ type heavyOutcome struct {
 // A heavyLoad counts its work in heavyDone. It runs until `during` ends, unless it is a single operation.
 type heavyLoad func(during context.Context)
 
+// A heavyCall makes one request. `i` chooses its connection and its key.
+type heavyCall func(ctx context.Context, i int) error
+
 // Each of these writes the data that its load needs.
 var heavyLoads = map[string]func() heavyLoad{
 	"list": func() heavyLoad {
 		fillHeavy(10_000, 4_000)
-		return repeatToEnd(32, clientv3.OpGet(heavyPrefix, underPrefix))
+		return repeatToEnd(32, callOf(clientv3.OpGet(heavyPrefix, underPrefix)))
 	},
 	"txn-list": func() heavyLoad {
 		fillHeavy(10_000, 4_000)
 		ops := []clientv3.Op{clientv3.OpPut(heavyOtherKey, ""), clientv3.OpGet(heavyPrefix, underPrefix)}
-		return repeatToEnd(32, clientv3.OpTxn(nil, ops, nil))
+		return repeatToEnd(32, callOf(clientv3.OpTxn(nil, ops, nil)))
 	},
 	"oldest": func() heavyLoad {
 		fillHeavy(100_000, 20)
@@ -65,12 +68,9 @@ var heavyLoads = map[string]func() heavyLoad{
 		return repeatOp(1_000, clientv3.OpGet(heavyPrefix, underPrefix))
 	},
 	"spread-lists": func() heavyLoad {
-		fillHeavy(1_000, 4_000)
-		for i := len(heavyClients); i < scaled(200); i++ {
-			heavyClients = append(heavyClients, must(connectHeavy(i)))
-		}
-		return repeatToEnd(200, clientv3.OpGet(heavyPrefix, underPrefix))
+		return spreadLists(callOf(clientv3.OpGet(heavyPrefix, underPrefix)))
 	},
+	"streams": func() heavyLoad { return spreadLists(streamHeavy) },
 	"gets": func() heavyLoad {
 		fillHeavy(1, 100)
 		return repeatOp(5_000, clientv3.OpGet(heavyKey(0)))
@@ -151,7 +151,7 @@ func fillHeavy(unscaled, valueBytes int, options ...clientv3.OpOption) int {
 	return count
 }
 
-func repeatCalls(callers int, call func(ctx context.Context, i int) error) heavyLoad {
+func repeatCalls(callers int, call heavyCall) heavyLoad {
 	return func(during context.Context) {
 		for caller := range scaled(callers) {
 			go func() {
@@ -169,16 +169,37 @@ func repeatCalls(callers int, call func(ctx context.Context, i int) error) heavy
 	}
 }
 
-func repeatOp(callers int, op clientv3.Op) heavyLoad {
-	return repeatCalls(callers, func(ctx context.Context, i int) error {
+func repeatOp(callers int, op clientv3.Op) heavyLoad { return repeatCalls(callers, callOf(op)) }
+
+func callOf(op clientv3.Op) heavyCall {
+	return func(ctx context.Context, i int) error {
 		_, err := heavyClient(i).Do(ctx, op)
 		return err
-	})
+	}
+}
+
+func spreadLists(list heavyCall) heavyLoad {
+	fillHeavy(1_000, 4_000)
+	for i := len(heavyClients); i < scaled(200); i++ {
+		heavyClients = append(heavyClients, must(connectHeavy(i)))
+	}
+	return repeatToEnd(200, list)
+}
+
+func streamHeavy(ctx context.Context, i int) error {
+	chunks, err := heavyClient(i).GetStream(ctx, heavyPrefix, underPrefix)
+	if err != nil {
+		return err
+	}
+	for chunk := range chunks {
+		err = errors.Join(err, chunk.Err())
+	}
+	return err
 }
 
 // repeatToEnd also waits for the calls in progress. A member sends large responses side by side, so they all end at about the same
 // time, and the count at a fixed time would be a matter of luck.
-func repeatToEnd(callers int, op clientv3.Op) heavyLoad {
+func repeatToEnd(callers int, call heavyCall) heavyLoad {
 	return func(during context.Context) {
 		ctx, cancel := context.WithTimeout(background, *interval+lastCallsTimeout)
 		defer cancel()
@@ -186,7 +207,7 @@ func repeatToEnd(callers int, op clientv3.Op) heavyLoad {
 		for caller := range scaled(callers) {
 			running.Go(func() {
 				for during.Err() == nil {
-					if _, err := heavyClient(caller).Do(ctx, op); err == nil {
+					if call(ctx, caller) == nil {
 						heavyDone.Add(1)
 					} else {
 						heavyFailed.Add(1)

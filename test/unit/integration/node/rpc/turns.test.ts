@@ -1,6 +1,6 @@
 /** Calls reach the member's queues with their users, their methods, and their costs. */
 import assert from "node:assert/strict";
-import { after, before, it, type TestContext } from "node:test";
+import { after, before, describe, it, type TestContext } from "node:test";
 import { WINDOW_COST_MIN } from "../../../../../node/consensus/write-window.ts";
 import { TurnEvents } from "../../../../../node/recorder/turn-events.ts";
 import { systemScheduler } from "../../../../../node/runtime/scheduler.ts";
@@ -8,11 +8,15 @@ import {
   compare,
   deleteRangeRequest,
   putRequest,
+  type RangeRequest,
   rangeRequest,
   txnRequest,
 } from "../../../../../src/api/gen/kv.ts";
 import { KV, Lease } from "../../../../../src/api/gen/methods.ts";
 import { toKey } from "../../../../../src/base/bytes.ts";
+import { Status } from "../../../../../src/grpc/service.ts";
+import { STEP_SLOTS } from "../../../../../src/mvcc/range.ts";
+import { Leaf } from "../../../../../src/mvcc/tree-node.ts";
 import { until } from "../../../../support/tools.ts";
 import { AuthMember, certified } from "../../../node/auth/auth-member.ts";
 
@@ -32,6 +36,18 @@ before(async () => {
   );
 });
 after(() => member.stop());
+
+/** Reads a streamed list to its end. */
+function stream(caller: typeof RITA, request: RangeRequest): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const call = member.local.openStream(caller, KV.rangeStream.path, {
+      onMessage: ({ length }) => call.consumed(length),
+      onEnd: (status, text) => (status === Status.ok ? resolve() : reject(new Error(text))),
+    });
+    call.write(Buffer.from(KV.rangeStream.encodeRequest(request)));
+    call.halfClose();
+  });
+}
 
 /** Holds all clients' writes until the returned function is called. */
 function fillStore({ mock }: TestContext): () => void {
@@ -135,4 +151,49 @@ it("lists take turns once their time is used up, and the recorder names the user
   ]);
   assert.ok((await light) <= 1, `${await light} came first`);
   await Promise.all(heavy);
+});
+
+it("a streamed list does not wait for the streamed lists of another user", async (t) => {
+  const reads = t.mock.method(member.running.member.machine.store, "rangeInto");
+  const heavy = Array.from({ length: 50 }, () =>
+    stream(RITA, rangeRequest({ ...MANY, serializable: true })),
+  );
+  const own = rangeRequest({ key: Buffer.from("wrong/a"), serializable: true });
+  await Promise.all([...heavy, stream(WALT, own)]);
+  const earlier = reads.mock.calls.findIndex(({ arguments: [query] }) => query.key === "wrong/a");
+  assert.equal(earlier, 1);
+});
+
+describe("a range with many deleted keys", () => {
+  const range = { key: Buffer.from("right/gone/"), rangeEnd: Buffer.from("right/gone0") };
+  let revision = 0;
+
+  before(async () => {
+    for (let from = 0; from < 3 * STEP_SLOTS; from += 128) {
+      const success = Array.from({ length: 128 }, (_, at) => ({
+        request: { kind: "requestPut", value: put(`right/gone/${from + at}`) } as const,
+      }));
+      await member.ask(RITA, KV.txn, txnRequest({ success }));
+    }
+    ({ revision } = member.running.member.machine.store);
+    await member.ask(RITA, KV.deleteRange, deleteRangeRequest(range));
+    await member.ask(RITA, KV.put, put("right/gone/last"));
+  });
+
+  for (const method of ["range", "rangeStream"] as const)
+    for (const countOnly of [false, true])
+      it(`is ${countOnly ? "counted" : "listed"} by ${method} in its caller's turns`, async (t) => {
+        const turns = t.mock.method(systemScheduler, "turn");
+        const request = rangeRequest({ ...range, countOnly, revision: revision + 1 });
+        await (method === "range" ? member.ask(RITA, KV.range, request) : stream(RITA, request));
+        assert.ok(turns.mock.calls.some(({ arguments: [caller] }) => caller?.user === "rita"));
+      });
+
+  it("is sampled without a search in each of its leaves", (t) => {
+    const { store } = member.running.member.machine;
+    const searches = t.mock.method(Leaf.prototype, "lowerBound");
+    const keys = [...store.keysIn(toKey(range.key), toKey(range.rangeEnd))];
+    assert.deepEqual(keys, ["right/gone/last"]);
+    assert.ok(searches.mock.callCount() <= 6, `${searches.mock.callCount()} searches`);
+  });
 });

@@ -59,6 +59,17 @@ describe("TreeIndex", () => {
     });
   }
 
+  it("finds the first live key behind any number of deleted ones", () => {
+    const index = new TreeIndex(0);
+    const keys = Array.from({ length: 40_000 }, (_, at) => keyNumber(at));
+    const live = [0, 1, 700, 30_000, 30_200].map(keyNumber);
+    for (const [at, key] of keys.entries()) index.put(key, 2, at);
+    for (const [at, key] of keys.entries()) if (!live.includes(key)) index.tombstone(key, 3, at);
+    for (const from of keys)
+      assert.equal(index.firstLive(from, OPEN_END), live.find((key) => key >= from) ?? null);
+    assert.equal(index.firstLive(keyNumber(701), keyNumber(30_000)), null);
+  });
+
   for (const [kind, keyOf] of [
     ["numbers", keyNumber],
     ["any bytes", keyOfAnyBytes],
