@@ -6,10 +6,27 @@ import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import { requestTimeoutMs } from "../config/config.ts";
 import { failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
+import { askPeer } from "../peer/calls.ts";
 import type { RpcContext } from "./context.ts";
+import { answerInSlot, SHORT_REPLY_BYTES } from "./handlers/reply-slots.ts";
 import type { LeaderRpc, Unary } from "./row.ts";
 
 const RETRY_MS = 50;
+/** How long a member waits for a long list from the leader. */
+const LIST_DEADLINE_MS = 5_000;
+
+/** A `LeaderRpc` that clients call. */
+export interface ClientLeaderRpc<Request, Response> extends LeaderRpc<Request, Response> {
+  /** Makes calls wait in `answerInSlot`, with this estimate from the member's own state. Needed unless only root may call. */
+  readonly replyBytes?: (context: RpcContext, request: Request) => number;
+}
+
+/** The client's call for which the leader is asked. */
+interface Origin {
+  readonly call: { readonly ended: boolean };
+  /** Retries end one request timeout after this, so that the timeouts of waiting calls do not add up. */
+  readonly arrivedMs: number;
+}
 
 type LeaderContext = Pick<Replica, "config" | "isLeader" | "leader" | "loop">;
 
@@ -22,33 +39,48 @@ const NOT_EXECUTED: ReadonlySet<string> = new Set([
 /** Runs `rpc` on the leader: directly with `run` if this member leads, and otherwise by calling the peer method `via`. */
 export function askLeader<Request, Response>(
   context: RpcContext,
-  { via, kind, deadlineMs, run }: LeaderRpc<Request, Response>,
+  { via, kind, deadlineMs, run, replyBytes }: ClientLeaderRpc<Request, Response>,
   request: Request,
+  origin?: Origin,
 ): Promise<Response> {
-  return runOnLeader(
-    context,
-    kind,
-    () => run(context, request),
-    (leader) => context.peers.ask(leader, via, request, deadlineMs),
-  );
+  // A long list must not delay the renewals on the usual connection.
+  const remote = (leader: MemberId): Promise<Response> =>
+    (replyBytes?.(context, request) ?? 0) > SHORT_REPLY_BYTES
+      ? askPeer(
+          context.peers.clientOf(leader, "large"),
+          via,
+          request,
+          deadlineMs ?? LIST_DEADLINE_MS,
+        )
+      : context.peers.ask(leader, via, request, deadlineMs);
+  return runOnLeader(context, kind, () => run(context, request), remote, origin);
 }
 
 /**
  * Returns the handler of a client's call that the leader answers. If the RPC has `finish`, it checks or completes the leader's
  * response. If the call fails while there is no leader, and the RPC has `withoutLeader`, this member answers by itself.
  */
-export function forwarding<Request, Response>(rpc: LeaderRpc<Request, Response>): Unary {
+export function forwarding<Request, Response>(rpc: ClientLeaderRpc<Request, Response>): Unary {
   return (context, call, message, principal) => {
-    askLeader(context, rpc, rpc.via.decodeRequest(copyBytes(message)))
-      .then(
-        (response) => rpc.finish?.(context, response, principal) ?? response,
-        (error: unknown) => {
-          if (rpc.withoutLeader === undefined || context.leader() !== NO_MEMBER) throw error;
-          return rpc.withoutLeader(context, principal);
-        },
-      )
-      .then((response) => call.reply(rpc.via.encodeResponse(response)))
-      .catch((error: unknown) => failWith(call, error));
+    const request = rpc.via.decodeRequest(copyBytes(message));
+    const origin = { call, arrivedMs: performance.now() };
+    const answer = (): Promise<void> =>
+      askLeader(context, rpc, request, origin)
+        .then(
+          (response) => rpc.finish?.(context, response, principal) ?? response,
+          (error: unknown) => {
+            if (call.ended || rpc.withoutLeader === undefined || context.leader() !== NO_MEMBER)
+              throw error;
+            return rpc.withoutLeader(context, principal);
+          },
+        )
+        .then((response) => call.reply(rpc.via.encodeResponse(response)))
+        .catch((error: unknown) => failWith(call, error));
+    const { replyBytes } = rpc;
+    // On the leader, a reply of fixed size costs no more than a get.
+    if (replyBytes === undefined || (context.isLeader() && replyBytes(context, request) === 0))
+      void answer();
+    else answerInSlot(context, call, answer, () => replyBytes(context, request));
   };
 }
 
@@ -61,8 +93,9 @@ export async function runOnLeader<Result>(
   kind: "read" | "write",
   local: () => Promise<Result>,
   remote: (leader: MemberId) => Promise<Result>,
+  origin?: Origin,
 ): Promise<Result> {
-  const deadline = performance.now() + requestTimeoutMs(context.config);
+  const deadline = (origin?.arrivedMs ?? performance.now()) + requestTimeoutMs(context.config);
   for (;;) {
     try {
       const attempt = context.isLeader() ? local() : remote(context.leader());
@@ -73,6 +106,7 @@ export async function runOnLeader<Result>(
       if (!canRetry || context.loop.reads.isStopped) throw thrown;
       if (performance.now() >= deadline) throw toError(API_ERRORS.timeout, thrown);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      if (origin?.call.ended === true) throw thrown;
     }
   }
 }

@@ -38,6 +38,7 @@ import { fail, failWith } from "../../consensus/fail.ts";
 import { linearize, proposeCall, proposeInternal, type Answer } from "../../consensus/propose.ts";
 import type { CallContext } from "../context.ts";
 import type { Unary } from "../row.ts";
+import { answerInSlot } from "./reply-slots.ts";
 import { answerWithHeader, headerOf } from "../headers.ts";
 import { authRevisionError, type Principal } from "../access/principal.ts";
 
@@ -178,12 +179,14 @@ function readAuth(
   answer: (header: ResponseHeader) => Uint8Array | ApiError,
 ): void {
   linearize(context)
-    .then(() => {
-      const error = authRevisionError(context, principal);
-      const response = error ?? answer(headerOf(context, context.machine.store.revision));
-      if (response instanceof Uint8Array) call.reply(response);
-      else fail(call, response);
-    })
+    .then(() =>
+      answerInSlot(context, call, () => {
+        const error = authRevisionError(context, principal);
+        const response = error ?? answer(headerOf(context, context.machine.store.revision));
+        if (response instanceof Uint8Array) call.reply(response);
+        else fail(call, response);
+      }),
+    )
     .catch((error: unknown) => failWith(call, error));
 }
 

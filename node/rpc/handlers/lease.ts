@@ -18,6 +18,7 @@ import {
   encodeLeaseRevokeResponse,
 } from "../../../src/api/gen/lease.ts";
 import type {
+  LeaseLeasesRequest,
   LeaseLeasesResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
@@ -62,8 +63,8 @@ import {
   originForAnyCaller,
   type Principal,
 } from "../access/principal.ts";
-import type { LeaderCall, Unary } from "../row.ts";
-import { runOnLeader } from "../run-on-leader.ts";
+import type { Unary } from "../row.ts";
+import { type ClientLeaderRpc, runOnLeader } from "../run-on-leader.ts";
 
 /** What a lease is estimated to add to the database, as in etcd. */
 const LEASE_BYTES = 64;
@@ -372,16 +373,23 @@ async function renewedTtl(
   );
 }
 
-export const timeToLive: LeaderCall<typeof Peer.leaseTimeToLive> = {
+export const timeToLive: ClientLeaderRpc<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse> = {
   via: Peer.leaseTimeToLive,
   kind: "read",
+  replyBytes({ machine }, { id, keys }) {
+    if (!keys) return 0;
+    const lease = machine.lessor.find(id);
+    const [sample = ""] = lease?.keys() ?? [];
+    return (1 + (lease?.keyCount ?? 0)) * (LISTED_ITEM_BYTES + sample.length);
+  },
   run: timeToLiveAsLeader,
   finish: finishWithPermissionCheck(keysPermissionError),
 };
 
-export const leases: LeaderCall<typeof Peer.leaseLeases> = {
+export const leases: ClientLeaderRpc<LeaseLeasesRequest, LeaseLeasesResponse> = {
   via: Peer.leaseLeases,
   kind: "read",
+  replyBytes: ({ machine }) => (1 + machine.lessor.size) * LISTED_ITEM_BYTES,
   async run(context) {
     await linearize(context);
     const bytes = context.machine.lessor.size * LISTED_ITEM_BYTES;
@@ -400,13 +408,19 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
   },
 };
 
-/** Builds a response of about `bytes`. A large one waits for the `ResponseBudget` and for a turn, as a large range does. */
+/**
+ * Builds a response that lists about `bytes`. Any list waits for a turn, because one read index releases many calls at once. A
+ * large one also waits for the `ResponseBudget`, as a large range does.
+ */
 async function withinBudget<Response>(
   { responses }: LeaseContext,
   bytes: number,
   build: () => Response | Promise<Response>,
 ): Promise<Response> {
-  if (bytes <= PART_BYTES) return await build();
+  if (bytes <= PART_BYTES) {
+    if (bytes > 0) await systemScheduler.turn(UNKNOWN_CALLER);
+    return await build();
+  }
   if (responses.freeBytes > 0) responses.take(bytes);
   else
     await new Promise((resolve) =>
@@ -432,7 +446,7 @@ function inTurns<Result>(work: Generator<undefined, Result>): Promise<Result> {
 }
 
 /**
- * Returns the `finish` step of a `LeaderCall`, which the client's member runs on the leader's response. The step rejects if users
+ * Returns the `finish` step of a `LeaderRpc`, which the client's member runs on the leader's response. The step rejects if users
  * or roles have changed since the call was authorized, or if `check` returns an error. Otherwise it gives the response a header
  * with the higher of this member's revision and the leader's.
  */

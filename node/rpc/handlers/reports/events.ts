@@ -2,7 +2,6 @@
  * Serves the RPC Events.List: the events that this member has recorded, and its vitals, which are figures about its current
  * state.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   decodeEventsRequest,
   encodeEventsResponse,
@@ -15,11 +14,12 @@ import {
 } from "../../../../src/api/gen/events.ts";
 import { copyBytes } from "../../../../src/base/bytes.ts";
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
-import { failWith } from "../../../consensus/fail.ts";
 import { EVENTS_PER_TURN } from "../../../recorder/event-file.ts";
+import { systemScheduler } from "../../../runtime/scheduler.ts";
 import type { ReportContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import type { Principal } from "../../access/principal.ts";
+import { answerInSlot } from "../reply-slots.ts";
 
 /** What any user may see. A new field is only for root until it is listed here. */
 const PUBLIC_FIELDS = [
@@ -52,10 +52,8 @@ export function list(
   message: Uint8Array,
   principal: Principal | null,
 ): void {
-  const isRedacted = !maySeeAll(context, principal);
-  answer(context, call, decodeEventsRequest(message), isRedacted).catch((error: unknown) =>
-    failWith(call, error),
-  );
+  const request = decodeEventsRequest(message);
+  answerInSlot(context, call, () => answer(context, call, request, !maySeeAll(context, principal)));
 }
 
 /** Whether the caller has the role root, or authentication is off, in which case `principal` is null. */
@@ -81,7 +79,7 @@ async function answer(
   // protobuf messages of one type decode as a single message.
   const parts: Uint8Array[] = [];
   for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_TURN) {
-    if (at > 0) await nextTurn();
+    if (at > 0) await systemScheduler.turn(call);
     const batch = newest.slice(at, at + EVENTS_PER_TURN);
     parts.push(encode({ events: batch.map(isRedacted ? redacted : withoutDetail) }));
   }

@@ -15,13 +15,14 @@ import { copyBytes, toKey } from "../../../../src/base/bytes.ts";
 import { SUB_MAX } from "../../../../src/mvcc/key-index.ts";
 import type { Store } from "../../../../src/mvcc/store.ts";
 import { NO_MEMBER } from "../../../../src/raft/types.ts";
-import { fail, failWith } from "../../../consensus/fail.ts";
+import { fail } from "../../../consensus/fail.ts";
 import { corruptError, linearize } from "../../../consensus/propose.ts";
 import { authorOfChange } from "../../../recorder/change-author.ts";
 import type { LogContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import { authRevisionError } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
+import { answerInSlot } from "../reply-slots.ts";
 
 const CHANGES_MAX = 100;
 /** A response gets no further values once their total size exceeds this. */
@@ -30,30 +31,24 @@ const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 const QUORUM_WAIT_MS = 1_000;
 const UNKNOWN_TIME = 0;
 
-/**
- * The last call at each member. Calls run one after the other, so that many calls need no more memory, and no more time in a turn
- * of the event loop, than a single one.
- */
-const lastCalls = new WeakMap<LogContext, Promise<void>>();
-
 /** Lists the changes of one key, the newest first. */
 export const list: Unary = (context, call, message, principal) => {
   const request = decodeHistoryRequest(copyBytes(message));
-  // The argument is the result of `ready`, below.
-  const answer = async ([hasCaughtUp]: readonly [boolean, unknown]): Promise<void> => {
-    if (call.ended) return;
-    const isStale = !hasCaughtUp;
+  const answer = async (isStale: boolean): Promise<void> => {
     const response = await respond(context, request, isStale);
     // While the rows were read, the data may have been found corrupt, or users and roles may have changed.
     const error = corruptError(context) ?? authRevisionError(context, principal);
     if (error === null) call.reply(encodeHistoryResponse(response));
     else fail(call, error);
   };
-  // The member catches up while it waits for the previous call.
-  const ready = Promise.all([catchUp(context), lastCalls.get(context)]);
-  lastCalls.set(
-    context,
-    ready.then(answer).catch((error: unknown) => failWith(call, error)),
+  // The wait for a quorum takes no slot.
+  void catchUp(context).then((hasCaughtUp) =>
+    answerInSlot(
+      context,
+      call,
+      () => answer(!hasCaughtUp),
+      () => VALUE_BYTES_MAX,
+    ),
   );
 };
 

@@ -27,7 +27,6 @@ import { copyBytes, EMPTY, fromKey, type Key, toKey } from "../../../../src/base
 import type { ServerCall } from "../../../../src/grpc/service.ts";
 import type { LeaseView } from "../../../../src/lease/lessor.ts";
 import type { Watcher } from "../../../../src/mvcc/watch/watcher.ts";
-import { failWith } from "../../../consensus/fail.ts";
 import { type KeptEnd, matcherOf } from "../../../recorder/ended-leases.ts";
 import { holderOf } from "../../../recorder/lease-holder.ts";
 import { leaseInfoOf } from "../../../recorder/lease-holders.ts";
@@ -35,6 +34,7 @@ import { systemScheduler } from "../../../runtime/scheduler.ts";
 import type { ReportContext } from "../../context.ts";
 import { authRevisionError } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
+import { answerInSlot } from "../reply-slots.ts";
 import { clientOfWatcher, mayWatch } from "../watch.ts";
 
 const LISTED_MAX = 5_000;
@@ -98,7 +98,7 @@ class Listing {
   }
 
   async pause(): Promise<void> {
-    await systemScheduler.turn();
+    await systemScheduler.turn(this.#call);
     if (this.#call.ended) throw new Error("the call has ended");
   }
 }
@@ -133,13 +133,13 @@ function handlerOf<Request extends { readonly limit: number }, Response>(
 ): Unary {
   return (context, call, message, principal) => {
     const request = decodeRequest(copyBytes(message));
-    list(new Listing(context, call, principal?.user ?? null, request.limit), request)
-      .then((response) => {
-        const error = authRevisionError(context, principal);
-        if (error !== null) throw toError(error);
-        call.reply(encodeResponse(response));
-      })
-      .catch((error: unknown) => failWith(call, error));
+    answerInSlot(context, call, async () => {
+      const listing = new Listing(context, call, principal?.user ?? null, request.limit);
+      const response = await list(listing, request);
+      const error = authRevisionError(context, principal);
+      if (error !== null) throw toError(error);
+      call.reply(encodeResponse(response));
+    });
   };
 }
 

@@ -34,6 +34,7 @@ import type { MaintenanceContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import { authRevisionError, type Principal } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
+import { answerInSlot } from "../reply-slots.ts";
 
 /** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
 const OWN_COUNT_TIMEOUT_MS = 1_200;
@@ -77,6 +78,14 @@ export const count: Unary = (context, call, message, principal) => {
  * `fullInMs` is -1 if there is no forecast that the user may see.
  */
 export const listWriters: Unary = (context, call, _message, principal) => {
+  answerInSlot(context, call, () => replyWithWriters(context, call, principal));
+};
+
+function replyWithWriters(
+  context: MaintenanceContext,
+  call: UnaryCall,
+  principal: Principal | null,
+): void {
   const { writers, usage, machine } = context;
   const isRoot = principal === null || machine.auth.grantsOf(principal.user)?.root === true;
   const seesAllKeys = mayReadAllKeys(context, principal);
@@ -95,7 +104,7 @@ export const listWriters: Unary = (context, call, _message, principal) => {
       limits: readableLimits(context, principal),
     }),
   );
-};
+}
 
 /** Stops the count of a call that the client has canceled. `replyWithCount` puts the controller into `call.context`. */
 export function cancel(call: ServerCall): void {
@@ -126,6 +135,8 @@ async function replyWithCount(
   const abort = new AbortController();
   call.context = abort;
   const savedCounts = await usage.load();
+  // `CALLS_MAX` does not limit the calls that the periodic count answers.
+  await systemScheduler.turn(call);
   const wantedRows = { prefix, by, depth: depth || 1, limit: limit || ROWS_DEFAULT };
   // Only a user who may read all keys gets the periodic count. It keeps the largest groups and values of the whole store, so
   // even its rows under a readable prefix depend on other keys.

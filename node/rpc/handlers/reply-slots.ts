@@ -1,0 +1,81 @@
+/**
+ * Limits how many calls are in progress whose replies grow with the state, or come from the leader. The others wait with only
+ * their requests in memory, and their clients take turns.
+ *
+ * Each method has its own slots, so that a report never waits for a call that needs the leader. Within a method, so do replies
+ * of fixed size, short lists, and long lists, since only the last may wait for the `ResponseBudget`.
+ */
+import { FairQueue } from "../../../src/base/fair-queue.ts";
+import { type ServerCall, Status } from "../../../src/grpc/service.ts";
+import { failWith } from "../../consensus/fail.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
+import type { CallContext } from "../context.ts";
+
+/** A call begins while the replies in progress are estimated at less than this. */
+const BYTES_MAX = 1024 * 1024;
+/** What a call counts at least, so that at most 128 are in progress. */
+export const SHORT_REPLY_BYTES: number = BYTES_MAX / 128;
+
+interface Task {
+  readonly call: ServerCall;
+  readonly answer: () => void | Promise<void>;
+  readonly replyBytes: () => number;
+}
+
+const slotsByMember = new WeakMap<CallContext, Map<string, Slots>>();
+
+/**
+ * Runs `answer`, which must answer the call or throw, once the call has a slot. `replyBytes` estimates the memory of the reply,
+ * and by default lets four calls run at a time. It is 0 for a reply of fixed size, which waits for nothing but its slot.
+ */
+export function answerInSlot(
+  context: CallContext,
+  call: ServerCall,
+  answer: Task["answer"],
+  replyBytes: Task["replyBytes"] = () => BYTES_MAX / 4,
+): void {
+  const bytes = replyBytes();
+  const length = bytes > SHORT_REPLY_BYTES ? "long" : "short";
+  const kind = bytes === 0 ? call.path : `${call.path} ${length}`;
+  const byKind = slotsByMember.get(context) ?? new Map<string, Slots>();
+  const slots = byKind.get(kind) ?? new Slots();
+  slotsByMember.set(context, byKind.set(kind, slots));
+  slots.add({ call, answer, replyBytes });
+}
+
+class Slots {
+  readonly #waiting = new FairQueue<Task>();
+  #bytes = 0;
+
+  add(task: Task): void {
+    this.#waiting.push(task.call, task);
+    this.#admit();
+  }
+
+  #admit(): void {
+    while (this.#bytes < BYTES_MAX) {
+      const task = this.#waiting.shift();
+      if (task === undefined) return;
+      const { call } = task;
+      // The state may have grown while the call waited.
+      const bytes = task.replyBytes();
+      // A connection counts a call whose caller has left until the service has ended it too.
+      if (call.ended) call.end(Status.cancelled, "");
+      else if (bytes > 0 && call.hasBackpressure) call.onConnectionDrained(() => this.add(task));
+      else void this.#run(task, bytes);
+    }
+  }
+
+  async #run({ call, answer }: Task, bytes: number): Promise<void> {
+    const countedBytes = Math.max(bytes, SHORT_REPLY_BYTES);
+    this.#bytes += countedBytes;
+    try {
+      if (bytes > 0) await systemScheduler.turn(call);
+      await answer();
+    } catch (error) {
+      failWith(call, error);
+    }
+    this.#bytes -= countedBytes;
+    this.#admit();
+  }
+}
