@@ -6,6 +6,8 @@
  * when and how the member starts and stops. Without an operator, `boot` is null.
  */
 import type { Registry } from "prom-client";
+import { API_ERRORS } from "../src/api/api-errors.ts";
+import { ClientBudget } from "../src/grpc/client-budget.ts";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
 import { dropFreeBuffers } from "../src/base/buffer-pool.ts";
@@ -20,6 +22,7 @@ import { checkOtherDirectories, blockMigratedEtcd, needsAdoption } from "./boot/
 import { FirstStart } from "./boot/first-start.ts";
 import { BootStatus } from "./http/boot-status.ts";
 import { ProbeServer } from "./http/probe-server.ts";
+import { fail } from "./consensus/fail.ts";
 import { CallStats } from "./stats/grpc-calls.ts";
 import type { Config } from "./config/config.ts";
 import { transferLeadershipAway } from "./consensus/leadership-transfer.ts";
@@ -416,6 +419,10 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
     ...shared,
     observer,
     roomBytes: () => (member.states.standIn === null ? member.loop : member.forwarder).roomBytes,
+    openCalls: {
+      budget: new ClientBudget(config.openCallsBytes),
+      reject: (call) => fail(call, API_ERRORS.tooManyRequests),
+    },
     onTurn: (connection, step) => systemScheduler.onTurn(connection, step),
     networkThreads: config.networkThreads,
   });

@@ -18,6 +18,8 @@ export interface MemoryBudgets {
   readonly responseBudgetBytes: number;
   /** The limit for all other responses that clients have not read yet. */
   readonly unsentBudgetBytes: number;
+  /** The limit for the unary calls whose replies have not been sent yet. */
+  readonly openCallsBytes: number;
   readonly watchStreamBytes: number;
   /** When this many bytes of replies are queued on one connection, further read requests on that connection wait. */
   readonly connectionBacklogBytes: number;
@@ -44,6 +46,8 @@ const HEAP_SHARE = 0.8;
 const BUDGETS_BYTES_MIN = 64 * MIB;
 /** One connection gets a third of this, which must hold several of the largest responses. */
 const UNSENT_BYTES_MIN = 32 * MIB;
+/** One connection gets a third of this, which must hold all that it can send before flow control slows it down. */
+const OPEN_CALLS_BYTES_MIN = 96 * MIB;
 
 /**
  * Sizes the memory budgets. A budget that no flag sets gets a share of the memory that remains after `PROCESS_BYTES`, but at most
@@ -62,8 +66,11 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
     flags.isSet(name) ? flags[name] : share(divisor, flags[name], minBytes);
   const requestBytes = flags["max-request-bytes"];
   const responseBudgetBytes = budget("response-budget-bytes", 8);
+  const proposalBudgetBytes = budget("proposal-budget-bytes", 16, requestBytes);
   return {
-    proposalBudgetBytes: budget("proposal-budget-bytes", 16, requestBytes),
+    proposalBudgetBytes,
+    // One client gets half of this, which is as much as the queue of proposals holds.
+    openCallsBytes: Math.max(8 * proposalBudgetBytes, OPEN_CALLS_BYTES_MIN),
     storeBufferBytes: budget("store-buffer-bytes", 16),
     raftCacheBytes: budget("raft-cache-bytes", 64),
     valueCacheBytes: budget("value-cache-bytes", 64),

@@ -12,6 +12,7 @@ import { inflateGzip } from "./receive/compression.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
 import type { TurnEndListener, Engine } from "./engine.ts";
 import { ErrorCode, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
+import { CALL_BYTES } from "./limits.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
 import { headersBlockWith, statusBlock } from "./send/reply-blocks.ts";
 import type { Account } from "./send/unsent-budget.ts";
@@ -40,6 +41,10 @@ export interface CallHost {
    * Counts `bytes` more memory for this stream, or fewer if negative. Returns false, and counts nothing, if that is too much.
    */
   hold(stream: Stream, bytes: number): boolean;
+  /** Whether the budget for open calls lets the connection begin another unary call. */
+  readonly hasRoomForCall: boolean;
+  /** Counts `bytes` in that budget until the stream is closed. */
+  countKept(stream: Stream, bytes: number): void;
   /** Counts an abandoned call, or stops counting it. */
   onAbandoned(delta: 1 | -1): void;
   /** Asks the client to use a new connection: see `ServerCall.reconnect`. */
@@ -152,6 +157,10 @@ export class Call
     this.#host.account.add(bytes);
     // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
     if (bytes < 0) this.#stream.host.onQueued(0);
+  }
+
+  countKept(bytes: number): void {
+    if (!this.ended) this.#host.countKept(this.#stream, bytes);
   }
 
   header(name: string): string | undefined {
@@ -432,6 +441,8 @@ export class Call
     // Ignores a second message in the last frame.
     if (this.#wasHandlerCalled || this.#method.kind !== "unary") return;
     this.#wasHandlerCalled = true;
+    if (!this.#host.hasRoomForCall) return this.#host.engine.options.openCalls?.reject(this);
+    this.countKept(CALL_BYTES + message.length);
     try {
       this.#method.handle(this, message);
     } catch (error) {

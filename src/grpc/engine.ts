@@ -4,6 +4,7 @@
  * turn.
  */
 import type { Caller } from "../base/fair-queue.ts";
+import type { ClientBudget } from "./client-budget.ts";
 import { TurnClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
 import { Intake } from "./receive/intake.ts";
@@ -15,6 +16,7 @@ import type {
   Limits,
   OnTurnedAway,
   Router,
+  UnaryCall,
 } from "./service.ts";
 
 /** Read by the metrics. `connections`, `streams` and `heldBytes` are gauges, the rest are counters. */
@@ -48,6 +50,11 @@ export interface EngineOptions {
   readonly roomBytes?: () => number;
   /** Limits the responses that clients have not read. Several servers may share it. If it is absent, there is no limit. */
   readonly unsent?: UnsentBudget;
+  /**
+   * Limits the memory that unary calls keep until their replies are sent. `reject` must end a call for which its connection has no
+   * room. If it is absent, there is no limit.
+   */
+  readonly openCalls?: { readonly budget: ClientBudget; reject(call: UnaryCall): void };
   /** Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every turn. */
   readonly onTurn?: (connection: Caller, step: () => void) => void;
   /**

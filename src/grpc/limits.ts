@@ -49,6 +49,10 @@ export const SOCKET_QUEUE_BYTES = 1_048_576;
 export const QUEUE_LEEWAY = 8;
 /** A `ClientStream` sends its output before the end of the event-loop turn once the output is larger than this. */
 export const EARLY_FLUSH_BYTES = 262_144;
+/** The memory of a unary call that waits, apart from the bytes of its request. */
+export const CALL_BYTES = 3_072;
+/** The open calls of each connection may keep this much outside the server's budget, so that a light client is never rejected. */
+export const ASSURED_CALLS_BYTES = 32_768;
 /** Maximum open streams of one connection. More are rejected with REFUSED_STREAM, which clients retry. */
 const CONNECTION_STREAMS_MAX = 65_536;
 /** Like `CONNECTION_STREAMS_MAX`, for all connections together. */

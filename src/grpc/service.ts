@@ -104,6 +104,8 @@ export interface ReplySource {
 }
 
 export interface UnaryCall extends ServerCall {
+  /** Counts what the service keeps besides the request's bytes toward `EngineOptions.openCalls`, until the reply is sent. */
+  countKept?(bytes: number): void;
   /** Sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */
   sendHeader(name: string, value: string): void;
   /**

@@ -12,6 +12,7 @@ import type { Caller } from "../base/fair-queue.ts";
 import { NumberMap } from "../base/number-map.ts";
 import { Abuse, type AbuseMeter } from "./abuse.ts";
 import { Call, type CallHost, rejectCall } from "./call.ts";
+import { ConnectionShare } from "./client-budget.ts";
 import { ClosedStreams, Closing } from "./closed-streams.ts";
 import { writeReset } from "./send/control-frames.ts";
 import type { Engine } from "./engine.ts";
@@ -27,7 +28,12 @@ import {
 import { HeaderBlockReader, type HeaderBlockSink } from "./receive/header-block.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
 import { type ExchangeHost, HttpExchange } from "./http-exchange.ts";
-import { ASSEMBLY_BYTES_MAX, SERVER_STREAMS_MAX, streamsMaxOf } from "./limits.ts";
+import {
+  ASSEMBLY_BYTES_MAX,
+  ASSURED_CALLS_BYTES,
+  SERVER_STREAMS_MAX,
+  streamsMaxOf,
+} from "./limits.ts";
 import type { ConnectionWriter } from "./send/connection-writer.ts";
 import type { Account } from "./send/unsent-budget.ts";
 import {
@@ -93,6 +99,9 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   /** The head that the next request may share. Null before the first request, and if the last head was too large to keep. */
   #lastHead: RequestHead | null = null;
   #heldBytes = 0;
+  /** The memory of the open unary calls. `#openCalls` counts the part above `ASSURED_CALLS_BYTES`. */
+  #keptBytes = 0;
+  readonly #openCalls: ConnectionShare | null;
   /** Number of handlers that still run although the client has canceled their call. */
   #abandonedHandlers = 0;
 
@@ -110,6 +119,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#writer = writer;
     this.intake = new ConnectionIntake(engine, writer, this.#streams, host);
     this.#abuse = abuse;
+    const { openCalls } = engine.options;
+    this.#openCalls = openCalls === undefined ? null : new ConnectionShare(openCalls.budget, this);
   }
 
   get size(): number {
@@ -194,6 +205,17 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#heldBytes += bytes;
     counters.heldBytes += bytes;
     return true;
+  }
+
+  get hasRoomForCall(): boolean {
+    return this.#keptBytes < ASSURED_CALLS_BYTES || this.#openCalls?.hasRoom !== false;
+  }
+
+  countKept(stream: Stream, bytes: number): void {
+    const countedBefore = Math.max(ASSURED_CALLS_BYTES, this.#keptBytes);
+    stream.keptBytes += bytes;
+    this.#keptBytes += bytes;
+    this.#openCalls?.add(Math.max(ASSURED_CALLS_BYTES, this.#keptBytes) - countedBefore);
   }
 
   /** Counts a handler that still runs after its call was canceled (1), or that has then ended (-1). */
@@ -465,6 +487,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.intake.onEnded(stream);
     this.engine.counters.streams--;
     if (stream.heldBytes !== 0) this.hold(stream, -stream.heldBytes);
+    this.countKept(stream, -stream.keptBytes);
     this.#closedStreams.add(stream.id, resetByUs);
     if (this.#streams.size === 0) this.#host.onAllClosed();
   }

@@ -102,6 +102,8 @@ export class Stream {
   bodyBytes = 0;
   /** Memory that counts against the connection's limit for unfinished requests. */
   heldBytes = 0;
+  /** Memory that counts against the budget for open calls. */
+  keptBytes = 0;
   /** Whether the client has ended its half of the stream. */
   remoteEnded: boolean;
   /** Whether END_STREAM was written, or the stream was reset or lost. Then nothing may be written any more. */

@@ -43,6 +43,8 @@ import { answerWithHeader } from "../headers.ts";
 
 /** What a put is estimated to add to the database besides key and value, as in etcd. */
 const PUT_OVERHEAD_BYTES = 256;
+/** The memory of an operation or a comparison while its transaction waits. */
+const OP_BYTES = 512;
 
 export const range: Unary = (context, call, message, principal) => {
   const request = decodeRangeRequest(message);
@@ -84,6 +86,7 @@ export const txn: Unary = (context, call, message, principal) => {
     fail(call, invalid);
     return;
   }
+  call.countKept?.(OP_BYTES * opCountOf(request));
   if (isReadOnly(request)) {
     // `request` refers to the borrowed bytes, and the read may have to wait. So it is decoded again from a copy.
     readOnlyTxn(context, call, decodeTxnRequest(copyBytes(message)), principal);
@@ -243,6 +246,14 @@ function answerPhysicalCompaction(context: KvContext, call: UnaryCall, reply: Re
 /** Whether both branches only read, without nested transactions. Such a transaction needs no log entry. */
 function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+function opCountOf({ compare, success, failure }: TxnRequest): number {
+  return compare.length + success.reduce(addOps, 0) + failure.reduce(addOps, 0);
+}
+
+function addOps(count: number, op: RequestOp): number {
+  return count + 1 + (op.request?.kind === "requestTxn" ? opCountOf(op.request.value) : 0);
 }
 
 function isRange(op: RequestOp): boolean {

@@ -37,7 +37,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
   /** Parts that were taken from `rows` before the client can receive them, and their size. */
   readonly #queuedParts: Part[] = [];
   #queuedBytes = 0;
-  /** The memory that the reply will probably need. It is reserved in the budget while rows are being read, and is 0 otherwise. */
+  /** The memory that the reply will probably need. The reply counts with at least this much in the budget. */
   #expectedBytes: number;
   /** Size of the part that is being sent. */
   #sendingBytes = 0;
@@ -105,13 +105,15 @@ export class RangeReply implements OutgoingReply, ReplySource {
 
   /**
    * Sends the head, which has all fields except the rows, and the `first` part. A small reply is copied into one buffer, a reply
-   * with one part is sent at once, and any other reply is sent part by part.
+   * with one part is sent at once, and any other reply is sent part by part. So is every reply that meets backpressure, which keeps it
+   * in the budget until the client reads it.
    */
   #begin({ revision, more, count }: RangeSummary, first: Buffer | null): void {
     if (this.#isReleased) return;
     const { rows } = this;
     const call = this.#call;
-    const isSmall = rows.bytes <= COPIED_BYTES_MAX;
+    const isSentAtOnce = rows.areAllTaken && !call.hasBackpressure;
+    const isSmall = isSentAtOnce && rows.bytes <= COPIED_BYTES_MAX;
     const { ids, raftTerm } = this.#context.header(revision);
     const writer = openWriter();
     // The rows are already encoded as fields of the message, so they can be added as raw bytes, or follow the head.
@@ -122,7 +124,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
       call.reply(writer.finish());
       if (first !== null) giveBuffer(first);
       this.abort();
-    } else if (rows.areAllTaken) {
+    } else if (isSentAtOnce) {
       // `first` is the only part.
       call.replyWhole([Buffer.from(writer.finish()), first]);
       call.onSent(() => giveBuffer(first));
@@ -136,6 +138,8 @@ export class RangeReply implements OutgoingReply, ReplySource {
     headCopy.set(head);
     this.#queuedParts.push(headCopy, first);
     this.#queuedBytes += headCopy.length;
+    // The pool's buffers can be much larger than a short reply.
+    this.#expectedBytes = headCopy.buffer.byteLength + first.buffer.byteLength;
     this.#updateBudget();
     this.takenAtMs = performance.now();
     this.#context.responses.addOutgoing(this);

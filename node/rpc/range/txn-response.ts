@@ -1,6 +1,9 @@
 /**
  * Answers puts, deletions, and transactions. A response with a few rows in memory is sent at once. Any other is sent like
  * a list (range-reply.ts): a large one waits for the `ResponseBudget`, is read in slices, and is dropped if its caller leaves.
+ *
+ * A write cannot wait for its connection as a read does, because a client that never reads would then hold up compactions. So while
+ * the connection has backpressure, every response with rows counts as large.
  */
 import { API_ERRORS, type ApiError, toError } from "../../../src/api/api-errors.ts";
 import { appendHeader } from "../../../src/api/fast-encoders.ts";
@@ -33,7 +36,7 @@ export function replyOp(context: KvContext, call: UnaryCall, result: OpResult): 
   const { store } = context.machine;
   try {
     const reads = readsOf(store, op);
-    const byOp = rowsAtHand(store, reads);
+    const byOp = reads.length > 0 && call.hasBackpressure ? null : rowsAtHand(store, reads);
     if (byOp === null) {
       replyLikeList(context, call, result, reads, expectedBytesOfAll(context, reads));
       return;
@@ -77,7 +80,8 @@ function replyLikeList(
     failWith(call, toError(API_ERRORS.timeout));
     result.pin?.release();
   };
-  if (expectedBytes > PART_BYTES && responses.freeBytes <= 0) responses.onRoom(call, begin);
+  const isLarge = expectedBytes > PART_BYTES || call.hasBackpressure;
+  if (isLarge && responses.freeBytes <= 0) responses.onRoom(call, begin);
   else begin();
 }
 
@@ -92,7 +96,12 @@ async function readAndSend(
   const { diskReads, machine, responses } = context;
   const pin = assertDefined(result.pin, "the rows of a reply are pinned");
   const budgetHadRoom = responses.freeBytes > 0;
-  const reply = new RangeReply(context, call, expectedBytes);
+  // Only this reservation limits how many reads from disk begin under backpressure, so it allows for large values.
+  const reservedBytes = Math.max(
+    expectedBytes,
+    call.hasBackpressure ? Math.ceil(diskReads.expectedBytes) : 0,
+  );
+  const reply = new RangeReply(context, call, reservedBytes);
   const { rows } = reply;
   try {
     const filling = new ResponseRows(machine.store, pin, rows).fill(result.op, reads);
