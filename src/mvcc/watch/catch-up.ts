@@ -15,7 +15,7 @@ import {
   LargeRevisions,
 } from "./large-revisions.ts";
 import type { SharedEvents } from "./shared-events.ts";
-import { Slice } from "./slice.ts";
+import { FEW_WATCHERS, Slice } from "./slice.ts";
 import type { Watcher, WatchStream } from "./watcher.ts";
 import { WatcherGroup } from "./watcher-group.ts";
 
@@ -155,6 +155,10 @@ export class CatchUp {
         if (!watcher.closed && watcher.minRevision < slice.next) group.add(watcher);
       const next = await slice.plan(group, from);
       if (mustGiveUp()) return;
+      if (next === null) {
+        await this.#round(chosen.slice(0, FEW_WATCHERS));
+        return;
+      }
       if (next === from) {
         this.#divertLarge(from);
         return;
@@ -210,6 +214,8 @@ export class CatchUp {
     next: number,
     budget: DeliveryBudget,
   ): void {
+    // The round has not reached this watcher, so it keeps its place in the queue.
+    if (watcher.minRevision >= next) return;
     if (shared?.hasEventsFor(watcher) === true) {
       let response = shared.responseOf(watcher, this.#options.responseBytesMax(watcher));
       if (response.bytes >= watcher.stream.roomBytes) {
@@ -222,7 +228,7 @@ export class CatchUp {
       budget.spend(response.events.length, response.bytes);
       this.#options.deliver(watcher, response.events);
       watcher.minRevision = response.next;
-    } else watcher.minRevision = Math.max(watcher.minRevision, next);
+    } else watcher.minRevision = next;
     this.#waiting.delete(watcher);
     if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
     else this.#waiting.add(watcher); // At the end of the queue.

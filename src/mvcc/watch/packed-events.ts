@@ -15,10 +15,15 @@ export function fieldBytes({ length }: Pick<Uint8Array, "length">): number {
 
 /** Writes an event as a field of a response at the offset `at`, and returns the offset after it. */
 export function writeField(into: Uint8Array, at: number, event: Uint8Array): number {
-  into[at] = TAG_EVENTS;
-  const eventAt = writeVarint(into, at + 1, event.length);
+  const eventAt = writeFieldHead(into, at, event.length);
   into.set(event, eventAt);
   return eventAt + event.length;
+}
+
+/** Writes the tag and the length of an event, and returns the offset of its bytes. */
+function writeFieldHead(into: Uint8Array, at: number, length: number): number {
+  into[at] = TAG_EVENTS;
+  return writeVarint(into, at + 1, length);
 }
 
 export class PackedEvents {
@@ -48,8 +53,7 @@ export class PackedEvents {
       this.#filling = Buffer.allocUnsafe(size * Math.max(1, events));
       this.#at = 0;
     }
-    this.#filling[this.#at] = TAG_EVENTS;
-    const eventAt = writeVarint(this.#filling, this.#at + 1, length);
+    const eventAt = writeFieldHead(this.#filling, this.#at, length);
     event.writeTo(this.#filling, eventAt, hasPrevious, memory);
     this.#at += size;
     this.count++;

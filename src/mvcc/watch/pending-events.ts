@@ -22,6 +22,11 @@ const REST_MS_PER_RESPONSE = 0.005;
 const REST_MS_MAX = 100;
 /** The most pending events of all watchers of a key together. Each takes a pointer. */
 const EVENTS_MAX = 2_000_000;
+/** After this many visits to watchers in one turn, each further change keeps only `KEPT_WATCHERS` of its watchers synced. */
+const TURN_VISITS = 1_000_000;
+const KEPT_WATCHERS = 64;
+/** Finding and visiting a set counts as this many visits to a watcher. */
+const VISITS_PER_SET = 16;
 
 export interface PendingOptions {
   readonly scheduler: Scheduler;
@@ -50,6 +55,8 @@ export class PendingEvents {
   #hold: Hold | null = null;
   /** The calls of `flush` that are scheduled. */
   readonly #wakeUps = new Set<"nextTurn" | "afterRest">();
+  /** The visits since the last `flush`. */
+  #visits = 0;
 
   constructor(options: PendingOptions) {
     this.#options = options;
@@ -74,9 +81,19 @@ export class PendingEvents {
     let watcherCount = 0;
     for (const { watchers } of sets) watcherCount += watchers.length;
     for (const set of sets) this.#feed(set, event, Math.ceil(EVENTS_MAX / watcherCount));
-    if (this.#fallingBehind.length === 0) return;
-    for (const watcher of this.#fallingBehind.splice(0))
-      this.#options.fallBehind(watcher, change.main);
+    if (this.#fallingBehind.length > 0)
+      for (const watcher of this.#fallingBehind.splice(0))
+        this.#options.fallBehind(watcher, change.main);
+    this.#visits += watcherCount + sets.length * VISITS_PER_SET;
+    if (this.#visits > TURN_VISITS && watcherCount > KEPT_WATCHERS) this.#shed(sets, change.main);
+  }
+
+  /** Makes most watchers of the sets unsynced. Those of the smallest streams stay, since they are least likely to be the cause. */
+  #shed(sets: readonly WatcherSet[], from: number): void {
+    const ordered = sets
+      .flatMap(({ watchers }) => watchers)
+      .toSorted((a, b) => a.stream.watchers.size - b.stream.watchers.size);
+    for (const watcher of ordered.slice(KEPT_WATCHERS)) this.#options.fallBehind(watcher, from);
   }
 
   /** A watcher cannot take the event if its stream is blocked, if it has too much pending, or if prev_kv needs the disk. */
@@ -115,6 +132,7 @@ export class PendingEvents {
 
   /** Delivers one turn's worth of responses, and schedules the rest. */
   flush(): void {
+    this.#visits = 0;
     this.#readPrevious();
     this.#deliverFirst(this.#withPending);
     if (this.#crowds.size > 0) this.#collectRested();

@@ -9,7 +9,7 @@ import type { EventMemory } from "./event-memory.ts";
 import { fieldBytes, PackedEvents } from "./packed-events.ts";
 import { WatchEvent } from "./watch-event.ts";
 import { Watcher } from "./watcher.ts";
-import { WatcherGroup } from "./watcher-group.ts";
+import { STEP_SETS, WatcherGroup } from "./watcher-group.ts";
 
 /** A step, which is the work of one turn, ends once it has added this many events to responses, or this many bytes. */
 const STEP_EVENTS = 2_048;
@@ -45,6 +45,8 @@ export class RevisionPass {
   readonly #byRequest = new Map<string, SharedResponse>();
   #plannedBytes = 0;
   #heldBytes = 0;
+  /** The sets that this step has visited, even if their watchers filter the events. */
+  #visitedSets = 0;
 
   constructor(options: PassOptions) {
     this.#options = options;
@@ -92,13 +94,19 @@ export class RevisionPass {
     let added = 0;
     let taken = 0;
     let bytes = 0;
+    this.#visitedSets = 0;
     for (const event of events) {
-      if (added >= STEP_EVENTS || bytes >= STEP_BYTES) break;
+      if (added >= STEP_EVENTS || bytes >= STEP_BYTES || this.#visitedSets >= STEP_SETS) break;
       const standIns = this.#standInsOf(event.change);
       if (standIns.some(wantsPrevious) && !event.findPrevious(history)) {
         if (taken > 0) break;
-        await WatchEvent.loadPrevious(history, events, 0, (change) =>
-          this.#standInsOf(change).some(wantsPrevious),
+        await WatchEvent.loadPrevious(
+          history,
+          events,
+          0,
+          (change) =>
+            change === event.change ||
+            (this.#visitedSets < STEP_SETS && this.#standInsOf(change).some(wantsPrevious)),
         );
         return;
       }
@@ -113,7 +121,9 @@ export class RevisionPass {
 
   #standInsOf(change: Change<EventRecord>): readonly Watcher[] {
     const standIns: Watcher[] = [];
-    for (const { watchers } of this.#group.setsOf(change.key))
+    const sets = this.#group.setsOf(change.key);
+    this.#visitedSets += sets.length;
+    for (const { watchers } of sets)
       for (const standIn of watchers) if (standIn.wants(change)) standIns.push(standIn);
     return standIns;
   }

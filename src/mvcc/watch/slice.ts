@@ -10,12 +10,13 @@ import {
   type EventRecord,
   type History,
   REVISION_BYTES_MAX,
+  REVISION_CHANGES_MAX,
 } from "../change.ts";
 import type { EventMemory } from "./event-memory.ts";
 import { SharedEvents } from "./shared-events.ts";
 import { WatchEvent } from "./watch-event.ts";
 import type { Watcher } from "./watcher.ts";
-import type { WatcherGroup, WatcherSet } from "./watcher-group.ts";
+import { STEP_SETS, type WatcherGroup, type WatcherSet } from "./watcher-group.ts";
 
 /** A round ends after the revision at which its events reach this size. An event that watchers share counts once. */
 const ROUND_BYTES = 1024 * 1024;
@@ -25,6 +26,11 @@ const ROUND_BYTES = 1024 * 1024;
  * any length of time.
  */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
+
+/** A set counts toward `STEP_SETS` once for every so many watchers, because `plan` may have to ask each of them. */
+const WATCHERS_PER_VISIT = 64;
+/** So few watchers stay within `STEP_SETS` for any revision that is not large. */
+export const FEW_WATCHERS: number = STEP_SETS / REVISION_CHANGES_MAX;
 
 export class Slice {
   /** The first revision after the slice. */
@@ -59,14 +65,15 @@ export class Slice {
   /**
    * Returns the first revision after a round that begins at `from`. A round ends before a large revision, so the result is `from`
    * if that one is large. Also looks up the previous records for `gather`. Those in value files are not read yet.
+   *
+   * A round also ends before the revision that exceeds `STEP_SETS`. If the first one does, the result is null: the group must shrink.
    */
-  async plan(group: WatcherGroup, from: number): Promise<number> {
-    const wantsPrevious = (change: Change<EventRecord>): boolean =>
-      group
-        .setsOf(change.key)
-        .some(({ watchers }) =>
-          watchers.some((watcher) => watcher.prevKv && watcher.wants(change)),
-        );
+  async plan(group: WatcherGroup, from: number): Promise<number | null> {
+    const wantsPrevious = (change: Change<EventRecord>, sets = group.setsOf(change.key)): boolean =>
+      sets.some(({ watchers }) =>
+        watchers.some((watcher) => watcher.prevKv && watcher.wants(change)),
+      );
+    let visitedSets = 0;
     let main = from;
     let bytes = 0;
     let revisionBytes = 0;
@@ -78,13 +85,12 @@ export class Slice {
         if (bytes >= ROUND_BYTES) return main;
         revisionBytes = 0;
       }
-      if (
-        !group
-          .setsOf(change.key)
-          .some(({ watchers }) => watchers.some((watcher) => watcher.wants(change)))
-      )
-        continue;
-      if (wantsPrevious(change) && !event.findPrevious(this.#history))
+      const sets = group.setsOf(change.key);
+      for (const { watchers } of sets)
+        visitedSets += Math.ceil(watchers.length / WATCHERS_PER_VISIT);
+      if (visitedSets > STEP_SETS && group.size > FEW_WATCHERS) return main > from ? main : null;
+      if (!sets.some(({ watchers }) => watchers.some((watcher) => watcher.wants(change)))) continue;
+      if (wantsPrevious(change, sets) && !event.findPrevious(this.#history))
         await WatchEvent.loadPrevious(this.#history, this.#events, at, wantsPrevious);
       bytes += event.size;
       revisionBytes += event.size;

@@ -261,6 +261,7 @@ export class WatchStore {
   #add(watcher: Watcher): void {
     const { stream, startRevision } = watcher;
     stream.watchers.set(watcher.id, watcher);
+    stream.progress = null;
     this.#watcherCount++;
     this.#trackFurthestAhead(watcher);
     if (watcher.progressNotify) stream.progressNotifyCount++;
@@ -284,11 +285,15 @@ export class WatchStore {
 
   /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
   requestProgress(stream: WatchStream): void {
-    // Only the events of this stream are flushed. Clients request progress all the time, which must not cut a crowd's rest short.
-    this.#pending.flushNow(stream.watchers.values());
+    // A client may send a request for each of its watchers, so they are visited only once per revision.
+    if (stream.progress?.revision !== this.#revision) {
+      // Only the events of this stream are flushed. Clients request progress all the time, which must not cut a crowd's rest short.
+      this.#pending.flushNow(stream.watchers.values());
+      const isUpToDate = stream.watchers.values().every((watcher) => this.#isUpToDate(watcher));
+      stream.progress = { revision: this.#revision, isUpToDate };
+    }
     if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
-    for (const watcher of stream.watchers.values()) if (!this.#isUpToDate(watcher)) return;
-    this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
+    if (stream.progress.isUpToDate) this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
   }
 
   /**
@@ -442,9 +447,12 @@ export class WatchStore {
 
   /** Makes a watcher unsynced. It continues from its first pending event, or from the revision `from` if there is none. */
   #fallBehind(watcher: Watcher, from: number): void {
-    watcher.minRevision = watcher.pending === null ? from : watcher.pendingFrom;
+    // A watcher of a future revision keeps its start.
+    watcher.minRevision =
+      watcher.pending === null ? Math.max(from, watcher.minRevision) : watcher.pendingFrom;
     watcher.pending = null;
     watcher.synced = false;
+    watcher.stream.progress = null;
     this.#synced.remove(watcher);
     this.#catchUp.add(watcher);
     // A full stream is the client's fault, unless the response for a held watcher may have filled it.
@@ -457,6 +465,7 @@ export class WatchStore {
   #becomeSynced(watcher: Watcher): void {
     watcher.minRevision = Math.max(watcher.minRevision, this.#revision + 1);
     watcher.synced = true;
+    watcher.stream.progress = null;
     this.#synced.add(watcher);
     this.#held.remove(watcher);
   }
@@ -470,6 +479,7 @@ export class WatchStore {
   /** Removes a watcher from everything but the map of its stream. */
   #remove(watcher: Watcher): void {
     watcher.closed = true;
+    watcher.stream.progress = null;
     watcher.pending = null;
     if (watcher.synced) this.#synced.remove(watcher);
     else this.#catchUp.remove(watcher);

@@ -7,6 +7,9 @@ import type { Key } from "../../base/bytes.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import type { Watcher } from "./watcher.ts";
 
+/** The most sets that one step of catching up visits for all its changes together, which takes a few milliseconds. */
+export const STEP_SETS = 65_536;
+
 /** The watchers of the same key or range. A watcher is in one set at a time, and `Watcher.position` is its place there. */
 export class WatcherSet {
   /** Created with its first element, since V8 reserves space for 17 when an empty array grows. Most sets have one watcher. */

@@ -207,6 +207,8 @@ export class WatchStream {
   progressNotifyCount = 0;
   /** The monotonic time at which the next progress notifications are due; infinite until the first ones are scheduled. */
   nextNotifyMs: number = Infinity;
+  /** What the last progress request found. Null once a watcher is added or removed, or becomes synced or unsynced. */
+  progress: { readonly revision: number; readonly isUpToDate: boolean } | null = null;
   /** Where `pickId` continues. */
   nextId = 0;
 

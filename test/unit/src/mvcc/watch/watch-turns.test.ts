@@ -51,10 +51,14 @@ describe("WatchStore, many watchers", () => {
   it("watchers read the history instead of holding millions of pending events", async () => {
     const setup = new Setup(MIB);
     const counts = tally(setup);
-    for (let at = 0; at < 900; at++) setup.watch("a", end("b"));
-    setup.write(...Array.from({ length: 3_000 }, (_, at): Write => [`a${at}`, null]));
+    for (let at = 0; at < 1_000; at++) setup.watch("a", end("b"));
+    // The crowd rests after the first turn, so its events pile up.
+    setup.turn(["a", null]);
+    for (let turn = 0; turn < 4; turn++)
+      setup.turn(...Array.from({ length: 600 }, (_, at): Write => [`a${at}`, null]));
+    setup.nowMs += 100;
     assert.equal(setup.store.backlog().pendingEvents, 0);
     await settled(100);
-    assert.deepEqual(new Set(counts.events), new Set([3_000]));
+    assert.deepEqual(new Set(counts.events), new Set([2_401]));
   });
 });
