@@ -6,9 +6,12 @@ import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EventFile } from "../../node/recorder/event-file.ts";
-import type { NewEvent } from "../../node/recorder/event-record.ts";
+import type { EventRecord, NewEvent } from "../../node/recorder/event-record.ts";
+import { FailingClients } from "../../node/recorder/failing-clients.ts";
+import { type Shares, TurnEvents } from "../../node/recorder/turn-events.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
-import { eventsRequest, memberEvent } from "../../src/api/gen/events.ts";
+import { FAILING, TURNED_AWAY } from "../../src/api/client-failures.ts";
+import { eventsRequest, type MemberEvent, memberEvent } from "../../src/api/gen/events.ts";
 import { Events } from "../../src/api/gen/methods.ts";
 import { Client, compare, op } from "../../src/client/client.ts";
 import { commandOf, freePorts, Member } from "../support/cluster.ts";
@@ -35,6 +38,7 @@ const RARE_EVENTS: readonly NewEvent[] = [
   { kind: "damageFound", cause: "" },
   { kind: "stuckClient", cause: "futureRevision", address: "192.0.2.1", user: "ann", count: 90 },
   { kind: "failedCalls", cause: "gaveUpWaiting", count: 2, method: "Lock/Lock", user: "ann" },
+  { kind: "failedCalls", cause: TURNED_AWAY, count: 4, address: "192.0.2.1", reason: "no TLS" },
 ];
 
 export type StoredEvent = Readonly<Record<string, string>>;
@@ -94,11 +98,41 @@ async function fillEtcd(folder: string, place: Place): Promise<void> {
   }
 }
 
+/** The events that take a lasting overload or a long series of failures, as the release's own detectors fill them in. */
+function eventsOfClients(): MemberEvent[] {
+  const events: MemberEvent[] = [];
+  const episode = (fields: NewEvent): MemberEvent => {
+    const event = memberEvent(fields);
+    events.push(event);
+    return event;
+  };
+  let nowMs = 0;
+  const turns = new TurnEvents({ episode });
+  const failing = new FailingClients({ episode } as unknown as EventRecord, () => nowMs);
+  const caller = { remoteAddress: "192.0.2.1:4000", path: "/etcdserverpb.KV/Put" };
+  const failure = {
+    cause: TURNED_AWAY,
+    method: "",
+    address: "192.0.2.1",
+    user: "",
+    reason: "no TLS",
+  };
+  for (const atMs of [0, FAILING.forMs]) {
+    nowMs = atMs;
+    turns.tick({ log: { caller, items: 50, part: 0.9 } } as unknown as Shares);
+    failing.onConnectionsFailed(failure, 2);
+  }
+  failing.flush();
+  return events;
+}
+
 async function appendRareEvents({ eventsPath }: DataDir): Promise<void> {
   const file = new EventFile(eventsPath);
   const { sequence, unixMs } = (await file.read()).at(-1) ?? assert.fail("there are no events");
   await file.append(
-    RARE_EVENTS.map((event, at) => memberEvent({ ...event, sequence: sequence + 1 + at, unixMs })),
+    [...RARE_EVENTS, ...eventsOfClients()].map((event, at) =>
+      memberEvent({ ...event, sequence: sequence + 1 + at, unixMs }),
+    ),
   );
 }
 

@@ -1,4 +1,4 @@
-/** Collects the journals and custom resources that the operator writes in its model. */
+/** Collects the journals, custom resources, and volume claims that the operator writes in its model. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -6,9 +6,12 @@ import { parseAllDocuments } from "yaml";
 import type { Journal } from "../../operator/cluster/model/journal.ts";
 import { Watches } from "../model/operator/fake-api/watches.ts";
 import { runSchedule } from "../model/operator/schedule.ts";
+import { checkBackup, dismissHistories, findNothing, restoreNewest } from "./backup-scenes.ts";
 import {
   abandonReplacement,
+  crowdMembers,
   moveVolumes,
+  pinDigestAndRaiseRevision,
   replaceWithSurge,
   restoreDeletedUsers,
   restoreThroughRelay,
@@ -24,7 +27,17 @@ const SCENES = [
   restoreThroughRelay,
   moveVolumes,
   restoreDeletedUsers,
+  pinDigestAndRaiseRevision,
+  crowdMembers,
+  findNothing,
+  restoreNewest,
+  dismissHistories,
+  checkBackup,
 ];
+/** Other keys are indexes, or names that a user has chosen. */
+const FIELD_NAME = /^([a-zA-Z]+|quorate\.io\/[a-z-]+)$/;
+/** Each value of these fields counts as a field of its own. */
+const PATHS_WITH_CASES = /\.(bootstrapped\.reason|archive\.path)$/;
 const SAMPLES = new URL("../../manifests/samples/", import.meta.url);
 
 /** Keeps the objects that have a field which no earlier one had. */
@@ -40,15 +53,16 @@ class Novelties {
   }
 
   #visit(value: unknown, path: string): void {
-    if (typeof value !== "object" || value === null) this.#seen.add(path);
+    if (PATHS_WITH_CASES.test(path)) this.#seen.add(`${path}=${JSON.stringify(value)}`);
+    else if (typeof value !== "object" || value === null) this.#seen.add(path);
     else
       for (const [key, part] of Object.entries(value))
-        this.#visit(part, /^[a-zA-Z]+$/.test(key) ? `${path}.${key}` : path);
+        this.#visit(part, FIELD_NAME.test(key) ? `${path}.${key}` : path);
   }
 }
 
 export async function recordOperatorObjects(target: string): Promise<void> {
-  const [journals, resources] = [new Novelties(), new Novelties()];
+  const [journals, resources, claims] = [new Novelties(), new Novelties(), new Novelties()];
   const offer = (object: unknown): void => {
     const {
       apiVersion = "",
@@ -58,6 +72,7 @@ export async function recordOperatorObjects(target: string): Promise<void> {
     // The model accepts what a real API server would not have stored.
     if (apiVersion.startsWith("quorate.io/") && invalidFields(object as Resource).length === 0)
       resources.offer(kind, object);
+    if (kind === "PersistentVolumeClaim") claims.offer(kind, object);
     if (data?.journal === undefined) return;
     const journal = JSON.parse(data.journal) as Journal;
     const { type = "none", step = "none" } = journal.operation ?? {};
@@ -73,12 +88,6 @@ export async function recordOperatorObjects(target: string): Promise<void> {
   };
   for (const scene of SCENES) await scene();
   for (let seed = 0; seed < RUNS; seed++) await runSchedule(seed, { strokes: 8 });
-  writeFileSync(
-    join(target, "journals.json.gz"),
-    gzipSync(JSON.stringify(journals.kept), { level: 9 }),
-  );
-  writeFileSync(
-    join(target, "resources.json.gz"),
-    gzipSync(JSON.stringify(resources.kept), { level: 9 }),
-  );
+  for (const [name, { kept }] of Object.entries({ journals, resources, claims }))
+    writeFileSync(join(target, `${name}.json.gz`), gzipSync(JSON.stringify(kept), { level: 9 }));
 }

@@ -2,8 +2,10 @@
 import type { AbandonedReplacement } from "../../operator/cluster/model/journal.ts";
 import { KubeError } from "../../operator/kube/api.ts";
 import { PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
+import { disksInOneZone, enter } from "../model/operator/environments.ts";
 import { at } from "../model/operator/problems.ts";
 import { SPARE_NODE } from "../model/operator/restores.ts";
+import type { Sandbox } from "../model/operator/sandbox.ts";
 import { MINUTE, settled, started } from "../model/operator/settled.ts";
 import { createClass } from "../model/operator/theme-moves.ts";
 import { Topology } from "../model/operator/topology.ts";
@@ -103,6 +105,40 @@ export function restoreDeletedUsers(): Promise<void> {
     await createUser(sandbox, "retained", { deletionPolicy: "Retain" });
     backUp(sandbox);
     for (const name of ["deleted", "retained"]) await deleteUser(sandbox, name);
+    // The journal has this step only if the users are not removed at once.
+    sandbox.onCall = async (call) => {
+      if (call === "roles" && sandbox.journal?.operation?.step !== "RemoveUsers")
+        throw new Error("deadline exceeded");
+    };
     await restoreBackup(sandbox);
   });
+}
+
+/** The image is pinned by its digest, and the revision is high enough for the journal to record it. */
+export function pinDigestAndRaiseRevision(): Promise<void> {
+  const raise = async (sandbox: Sandbox): Promise<void> => {
+    sandbox.world.revisionBump = 7e9;
+    const isRecorded = (): boolean => sandbox.journal?.reachedRevision !== undefined;
+    await sandbox.time.until("it is recorded", 5 * MINUTE, isRecorded);
+  };
+  const image = { digest: `sha256:${"a".repeat(64)}` };
+  return settled(1, raise, { replicas: 1, version: "1.3.0", image });
+}
+
+/** A move to smaller volumes stops because it crowds a zone. A second one accepts that. */
+export function crowdMembers(): Promise<void> {
+  const moveTwice = async (sandbox: Sandbox): Promise<void> => {
+    const { time } = sandbox;
+    const move = async (name: string, action: object, phase: string): Promise<void> => {
+      sandbox.task(name, { moveVolumes: action });
+      await time.until(phase, 30 * MINUTE, () => sandbox.taskStatus(name)?.phase === phase);
+      await time.run(2 * MINUTE);
+    };
+    enter(sandbox, disksInOneZone);
+    await time.until("it is settled", 20 * MINUTE, () => sandbox.isSettled(3));
+    sandbox.edit({ storage: { storageClassName: "fast", size: "4Gi" } });
+    await move("spread", {}, "Failed");
+    await move("crowd", { allowLessSpread: true }, "Complete");
+  };
+  return started(1, moveTwice, disksInOneZone.spec);
 }

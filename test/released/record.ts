@@ -12,6 +12,7 @@ import { recordMembers } from "./members.ts";
 import { recordOperatorObjects } from "./operator-objects.ts";
 import { pack } from "./programs.ts";
 import { recordRequests } from "./request-records.ts";
+import { recordSuccession } from "./succession.ts";
 import { surface } from "./surface.ts";
 import { recordValueFiles } from "./value-files.ts";
 
@@ -32,6 +33,7 @@ try {
   await recordValueFiles(folder, target);
   await recordMembers(folder, target);
   await recordCopies(folder, target);
+  await recordSuccession(folder, target);
 } finally {
   rmSync(folder, { recursive: true });
 }
