@@ -51,8 +51,8 @@ export interface EngineOptions {
   /** Limits the responses that clients have not read. Several servers may share it. If it is absent, there is no limit. */
   readonly unsent?: UnsentBudget;
   /**
-   * Limits the memory that unary calls keep until their replies are sent. `reject` must end a call for which its connection has no
-   * room. If it is absent, there is no limit.
+   * Limits the memory that unary calls keep until their replies are sent. `reject` must end a call for which its connection has
+   * no room. If it is absent, there is no limit.
    */
   readonly openCalls?: { readonly budget: ClientBudget; reject(call: UnaryCall): void };
   /** Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every turn. */

@@ -105,8 +105,8 @@ export class RangeReply implements OutgoingReply, ReplySource {
 
   /**
    * Sends the head, which has all fields except the rows, and the `first` part. A small reply is copied into one buffer, a reply
-   * with one part is sent at once, and any other reply is sent part by part. So is every reply that meets backpressure, which keeps it
-   * in the budget until the client reads it.
+   * with one part is sent at once, and any other reply is sent part by part. So is every reply that meets backpressure, which
+   * keeps it in the budget until the client reads it.
    */
   #begin({ revision, more, count }: RangeSummary, first: Buffer | null): void {
     if (this.#isReleased) return;

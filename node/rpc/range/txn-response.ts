@@ -2,8 +2,8 @@
  * Answers puts, deletions, and transactions. A response with a few rows in memory is sent at once. Any other is sent like
  * a list (range-reply.ts): a large one waits for the `ResponseBudget`, is read in slices, and is dropped if its caller leaves.
  *
- * A write cannot wait for its connection as a read does, because a client that never reads would then hold up compactions. So while
- * the connection has backpressure, every response with rows counts as large.
+ * A write cannot wait for its connection as a read does, because a client that never reads would then hold up compactions. So
+ * while the connection has backpressure, every response with rows counts as large.
  */
 import { API_ERRORS, type ApiError, toError } from "../../../src/api/api-errors.ts";
 import { appendHeader } from "../../../src/api/fast-encoders.ts";

@@ -88,7 +88,9 @@ export class PendingEvents {
     if (this.#visits > TURN_VISITS && watcherCount > KEPT_WATCHERS) this.#shed(sets, change.main);
   }
 
-  /** Makes most watchers of the sets unsynced. Those of the smallest streams stay, since they are least likely to be the cause. */
+  /**
+   * Makes most watchers of the sets unsynced. Those of the smallest streams stay, since they are least likely to be the cause.
+   */
   #shed(sets: readonly WatcherSet[], from: number): void {
     const ordered = sets
       .flatMap(({ watchers }) => watchers)

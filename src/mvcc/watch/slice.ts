@@ -66,7 +66,8 @@ export class Slice {
    * Returns the first revision after a round that begins at `from`. A round ends before a large revision, so the result is `from`
    * if that one is large. Also looks up the previous records for `gather`. Those in value files are not read yet.
    *
-   * A round also ends before the revision that exceeds `STEP_SETS`. If the first one does, the result is null: the group must shrink.
+   * A round also ends before the revision that exceeds `STEP_SETS`. If the first one does, the result is null: the group must
+   * shrink.
    */
   async plan(group: WatcherGroup, from: number): Promise<number | null> {
     const wantsPrevious = (change: Change<EventRecord>, sets = group.setsOf(change.key)): boolean =>

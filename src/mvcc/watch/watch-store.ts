@@ -287,7 +287,8 @@ export class WatchStore {
   requestProgress(stream: WatchStream): void {
     // A client may send a request for each of its watchers, so they are visited only once per revision.
     if (stream.progress?.revision !== this.#revision) {
-      // Only the events of this stream are flushed. Clients request progress all the time, which must not cut a crowd's rest short.
+      // Only the events of this stream are flushed. Clients request progress all the time, which must not cut a crowd's rest
+      // short.
       this.#pending.flushNow(stream.watchers.values());
       const isUpToDate = stream.watchers.values().every((watcher) => this.#isUpToDate(watcher));
       stream.progress = { revision: this.#revision, isUpToDate };

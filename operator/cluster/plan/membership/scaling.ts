@@ -76,8 +76,8 @@ function beginJoin(view: ClusterView, { name }: MemberSlot): Action {
 
 /**
  * Continues scaling until the number of voters is odd and every pod is a voter, so that pods can restart safely. Four voters
- * tolerate only one failure, as three do. A pod that has not joined may be waiting for a node, and would take that of a restarting
- * member, whose volume may allow no other.
+ * tolerate only one failure, as three do. A pod that has not joined may be waiting for a node, and would take that of a
+ * restarting member, whose volume may allow no other.
  */
 export function planScalingBeforeRollout(view: ClusterView): Action | null {
   const voterCount = view.voters.length;
