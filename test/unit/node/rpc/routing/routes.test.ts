@@ -126,7 +126,11 @@ function memberIn([own, ...circumstances], report) {
     machine: {
       appliedIndex: 1,
       members: { isRemoved: () => false },
-      store: { revision: 1, sizeOf: (key) => (key === "large" ? 1_000_000 : 1) },
+      store: {
+        revision: 1,
+        keysIn: (key) => [key].values(),
+        sizeOf: (key) => (key === "large" ? 1_000_000 : 1),
+      },
       get auth() {
         return serve();
       },
