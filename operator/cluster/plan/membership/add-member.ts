@@ -207,18 +207,16 @@ function planPromotion(
   if (boot === null || isTerminating(assertDefined(slot.pod, "the slot has a pod")))
     return wait("AwaitStart", `${slot.name} has not started: ${describePod(view, slot)}`);
   if (boot.phase === "AwaitingTicket") {
-    // The pod has an empty disk, so the learner either has not started yet or has lost its disk. A start leaves two traces: the
-    // learner's name appears in the member list, and the operator revokes its ticket.
-    const isNamedInMemberList = slot.member?.name !== "";
-    const hasRunBefore = ticket === null || isNamedInMemberList;
-    return hasRunBefore
-      ? proceed(view, operation, {
-          step: "Abandon",
-          abandoned: "its disk was lost during the join",
-        })
-      : wait("AwaitStart", `${slot.name} has not received permission to join yet`);
-  }
-  if (boot.memberId !== id) {
+    // The pod has an empty disk, although the learner had started when its ticket was revoked.
+    if (ticket === null)
+      return proceed(view, operation, {
+        step: "Abandon",
+        abandoned: "its disk was lost during the join",
+      });
+    // A name in the member list shows a start, but no loss: the learner may have started just after its pod answered.
+    if (slot.member?.name === "")
+      return wait("AwaitStart", `${slot.name} has not received permission to join yet`);
+  } else if (boot.memberId !== id) {
     return wait(
       "AwaitStart",
       `${slot.name} is not running as member ${id} yet: ${describePod(view, slot)}`,

@@ -228,6 +228,19 @@ describe("a join", () => {
     assert.match(file?.ticket?.initialCluster ?? "", /^kv-0=http:.*,kv-1=http:.*,kv-2=http:/);
   });
 
+  it("looks again at an empty disk if the learner may have started between two reads", () => {
+    const learner = { voter: false, ready: false, boot: EMPTY } as const;
+    const after = (action: ReturnType<typeof next>): ReturnType<typeof next> => {
+      assert.ok(action.kind === "journal" && action.document.operation !== null);
+      const { boot, operation } = action.document;
+      return next({ members: [{ leads: true }, {}, learner], operation, journal: { boot } });
+    };
+    const issued = next({ members: [{ leads: true }, {}, learner], operation: adding("kv-2") });
+    const revoked = after(issued);
+    assert.equal(operationOf(revoked)?.step, "CatchUp");
+    assert.equal(operationOf(after(revoked))?.step, "Abandon");
+  });
+
   it("promotes a learner that has caught up, after its ticket was revoked", () => {
     const learner = { voter: false, ready: false } as const;
     const operation = adding("kv-2", { memberId: idOf(2), nonce: "used" });
