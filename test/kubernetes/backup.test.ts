@@ -7,6 +7,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { QuorateBackup } from "../../operator/api/gen/types.ts";
+import { minRevisionAt } from "../../src/api/bump-revision.ts";
 import {
   backupNames,
   completed,
@@ -94,17 +95,21 @@ describe("a cluster with a store and a claim for backups", { skip: NO_S3 }, () =
   it("can be restored to new clusters, which have the HashKV of the data at that time", async () => {
     await box.ctl("put", "key/0", "after");
     const { clusterID } = (await cluster.get()).status ?? {};
+    const minimum = minRevisionAt(Date.now());
     const copies = await Promise.all([
       cluster.sibling("copy", restoring(inStore, 3)),
       cluster.sibling("copy-of-shelf", restoring(onShelf, 1)),
     ]);
-    for (const copy of copies) {
+    for (const [at, copy] of copies.entries()) {
       const { status } = await copy.ready(DONE_MS_MAX);
       assert.notEqual(status?.clusterID, clusterID);
       const other = await Toolbox.start(copy.ref);
       assert.equal(await other.ctl("get", "key/0", "--print-value-only"), "before 0");
       const revision = await restoredRevision(other);
-      assert.equal(await commonHash(other, 0), await expectedHash(box, revision));
+      assert.ok(revision >= ([inStore, onShelf][at]?.status?.revision ?? Infinity));
+      const raisedTo = await revisionOf(other);
+      assert.ok(raisedTo >= minimum, `revision ${raisedTo} is below ${minimum}`);
+      assert.equal(await commonHash(other, 0), await expectedHash(box, revision, raisedTo));
       await copy.unmake();
       await other.stop();
     }
@@ -123,7 +128,7 @@ describe("a cluster with a store and a claim for backups", { skip: NO_S3 }, () =
       const { status } = await copy.untilCondition("Stalled", "True", DONE_MS_MAX);
       const { reason, message } = conditionIn(status, "Stalled");
       assert.equal(reason, "SnapshotDamaged", message);
-      assert.match(message, /snapshot\.db\.gz.*Delete the cluster/);
+      assert.match(message, /snapshot\.db\.gz.*Specify another source/);
       const look = await Toolbox.start(cluster.ref, {
         name: `${copy.ref.name}-look`,
         claim: copy.claim(0).name,

@@ -3,9 +3,6 @@ import { crc32c } from "../../../src/base/checksum.ts";
 import { encodeKeyValue } from "../../../src/api/gen/mvcc.ts";
 import type { Toolbox } from "./toolbox.ts";
 
-/** A restore raises the revision by this much, so that revisions never decrease for clients. */
-const RAISED_BY = 1_000_000_000;
-
 interface Row {
   readonly key: string;
   readonly value?: string;
@@ -36,20 +33,29 @@ export async function commonHash(box: Toolbox, revision: number): Promise<number
   return hash;
 }
 
-/** The last revision in the snapshot that a cluster was restored from. The cluster must not have been written to since. */
+/** The last put in the snapshot that a cluster was restored from. The cluster must not have been written to since. */
 export async function restoredRevision(box: Toolbox): Promise<number> {
-  return (await revisionOf(box)) - RAISED_BY;
+  return (await rowsAt(box, 0)).at(-1)?.mod_revision ?? 1;
+}
+
+/** All keys, in the order of their revisions. */
+async function rowsAt(box: Toolbox, revision: number): Promise<Row[]> {
+  const args = ["get", "", "--prefix", `--rev=${revision}`, "-w", "json"];
+  const { kvs = [] } = JSON.parse(await box.ctl(...args)) as Answer;
+  return kvs.toSorted((a, b) => a.mod_revision - b.mod_revision);
 }
 
 /**
  * CRC-32C of the bucket's name, of each live record in the order of revisions, and of the empty record that raises the revision.
  * Only for keys that were put one by one, without a lease.
  */
-export async function expectedHash(source: Toolbox, revision: number): Promise<number> {
-  const args = ["get", "", "--prefix", `--rev=${revision}`, "-w", "json"];
-  const { kvs = [] } = JSON.parse(await source.ctl(...args)) as Answer;
+export async function expectedHash(
+  source: Toolbox,
+  revision: number,
+  raisedTo: number,
+): Promise<number> {
   let crc = crc32c(Buffer.from("key"));
-  for (const row of kvs.toSorted((a, b) => a.mod_revision - b.mod_revision)) {
+  for (const row of await rowsAt(source, revision)) {
     const record = {
       key: Buffer.from(row.key, "base64"),
       value: Buffer.from(row.value ?? "", "base64"),
@@ -60,7 +66,7 @@ export async function expectedHash(source: Toolbox, revision: number): Promise<n
     };
     crc = crc32c(encodeKeyValue(record), crc32c(revisionKey(row.mod_revision), crc));
   }
-  return crc32c(revisionKey(revision + RAISED_BY), crc);
+  return crc32c(revisionKey(raisedTo), crc);
 }
 
 /** etcd's encoding: main revision, an underscore, sub revision. */
