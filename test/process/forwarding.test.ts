@@ -27,6 +27,7 @@ import { until } from "../support/tools.ts";
 import { Connection } from "./bare-connection.ts";
 import {
   awaitState,
+  CALM_THREE,
   counterOf,
   enableAuth,
   readerOf,
@@ -342,9 +343,9 @@ it("a snapshot crosses a slow link with a long queue in one attempt", async () =
 });
 
 it("a restarted member that is far behind is not ready, and has a peer answer its clients", async () => {
-  // The flag keeps the member from blaming its link.
+  // The flag keeps the member from blaming its link. The member holds the put only if it finds its leader in an election timeout.
   await Sickness.use(
-    { ...THREE, flags: ["--avoid-when-impaired=false"] },
+    { ...THREE, flags: [...CALM_THREE.flags, "--avoid-when-impaired=false"] },
     async (sickness, cluster) => {
       const [leader, behind] = await roles(cluster);
       const behindId = await idOf(behind);
