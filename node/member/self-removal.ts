@@ -16,6 +16,7 @@ import { REMOVED_REFUSAL } from "../peer/handshake.ts";
 export interface SelfRemovalContext {
   readonly identity: Identity;
   readonly machine: Pick<StateMachine, "members" | "membership">;
+  readonly loop: { readonly applyBacklog: number };
   readonly logger: Logger;
 }
 
@@ -64,6 +65,9 @@ export class SelfRemoval {
     const remaining = machine.membership().voters.filter((id) => id !== identity.memberId);
     const informed = remaining.filter((id) => this.#refusedBy.has(id));
     if (informed.length < majority(remaining.length)) return;
+    // Entries that wait to be applied may add voters, among whom these peers are a minority with another history. Peers reject
+    // each new attempt to connect, so this check runs again.
+    if (!this.isRemoved && this.#context.loop.applyBacklog > 0) return;
     this.#ended = true;
     this.#end(REMOVED_REFUSAL);
   }
