@@ -124,7 +124,7 @@ export class OperatorProcess {
     const reconciler = {
       ...this.#sandbox.reconciler(async (call, when) => {
         await this.#gate(call, when, MEMBER_CALLS.includes(call.split(" ")[0] ?? ""));
-        if (when === "before" && call.startsWith("boot ")) this.#judges.status.look();
+        if (when === "before") this.#judges.status.look();
       }),
       kube: this.#guarded(this.#sandbox.api.operator, (name, args) => this.#judge(name, args)),
     };
