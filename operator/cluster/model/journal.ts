@@ -167,7 +167,7 @@ interface OperationStates {
   };
   RemoveMember: {
     readonly member: string;
-    /** The claim to delete afterwards; null if the retention policy keeps it. */
+    /** The claim to delete afterwards; null if the retention policy keeps it, or if it has not been seen yet. */
     readonly claimUid: string | null;
   };
   ReplaceMember: {

@@ -355,6 +355,17 @@ for (const [onScaleIn, claimCount] of [
       assert.equal(claimsOf(sandbox).length, claimCount);
     }));
 
+it("a scale-in deletes a claim that the operator had not seen yet when the removal began", () =>
+  within(fixedClass, async (sandbox) => {
+    sandbox.edit({ replicas: 1 });
+    await sandbox.time.until("a pod is stopping", MINUTE, () => sandbox.journal.size === 2);
+    const operation = { ...sandbox.journal.operation, claimUid: null };
+    const journal = journalText({ ...sandbox.journal, operation });
+    sandbox.api.store.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } }, "person");
+    await untilHealthy(sandbox);
+    assert.equal(claimsOf(sandbox).length, 1);
+  }));
+
 describe("a new pod that waits for a node of its own", () => {
   const withWaitingPod = (act) =>
     within(

@@ -16,6 +16,7 @@ import {
   quorumOf,
   leadershipCandidatesOf,
 } from "../../model/cluster-view.ts";
+import { isSurge } from "../../model/surge.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
 import type { Exit } from "../../model/exit.ts";
@@ -114,7 +115,9 @@ function deletePodAndDisk(
       `the pod of ${member} has not stopped yet: ${describePod(view, slot)}`,
     );
   const claim = slot?.claim ?? null;
-  // `claimUid` is null if the retention policy keeps the claim.
+  // `claimUid` is null if the retention policy keeps the claim, or if the StatefulSet had not created the claim yet.
+  if (operation.claimUid === null && slot !== null && claim !== null && deletesClaim(view, slot))
+    return proceed(view, operation, { claimUid: claim.metadata.uid ?? "" });
   if (claim !== null && claim.metadata.uid === operation.claimUid) {
     const { name, uid } = claim.metadata;
     // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.
@@ -123,4 +126,8 @@ function deletePodAndDisk(
     if (!isDoneWaiting) return wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
   }
   return finish(view, "Done", `${member} was removed`);
+}
+
+export function deletesClaim(view: ClusterView, slot: MemberSlot): boolean {
+  return view.spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
 }

@@ -16,6 +16,7 @@ import { type Action, stalled, awaitMemberList } from "../../model/action.ts";
 import { durationMs } from "../../../../src/process/duration.ts";
 import { isTerminating, unreadySince } from "../../model/kube-types.ts";
 import { neededMembers, whyRemovalIsUnsafe } from "../../model/safe-copies.ts";
+import { deletesClaim } from "./remove-member.ts";
 import { begin, write } from "../../model/step.ts";
 import { mayBlockReplacementPod, isSurge } from "../../model/surge.ts";
 import { isPartlyReplaced } from "./abandoned-replacement.ts";
@@ -161,10 +162,6 @@ function beginRemoval(view: ClusterView, slot: MemberSlot): Action {
   });
 }
 
-function deletesClaim(view: ClusterView, slot: MemberSlot): boolean {
-  return view.spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
-}
-
 /** Deletes the claim that a removal has left behind, because it was interrupted after it had scaled the pod away. */
 export function planLeftoverClaim(view: ClusterView): Action | null {
   const { journal, memberList, slots } = view;
@@ -177,7 +174,7 @@ export function planLeftoverClaim(view: ClusterView): Action | null {
     if (last?.type !== "RemoveMember" || last.outcome !== "Abandoned") continue;
     const { name, uid = "", creationTimestamp = "" } = claim.metadata;
     // A newer claim of the same name belongs to the user.
-    if (Date.parse(creationTimestamp) <= Date.parse(last.startedAt))
+    if (Date.parse(creationTimestamp) <= Date.parse(last.finishedAt))
       return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
   }
   return null;
