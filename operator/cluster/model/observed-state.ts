@@ -132,9 +132,9 @@ export interface ObservedState {
   readonly strandedClaims: ReadonlySet<string>;
   /**
    * Claims of pending pods whose volumes match no node, whatever the label. These include the stranded claims. If each member
-   * needs a node of its own, the nodes of other members do not count.
+   * needs a node of its own, the nodes of other pods do not count, and the claim maps to the names of those nodes.
    */
-  readonly claimsWithoutNode: ReadonlySet<string>;
+  readonly claimsWithoutNode: ReadonlyMap<string, readonly string[]>;
   /**
    * The number of zones and nodes in which the StorageClass of the newest spec may create volumes. Absent if no task asks for a
    * move, if the class names no limit, or if the operator may not read the class.

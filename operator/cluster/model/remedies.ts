@@ -46,6 +46,7 @@ export const REMEDIES = {
   replaceMember: (cluster: string, member: string): string =>
     `kubectl quorate replace ${cluster} ${member}`,
   addNodeForVolume: (): string => "bring back or add a node that can mount it",
+  freeNode: (claim: string, pod: string): string => `kubectl delete pvc/${claim} pod/${pod}`,
   removeFinalizer: (): string => "remove this finalizer if its owner does not",
   createAgain: (): string => "Delete the cluster and create it again",
   chooseAnotherSource: (): string => "Specify another source in spec.bootstrap",

@@ -48,7 +48,7 @@ export async function findClaimsWithoutNode(
     journal?.accepted.spec.scheduling.hosts === "Required" &&
     [...pods.values()].some(({ spec }) => spec?.nodeName === metadata.name);
   const strandedClaims = new Set<string>();
-  const claimsWithoutNode = new Set<string>();
+  const claimsWithoutNode = new Map<string, readonly string[]>();
   for (const [name, claim] of claims) {
     const volume = claim.spec?.volumeName;
     // The claim of the pod kv-0 is named data-kv-0.
@@ -58,7 +58,8 @@ export async function findClaimsWithoutNode(
     if (await areHostsGone(kube, terms)) strandedClaims.add(name);
     // A pod that has a node needs no list of nodes, which is long for a zone.
     const nodes = pod.spec?.nodeName === undefined ? await listNodes(kube, terms) : null;
-    if (strandedClaims.has(name) || nodes?.every(isTaken) === true) claimsWithoutNode.add(name);
+    if (strandedClaims.has(name) || nodes?.every(isTaken) === true)
+      claimsWithoutNode.set(name, nodes?.map(({ metadata }) => metadata.name) ?? []);
   }
   return { strandedClaims, claimsWithoutNode };
 }

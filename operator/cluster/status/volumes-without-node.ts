@@ -17,10 +17,22 @@ export function volumesWithoutNodeMessage(view: ClusterView): string | null {
 function messageOf(view: ClusterView, slot: MemberSlot): string {
   const node = view.spec.scheduling.hosts === "Required" ? "node without another member" : "node";
   const message = `no ${node} matches the volume of ${slot.name}: ${REMEDIES.addNodeForVolume()}`;
-  if (!canRemove(view, slot)) return message;
+  if (!canRemove(view, slot)) return `${message}${freeNodeText(view, slot)}`;
   const command = inNamespace(
     view,
     REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name),
   );
   return `${message}. If that is not possible, an empty member can take its place: ${command}`;
+}
+
+/** Returns advice if a pod without data has taken a node that the member needs. Without a quorum, that pod can never join. */
+function freeNodeText(view: ClusterView, slot: MemberSlot): string {
+  const nodes = view.observed.claimsWithoutNode.get(slot.claim?.metadata.name ?? "") ?? [];
+  const empty = view.slots.find(
+    ({ boot, pod }) =>
+      boot?.phase === "AwaitingTicket" && nodes.includes(pod?.spec?.nodeName ?? ""),
+  );
+  if (empty?.claim == null) return "";
+  const command = inNamespace(view, REMEDIES.freeNode(empty.claim.metadata.name, empty.name));
+  return `. ${empty.name} has such a node and an empty disk, so you can free that node: ${command}`;
 }

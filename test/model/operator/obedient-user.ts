@@ -2,6 +2,7 @@
 import { findCondition } from "../../../operator/api/conditions.ts";
 import { quantityOf } from "../../../operator/api/quantity.ts";
 import { REMEDIES } from "../../../operator/cluster/model/remedies.ts";
+import { PERSISTENT_VOLUME_CLAIM, POD } from "../../../operator/kube/resources.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 
 const LOOK_MS = 20_000;
@@ -53,7 +54,17 @@ export class ObedientUser {
 
   #followStatus(message: string): void {
     const [, member] = /kubectl quorate replace \S+ ([\w-]+)/.exec(message) ?? [];
-    if (member !== undefined) this.#run(`replaces ${member}`, { replaceMember: { member } });
+    const [, claim, pod, namespace] =
+      /kubectl delete pvc\/(\S+) pod\/(\S+) -n ([\w-]+)/.exec(message) ?? [];
+    if (pod !== undefined) {
+      this.#did(`frees the node of ${pod}`);
+      const { store } = this.#sandbox.api;
+      for (const [kind, name] of [
+        [PERSISTENT_VOLUME_CLAIM, claim],
+        [POD, pod],
+      ] as const)
+        if (store.get(kind, { namespace, name }) !== null) store.delete(kind, { namespace, name });
+    } else if (member !== undefined) this.#run(`replaces ${member}`, { replaceMember: { member } });
     else if (message.includes(REMEDIES.raiseVolumeSize())) this.#raiseSize();
     else if (message.includes(REMEDIES.moveVolumes(CLUSTER))) this.#move();
   }

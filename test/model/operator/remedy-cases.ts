@@ -183,6 +183,9 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: storage.lostNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
     ],
     addNodeForVolume: [{ problem: storage.lostNode, follow: storage.bringBackNode }],
+    freeNode: [
+      { problem: storage.takenNode, about: ["data-kv-1", "kv-1"], follow: storage.freeNode },
+    ],
     removeFinalizer: [
       {
         problem: problems.keptPod,

@@ -1,6 +1,8 @@
 /** Problems with storage and nodes about which the operator gives advice. `problems.ts` has the others. */
+import { POD } from "../../../operator/kube/resources.ts";
 import { classInOneZone, enter, fixedClass } from "./environments.ts";
-import { type Problem, type Step, full, sizeOf } from "./problems.ts";
+import { ObedientUser } from "./obedient-user.ts";
+import { type Problem, type Step, at, full, sizeOf } from "./problems.ts";
 import { MINUTE, lineageOf } from "./settled.ts";
 import type { Topology } from "./topology.ts";
 
@@ -29,6 +31,26 @@ export const lostNode: Problem = {
 };
 
 export const bringBackNode: Step = () => nodes.restoreNode("b2");
+
+/** The pod of the only member is deleted, and a new pod that was waiting for a node takes the one with the member's volume. */
+export const takenNode: Problem = {
+  spec: { scheduling: { hosts: "Required" } },
+  atStart: (sandbox) => void (nodes = enter(sandbox, fixedClass)),
+  later: async (sandbox) => {
+    const { api, time } = sandbox;
+    nodes.open = [...nodes.taken];
+    sandbox.edit({ replicas: 3 });
+    await time.until("a pod waits", MINUTE, () => nodes.needsNode);
+    api.store.delete(POD, at("kv-0"), { gracePeriodSeconds: 0 });
+    await time.run(10_000);
+    time.skip(5 * MINUTE);
+  },
+};
+
+export const freeNode: Step = (sandbox) => {
+  nodes.open = ["a1", "b2", "c3"];
+  new ObedientUser(sandbox).start();
+};
 
 export const fullAndEnlarged: Problem = {
   later: async (sandbox) => {

@@ -180,7 +180,7 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     unhealthyMs: new Map(Array.from({ length: document.size }, (_, at) => [idOf(at), 3_600_000])),
     alarms: known([]),
     strandedClaims: new Set(),
-    claimsWithoutNode: new Set(),
+    claimsWithoutNode: new Map(),
     refusedClaimChanges: new Map(),
     refusedResizes: new Set(),
     hashes: new Map(),
