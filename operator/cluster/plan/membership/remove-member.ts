@@ -117,7 +117,7 @@ function deletePodAndDisk(
   const claim = slot?.claim ?? null;
   // `claimUid` is null if the retention policy keeps the claim, or if the StatefulSet had not created the claim yet.
   if (operation.claimUid === null && slot !== null && claim !== null && deletesClaim(view, slot))
-    return proceed(view, operation, { claimUid: claim.metadata.uid ?? "" });
+    return proceed(view, operation, { step: "StopPod", claimUid: claim.metadata.uid ?? "" });
   if (claim !== null && claim.metadata.uid === operation.claimUid) {
     const { name, uid } = claim.metadata;
     // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.

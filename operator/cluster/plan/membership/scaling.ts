@@ -18,7 +18,7 @@ import { isTerminating, unreadySince } from "../../model/kube-types.ts";
 import { neededMembers, whyRemovalIsUnsafe } from "../../model/safe-copies.ts";
 import { deletesClaim } from "./remove-member.ts";
 import { begin, write } from "../../model/step.ts";
-import { mayBlockReplacementPod, isSurge } from "../../model/surge.ts";
+import { mayBlockReplacementPod } from "../../model/surge.ts";
 import { isPartlyReplaced } from "./abandoned-replacement.ts";
 import { planAnnouncement } from "./add-member.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
