@@ -355,6 +355,19 @@ for (const [onScaleIn, claimCount] of [
       assert.equal(claimsOf(sandbox).length, claimCount);
     }));
 
+it("a move keeps a member if an alarm is raised just after its replacement has begun", () =>
+  within(fixedClass, async (sandbox) => {
+    sandbox.edit(FAST);
+    sandbox.task("move", { moveVolumes: {} });
+    const lastOf = () => sandbox.journal.history.findLast(({ type }) => type === "ReplaceMember");
+    sandbox.onAction = ({ journal }) => {
+      if (journal?.operation?.type === "ReplaceMember") fillQuota(sandbox);
+    };
+    await sandbox.time.until("the replacement ends", 5 * MINUTE, () => lastOf() !== undefined);
+    assert.equal(lastOf().message, "the alarm NOSPACE must be handled first");
+    assert.equal(voters(sandbox), 4);
+  }));
+
 it("a scale-in deletes a claim that the operator had not seen yet when the removal began", () =>
   within(fixedClass, async (sandbox) => {
     sandbox.edit({ replicas: 1 });

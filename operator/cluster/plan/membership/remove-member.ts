@@ -59,11 +59,8 @@ function leaveMemberList(
   const { member } = slot;
   // A learner does not vote, so it needs none of the checks below. The caller has already ruled out null.
   if (member === null || member.isLearner) return { kind: "memberRemove", id: member?.id ?? "" };
-  const { alarms } = view.observed;
-  if (!alarms.known) return wait("AwaitAlarms", `the alarms cannot be read: ${alarms.why}`);
-  const [alarm] = blockingAlarms(view);
-  if (alarm !== undefined)
-    return finish(view, "Abandoned", `the alarm ${alarm.alarm} must be handled first`);
+  const forAlarm = yieldToAlarm(view);
+  if (forAlarm !== null) return forAlarm;
   if (isBackupReading(view.observed))
     return wait("AwaitBackup", "a backup is reading from a member");
   if (!canRemove(view, slot)) {
@@ -74,6 +71,16 @@ function leaveMemberList(
     );
   }
   return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };
+}
+
+/** Abandons an operation that would remove a healthy voter during an alarm. Returns null if there is certainly no such alarm. */
+export function yieldToAlarm(view: ClusterView): Action | null {
+  const { alarms } = view.observed;
+  if (!alarms.known) return wait("AwaitAlarms", `the alarms cannot be read: ${alarms.why}`);
+  const [alarm] = blockingAlarms(view);
+  if (alarm !== undefined)
+    return finish(view, "Abandoned", `the alarm ${alarm.alarm} must be handled first`);
+  return null;
 }
 
 /** Returns the next step of a leadership transfer away from this member, or null if the member can be removed now. */

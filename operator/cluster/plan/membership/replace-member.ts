@@ -19,7 +19,7 @@ import {
 import { REMEDIES } from "../../model/remedies.ts";
 import type { Exit } from "../../model/exit.ts";
 import { withAbandonedReplacement } from "./abandoned-replacement.ts";
-import { exitOfRemoval } from "./remove-member.ts";
+import { exitOfRemoval, yieldToAlarm } from "./remove-member.ts";
 
 export function planReplaceMemberStep(
   view: ClusterView,
@@ -62,6 +62,13 @@ function remove(
       `${slot.name} cannot be removed yet (${operation.reason}): ${why}`,
     );
   }
+  // Any other replacement may be the repair for an alarm.
+  const isForMove =
+    operation.reason === "Asked" &&
+    operation.task === null &&
+    view.journal.volumeMove !== undefined;
+  const forAlarm = isForMove ? yieldToAlarm(view) : null;
+  if (forAlarm !== null) return forAlarm;
   // A backup may be reading from a member that still serves, so the removal waits for it. Two kinds of member still serve: one
   // that is replaced on request (`Asked`), and one whose claim was deleted, which may be healthy until its pod stops.
   const isServing =
