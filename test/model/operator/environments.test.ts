@@ -360,8 +360,8 @@ it("a move keeps a member if an alarm is raised just after its replacement has b
     sandbox.edit(FAST);
     sandbox.task("move", { moveVolumes: {} });
     const lastOf = () => sandbox.journal.history.findLast(({ type }) => type === "ReplaceMember");
-    sandbox.onAction = ({ journal }) => {
-      if (journal?.operation?.type === "ReplaceMember") fillQuota(sandbox);
+    sandbox.onAction = ({ document }) => {
+      if (document?.operation?.type === "ReplaceMember") fillQuota(sandbox);
     };
     await sandbox.time.until("the replacement ends", 5 * MINUTE, () => lastOf() !== undefined);
     assert.equal(lastOf().message, "the alarm NOSPACE must be handled first");
