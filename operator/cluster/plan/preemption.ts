@@ -28,6 +28,7 @@ import {
   planUrgentReplacement,
   recoveryTaskOf,
 } from "./tasks/tasks.ts";
+import { planVolumeMoveEnd } from "./volumes/volume-move.ts";
 
 /** The reasons for a wait that a newer spec may end. */
 const SOLVABLE_BY_SPEC: ReadonlySet<WaitReason> = new Set([
@@ -129,6 +130,7 @@ function planOtherRecovery(view: ClusterView, message: string): Action | null {
 const OTHER_WORK = [
   planHibernationStart,
   planMemberRepair,
+  planVolumeMoveEnd,
   planJoinStart,
   planTask,
   planScalingWithAbsentMembers,

@@ -368,6 +368,23 @@ it("a move keeps a member if an alarm is raised just after its replacement has b
     assert.equal(voters(sandbox), 4);
   }));
 
+it("a move ends although a repair of the space waits for a lost member", () =>
+  within(fixedClass, async (sandbox, nodes) => {
+    sandbox.edit(FAST);
+    const loseNodeAndFill = async () => {
+      sandbox.onAction = ({ document }) => {
+        if (document?.operation?.type !== "ReplaceMember") return;
+        sandbox.onAction = () => {};
+        nodes.deleteNode("c3");
+        fillQuota(sandbox);
+      };
+      const isRepairing = () => sandbox.journal.operation?.type === "RepairSpace";
+      await sandbox.time.until("the repair begins", 5 * MINUTE, isRepairing);
+      await pass(sandbox, 10 * MINUTE);
+    };
+    assert.match(await move(sandbox, {}, loseNodeAndFill), /^Failed: .*no progress.*kv-2/);
+  }));
+
 it("a scale-in deletes a claim that the operator had not seen yet when the removal began", () =>
   within(fixedClass, async (sandbox) => {
     sandbox.edit({ replicas: 1 });
