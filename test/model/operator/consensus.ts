@@ -5,6 +5,9 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Identity } from "../../../node/storage/data-dir.ts";
 
+/** A member that lacks more entries gets a snapshot first, so the time of a join does not grow with the age of the cluster. */
+const ENTRIES_AFTER_SNAPSHOT = 1000;
+
 export interface Seat {
   readonly id: string;
   readonly url: string;
@@ -108,9 +111,10 @@ export class Lineage {
   /** Sends each running member some of the entries that it lacks. */
   replicate(running: readonly Running[]): void {
     if (this.leader === null) return;
+    const snapshotIndex = this.entries.length - ENTRIES_AFTER_SNAPSHOT;
     for (const { disk } of running) {
       if (disk.index < this.entries.length && this.#random.chance(0.6))
-        disk.index = Math.min(this.entries.length, disk.index + 5);
+        disk.index = Math.min(this.entries.length, Math.max(disk.index + 5, snapshotIndex));
     }
   }
 

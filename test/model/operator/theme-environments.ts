@@ -95,8 +95,7 @@ function themeIn(environment: Environment, pair?: readonly [string, string]): Th
     },
     missing,
     // Several moves may each wait for a node, or fail only after ten minutes.
-    // A modeled learner also replays the whole log, so after an hour each member of a move needs eight minutes.
-    waitingMs: ({ chaos }: Scene): number => Math.max(3, chaos.replicas) * 10 * MINUTE,
+    waitingMs: (): number => 30 * MINUTE,
   };
   if (pair === undefined) {
     const strokes = Object.keys(PROBLEMS).map((name) => (scene: Scene) => cause(scene, name));
