@@ -8,7 +8,7 @@ import { failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { askPeer } from "../peer/calls.ts";
 import type { RpcContext } from "./context.ts";
-import { answerInSlot, SHORT_REPLY_BYTES } from "./handlers/reply-slots.ts";
+import { answerInSlot, SLOT_BYTES } from "./handlers/reply-slots.ts";
 import type { LeaderRpc, Unary } from "./row.ts";
 
 const RETRY_MS = 50;
@@ -45,7 +45,7 @@ export function askLeader<Request, Response>(
 ): Promise<Response> {
   // A long list must not delay the renewals on the usual connection.
   const remote = (leader: MemberId): Promise<Response> =>
-    (replyBytes?.(context, request) ?? 0) > SHORT_REPLY_BYTES
+    (replyBytes?.(context, request) ?? 0) > SLOT_BYTES
       ? askPeer(
           context.peers.clientOf(leader, "large"),
           via,

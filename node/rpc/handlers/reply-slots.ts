@@ -14,7 +14,7 @@ import type { CallContext } from "../context.ts";
 /** A call begins while the replies in progress are estimated at less than this. */
 const BYTES_MAX = 1024 * 1024;
 /** What a call counts at least, so that at most 128 are in progress. */
-export const SHORT_REPLY_BYTES: number = BYTES_MAX / 128;
+export const SLOT_BYTES: number = BYTES_MAX / 128;
 
 interface Task {
   readonly call: ServerCall;
@@ -35,7 +35,7 @@ export function answerInSlot(
   replyBytes: Task["replyBytes"] = () => BYTES_MAX / 4,
 ): void {
   const bytes = replyBytes();
-  const length = bytes > SHORT_REPLY_BYTES ? "long" : "short";
+  const length = bytes > SLOT_BYTES ? "long" : "short";
   const kind = bytes === 0 ? call.path : `${call.path} ${length}`;
   const byKind = slotsByMember.get(context) ?? new Map<string, Slots>();
   const slots = byKind.get(kind) ?? new Slots();
@@ -67,7 +67,7 @@ class Slots {
   }
 
   async #run({ call, answer }: Task, bytes: number): Promise<void> {
-    const countedBytes = Math.max(bytes, SHORT_REPLY_BYTES);
+    const countedBytes = Math.max(bytes, SLOT_BYTES);
     this.#bytes += countedBytes;
     try {
       if (bytes > 0) await systemScheduler.turn(call);
