@@ -1,4 +1,9 @@
-/** An ordinary day: latency and CPU time far below saturation. */
+/**
+ * An ordinary day: latency and CPU time far below saturation.
+ *
+ * Both clusters stay up for all rounds, and one idles while the other is measured. A member that idles for half a minute returns
+ * memory, and V8 then compiles some code again. That adds about 15% to Quorate's CPU time at 50 writes a second.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../support/cluster.ts";
 import { AFTER_LOAD, AT_REST, DAY, DAY_FIGURES, DAY_KEYS } from "./bars.ts";

@@ -8,6 +8,7 @@ import { Watches } from "../model/operator/fake-api/watches.ts";
 import { runSchedule } from "../model/operator/schedule.ts";
 import { checkBackup, dismissHistories, findNothing, restoreNewest } from "./backup-scenes.ts";
 import {
+  abandonRemoval,
   abandonReplacement,
   crowdMembers,
   moveVolumes,
@@ -33,6 +34,7 @@ const SCENES = [
   restoreNewest,
   dismissHistories,
   checkBackup,
+  abandonRemoval,
 ];
 /** Other keys are indexes, or names that a user has chosen. */
 const FIELD_NAME = /^([a-zA-Z]+|quorate\.io\/[a-z-]+)$/;

@@ -142,3 +142,18 @@ export function crowdMembers(): Promise<void> {
   };
   return started(1, moveTwice, disksInOneZone.spec);
 }
+
+/** An edit during an outage interrupts a scale-in, and the history records the claim that is left. */
+export function abandonRemoval(): Promise<void> {
+  return settled(1, async (sandbox) => {
+    const { time, world } = sandbox;
+    sandbox.edit({ replicas: 1 });
+    await time.until("a pod is stopping", MINUTE, () => sandbox.journal?.size === 2);
+    world.cut.add("kv-0");
+    sandbox.edit({ image: { pullPolicy: "Always" } });
+    const isRecorded = (): boolean => sandbox.journal?.history.at(-1)?.claimUid !== undefined;
+    await time.until("it is abandoned", MINUTE, isRecorded);
+    world.cut.clear();
+    await time.run(MINUTE);
+  });
+}

@@ -301,6 +301,8 @@ export interface FinishedOperation {
   readonly finishedAt: string;
   readonly outcome: "Done" | "Abandoned" | "Failed";
   readonly message: string;
+  /** The claim that an abandoned removal was going to delete. Absent in the entries of 0.3.0. */
+  readonly claimUid?: string | null;
 }
 
 /**
@@ -486,6 +488,9 @@ export function finished(
     finishedAt: new Date(now).toISOString(),
     outcome,
     message,
+    ...(operation.type === "RemoveMember" && outcome === "Abandoned"
+      ? { claimUid: operation.claimUid }
+      : {}),
   };
   return { operation: null, history: appendHistory(journal, entry) };
 }

@@ -84,11 +84,7 @@ function describeAnsweringMember(view: ClusterView, slot: MemberSlot, boot: Boot
       ? "it is running, but the operator cannot read the member list"
       : "it is running, but is behind the leader";
   }
-  if (
-    boot.phase === "AwaitingTicket" &&
-    boot.memberId === null &&
-    boot.reason.includes("no ticket")
-  )
+  if (reportsEmptyDisk(slot))
     return "its disk is empty, and it is waiting for the operator to let it join";
   return boot.reason === "" ? `it is ${boot.phase}` : `it is ${boot.phase}: ${boot.reason}`;
 }
@@ -320,4 +316,11 @@ export function isStranded(view: ClusterView, { pod, claim }: MemberSlot): boole
 /** Whether the pod is waiting for a node, and no node matches its volume. */
 export function hasNoNodeForVolume(view: ClusterView, { claim }: MemberSlot): boolean {
   return claim !== null && view.observed.claimsWithoutNode.has(claim.metadata.name);
+}
+
+/** The phase alone does not tell, because a member also waits in it if its disk has files that it cannot use. */
+export function reportsEmptyDisk({ boot }: MemberSlot): boolean {
+  return (
+    boot?.phase === "AwaitingTicket" && boot.memberId === null && boot.reason.includes("no ticket")
+  );
 }

@@ -4,7 +4,7 @@
  */
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
 import { inNamespace, REMEDIES } from "../model/remedies.ts";
-import { hasNoNodeForVolume } from "../plan/pod-diagnosis.ts";
+import { hasNoNodeForVolume, reportsEmptyDisk } from "../plan/pod-diagnosis.ts";
 import { hasWaitedLong } from "./cordoned.ts";
 
 export function volumesWithoutNodeMessage(view: ClusterView): string | null {
@@ -29,8 +29,7 @@ function messageOf(view: ClusterView, slot: MemberSlot): string {
 function freeNodeText(view: ClusterView, slot: MemberSlot): string {
   const nodes = view.observed.claimsWithoutNode.get(slot.claim?.metadata.name ?? "") ?? [];
   const empty = view.slots.find(
-    ({ boot, pod }) =>
-      boot?.phase === "AwaitingTicket" && nodes.includes(pod?.spec?.nodeName ?? ""),
+    (each) => reportsEmptyDisk(each) && nodes.includes(each.pod?.spec?.nodeName ?? ""),
   );
   if (empty?.claim == null) return "";
   const command = inNamespace(view, REMEDIES.freeNode(empty.claim.metadata.name, empty.name));

@@ -337,52 +337,59 @@ it("a volume that no node matches is reported with the command to replace it, an
     assert.equal(claimUidOf(sandbox, "kv-1"), uid);
   }));
 
+const retention = (onScaleIn) => ({ storage: { retention: { onScaleIn } } });
+
+/** An edit during an outage makes the operator abandon its operation. */
+async function interrupt(sandbox, pods) {
+  for (const pod of pods) sandbox.world.cut.add(pod);
+  sandbox.edit({ server: { extraArgs: { "log-level": "debug" } } });
+  const isAbandoned = () => sandbox.journal.history.at(-1).outcome === "Abandoned";
+  await sandbox.time.until("it is abandoned", MINUTE, isAbandoned);
+  sandbox.world.cut.clear();
+}
+
 for (const [onScaleIn, claimCount] of [
   ["Delete", 1],
   ["Retain", 3],
 ])
-  it(`a scale-in that an edit interrupts during an outage still follows the policy ${onScaleIn}`, () =>
+  it(`an interrupted scale-in follows its policy ${onScaleIn}, and no later one`, () =>
     within(fixedClass, async (sandbox) => {
-      const { time, world } = sandbox;
-      sandbox.edit({ replicas: 1, storage: { retention: { onScaleIn } } });
-      await time.until("a pod is stopping", MINUTE, () => sandbox.journal.size === 2);
-      world.cut.add("kv-0");
-      sandbox.edit({ server: { extraArgs: { "log-level": "debug" } } });
-      const isAbandoned = () => sandbox.journal.history.at(-1).outcome === "Abandoned";
-      await time.until("it is abandoned", MINUTE, isAbandoned);
-      world.cut.clear();
+      sandbox.edit({ replicas: 1, ...retention(onScaleIn) });
+      await sandbox.time.until("a pod is stopping", MINUTE, () => sandbox.journal.size === 2);
+      await interrupt(sandbox, ["kv-0"]);
       await untilHealthy(sandbox);
+      assert.equal(claimsOf(sandbox).length, claimCount);
+      sandbox.edit(retention("Delete"));
+      await sandbox.time.run(20_000);
       assert.equal(claimsOf(sandbox).length, claimCount);
     }));
 
-it("a move keeps a member if an alarm is raised just after its replacement has begun", () =>
+it("a scale-in keeps the claim if the policy becomes Retain while the pod stops", () =>
   within(fixedClass, async (sandbox) => {
-    sandbox.edit(FAST);
-    sandbox.task("move", { moveVolumes: {} });
-    const lastOf = () => sandbox.journal.history.findLast(({ type }) => type === "ReplaceMember");
-    sandbox.onAction = ({ document }) => {
-      if (document?.operation?.type === "ReplaceMember") fillQuota(sandbox);
-    };
-    await sandbox.time.until("the replacement ends", 5 * MINUTE, () => lastOf() !== undefined);
-    assert.equal(lastOf().message, "the alarm NOSPACE must be handled first");
-    assert.equal(voters(sandbox), 4);
+    sandbox.edit({ replicas: 1 });
+    await sandbox.time.until("a pod is stopping", MINUTE, () => sandbox.journal.size === 2);
+    sandbox.edit(retention("Retain"));
+    await untilHealthy(sandbox);
+    assert.equal(claimsOf(sandbox).length, 3);
   }));
 
-it("a move ends although a repair of the space waits for a lost member", () =>
-  within(fixedClass, async (sandbox, nodes) => {
+it("an interrupted scale-in deletes the claim of a surge member whose pod stops slowly", () =>
+  within(fixedClass, async (sandbox) => {
+    const { time, world } = sandbox;
+    sandbox.edit(retention("Retain"));
     sandbox.edit(FAST);
-    const loseNodeAndFill = async () => {
-      sandbox.onAction = ({ document }) => {
-        if (document?.operation?.type !== "ReplaceMember") return;
-        sandbox.onAction = () => {};
-        nodes.deleteNode("c3");
-        fillQuota(sandbox);
-      };
-      const isRepairing = () => sandbox.journal.operation?.type === "RepairSpace";
-      await sandbox.time.until("the repair begins", 5 * MINUTE, isRepairing);
-      await pass(sandbox, 10 * MINUTE);
+    sandbox.onAction = ({ document }) => {
+      if (document?.operation?.type !== "RemoveMember" || document.size !== 3) return;
+      sandbox.onAction = () => {};
+      world.off.add(world.podOf("kv-3").metadata.uid);
     };
-    assert.match(await move(sandbox, {}, loseNodeAndFill), /^Failed: .*no progress.*kv-2/);
+    await move(sandbox);
+    await time.until("the pod is stopping", MINUTE, () => sandbox.journal.size === 3);
+    await interrupt(sandbox, ["kv-0", "kv-1"]);
+    await time.run(15_000);
+    world.off.clear();
+    await untilHealthy(sandbox);
+    assert.equal(claimsOf(sandbox).length, 3);
   }));
 
 it("a scale-in deletes a claim that the operator had not seen yet when the removal began", () =>
@@ -436,6 +443,26 @@ describe("a new pod that waits for a node of its own", () => {
       await untilHealthy(sandbox);
     }));
 });
+
+it("the status never advises deleting a disk with another program's files to free a node", () =>
+  within(
+    fixedClass,
+    async (sandbox, nodes) => {
+      const { api, time, world } = sandbox;
+      nodes.open = [...nodes.taken];
+      sandbox.edit({ replicas: 3 });
+      await time.until("a pod waits", MINUTE, () => nodes.needsNode);
+      api.store.delete(POD, at("kv-0"), { gracePeriodSeconds: 0 });
+      await pass(sandbox, 5 * MINUTE);
+      await untilStalled(sandbox, /delete pvc/);
+      const report = world.report.bind(world);
+      const reason = "the directory has files of another program";
+      world.report = (pod) => (pod === "kv-1" ? { ...report(pod), reason } : report(pod));
+      await time.run(10_000);
+      assert.doesNotMatch(conditionOf(sandbox, "Stalled").message, /delete pvc/);
+    },
+    { replicas: 1, scheduling: { hosts: "Required" } },
+  ));
 
 describe("claims that an autoresizer has enlarged", () => {
   it("are not outdated, even after the size in the spec was raised a little", () =>

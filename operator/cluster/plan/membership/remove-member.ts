@@ -16,6 +16,7 @@ import {
   quorumOf,
   leadershipCandidatesOf,
 } from "../../model/cluster-view.ts";
+import { specOf } from "../../model/observed-state.ts";
 import { isSurge } from "../../model/surge.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
@@ -121,20 +122,22 @@ function deletePodAndDisk(
       "AwaitPodGone",
       `the pod of ${member} has not stopped yet: ${describePod(view, slot)}`,
     );
-  const claim = slot?.claim ?? null;
-  // `claimUid` is null if the retention policy keeps the claim, or if the StatefulSet had not created the claim yet.
-  if (operation.claimUid === null && slot !== null && claim !== null && deletesClaim(view, slot))
-    return proceed(view, operation, { step: "StopPod", claimUid: claim.metadata.uid ?? "" });
-  if (claim !== null && claim.metadata.uid === operation.claimUid) {
-    const { name, uid } = claim.metadata;
-    // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.
-    if (!isTerminating(claim))
-      return { kind: "deleteClaim", name, uid, vacated: slot?.peerUrl ?? null };
-    if (!isDoneWaiting) return wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
-  }
-  return finish(view, "Done", `${member} was removed`);
+  const done = finish(view, "Done", `${member} was removed`);
+  if (slot?.claim == null || !deletesClaim(view, slot)) return done;
+  const { name, uid = "" } = slot.claim.metadata;
+  // The StatefulSet may not have created the claim yet when the removal began.
+  if (operation.claimUid === null)
+    return proceed(view, operation, { step: "StopPod", claimUid: uid });
+  if (uid !== operation.claimUid) return done;
+  // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.
+  if (!isTerminating(slot.claim)) return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+  return isDoneWaiting ? done : wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
 }
 
+/** `Retain` counts even in a spec that is not accepted yet, because a deletion cannot be undone. */
 export function deletesClaim(view: ClusterView, slot: MemberSlot): boolean {
-  return view.spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
+  const specs = [view.spec, specOf(view.observed.cluster)];
+  return (
+    isSurge(view, slot) || specs.every(({ storage }) => storage.retention.onScaleIn === "Delete")
+  );
 }

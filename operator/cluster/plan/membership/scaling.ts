@@ -167,15 +167,12 @@ export function planLeftoverClaim(view: ClusterView): Action | null {
   const { journal, memberList, slots } = view;
   if (memberList === null) return null;
   for (const slot of slots) {
-    const { claim, member, ordinal, pod } = slot;
-    if (ordinal < journal.size || member !== null || pod !== null) continue;
+    const { claim, member, ordinal } = slot;
+    if (ordinal < journal.size || member !== null) continue;
     if (claim === null || isTerminating(claim) || !deletesClaim(view, slot)) continue;
     const last = journal.history.findLast((each) => each.member === slot.name);
-    if (last?.type !== "RemoveMember" || last.outcome !== "Abandoned") continue;
-    const { name, uid = "", creationTimestamp = "" } = claim.metadata;
-    // A newer claim of the same name belongs to the user.
-    if (Date.parse(creationTimestamp) <= Date.parse(last.finishedAt))
-      return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+    const { name, uid = "" } = claim.metadata;
+    if (last?.claimUid === uid) return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
   }
   return null;
 }
