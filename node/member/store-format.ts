@@ -2,6 +2,9 @@
  * Decides which format the store has, and keeps the file FORMAT of the data directory in step with it. Format 1 keeps everything
  * in LevelDB. Format 2 separates large values into value files outside LevelDB. Older releases cannot read format 2, so a member
  * adopts it only once a rollback is no longer expected. Each member decides for itself: nothing of this is in the log.
+ *
+ * FORMAT says 2 before the first value file exists, and until the last one is gone. After a crash, an older release therefore
+ * either opens the whole store or rejects it.
  */
 import { Bucket } from "../../src/backend/buckets.ts";
 import { conversionGrowth } from "../../src/backend/values/tidy.ts";

@@ -139,7 +139,8 @@ function clusterConditions(): string[] {
     "| condition | True means |",
     "| --- | --- |",
     ...Object.entries(CLUSTER_CONDITIONS).map(([type, row]) => {
-      const restriction = "onlyWith" in row ? ` Only with \`${row.onlyWith}\`.` : "";
+      const restriction =
+        "onlyWith" in row ? ` Only with ${row.onlyWith.replace(/^spec\..+/, "`$&`")}.` : "";
       return `| \`${type}\` | ${escape(row.means)}${restriction} |`;
     }),
     "",
