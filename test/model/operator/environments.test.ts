@@ -373,6 +373,18 @@ it("a scale-in keeps the claim if the policy becomes Retain while the pod stops"
     assert.equal(claimsOf(sandbox).length, 3);
   }));
 
+it("a claim that Retain has saved from an interrupted scale-in stays if the policy becomes Delete again", () =>
+  within(fixedClass, async (sandbox) => {
+    sandbox.edit({ replicas: 1 });
+    await sandbox.time.until("a pod is stopping", MINUTE, () => sandbox.journal.size === 2);
+    sandbox.edit(retention("Retain"));
+    await interrupt(sandbox, ["kv-0"]);
+    await untilHealthy(sandbox);
+    sandbox.edit(retention("Delete"));
+    await sandbox.time.run(20_000);
+    assert.equal(claimsOf(sandbox).length, 3);
+  }));
+
 it("an interrupted scale-in deletes the claim of a surge member whose pod stops slowly", () =>
   within(fixedClass, async (sandbox) => {
     const { time, world } = sandbox;

@@ -169,10 +169,17 @@ export function planLeftoverClaim(view: ClusterView): Action | null {
   for (const slot of slots) {
     const { claim, member, ordinal } = slot;
     if (ordinal < journal.size || member !== null) continue;
-    if (claim === null || isTerminating(claim) || !deletesClaim(view, slot)) continue;
+    if (claim === null || isTerminating(claim)) continue;
     const last = journal.history.findLast((each) => each.member === slot.name);
     const { name, uid = "" } = claim.metadata;
-    if (last?.claimUid === uid) return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+    if (last?.claimUid !== uid) continue;
+    if (deletesClaim(view, slot)) return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+    // The claim is retained and belongs to the user now, so a later policy must not delete it.
+    const history = journal.history.with(journal.history.indexOf(last), {
+      ...last,
+      claimUid: null,
+    });
+    return write(view, { history });
   }
   return null;
 }
