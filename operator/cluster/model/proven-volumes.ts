@@ -197,8 +197,11 @@ export function nextOversizedClaims(view: ClusterView, size: string | number): r
 /** Whether `size` is also an upper limit for the claim. That is so only if the user has lowered the size. */
 function mustNotExceed(view: ClusterView, { metadata }: Claim, size: string | number): boolean {
   const isLowered = quantityOf(size) < quantityOf(view.spec.storage.size);
-  const { oversizedClaims } = view.journal;
-  return isLowered || (oversizedClaims?.includes(metadata.uid ?? "") ?? hasUnfinishedMove(view));
+  const { oversizedClaims, volumeMove } = view.journal;
+  // A move without `crowding` was begun by 0.3.0, which does not update a list that a newer operator has left.
+  const isListStale = volumeMove !== undefined && volumeMove.crowding === undefined;
+  if (isLowered || isListStale) return true;
+  return oversizedClaims?.includes(metadata.uid ?? "") ?? hasUnfinishedMove(view);
 }
 
 /** Whether a move is running, or the last one has stopped early. A journal of 0.3.0 has no other sign of a lowered size. */

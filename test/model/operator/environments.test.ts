@@ -150,27 +150,32 @@ describe("a full cluster", () => {
       ));
 });
 
-it("a move to a smaller size that 0.3.0 has begun moves the remaining members too", () =>
-  within(fixedClass, async (sandbox) => {
-    const before = uidsOf(sandbox);
-    sandbox.edit({ storage: { size: "4Gi" } });
-    const upgrade = async () => {
-      await sandbox.time.until("four vote", 5 * MINUTE, () => voters(sandbox) === 4);
-      await sandbox.time.until("one has left", 5 * MINUTE, () => voters(sandbox) === 3);
-      const { volumeMove, ...rest } = sandbox.journal;
-      const journal = journalText({
-        ...rest,
-        oversizedClaims: undefined,
-        volumeMove: { ...volumeMove, crowding: undefined },
-      });
-      sandbox.api.store.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } }, "person");
-    };
-    assert.match(await move(sandbox, {}, upgrade), /^Complete/);
-    assert.deepEqual(
-      uidsOf(sandbox).filter((uid) => before.includes(uid)),
-      [],
-    );
-  }));
+// 0.3.0 keeps the properties that it does not know, but does not update them.
+for (const [when, oversizedClaims] of [
+  ["", undefined],
+  [" after a rollback", []],
+])
+  it(`a move to a smaller size that 0.3.0 has begun${when} moves the remaining members too`, () =>
+    within(fixedClass, async (sandbox) => {
+      const before = uidsOf(sandbox);
+      sandbox.edit({ storage: { size: "4Gi" } });
+      const upgrade = async () => {
+        await sandbox.time.until("four vote", 5 * MINUTE, () => voters(sandbox) === 4);
+        await sandbox.time.until("one has left", 5 * MINUTE, () => voters(sandbox) === 3);
+        const { volumeMove, ...rest } = sandbox.journal;
+        const journal = journalText({
+          ...rest,
+          oversizedClaims,
+          volumeMove: { ...volumeMove, crowding: undefined },
+        });
+        sandbox.api.store.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } }, "person");
+      };
+      assert.match(await move(sandbox, {}, upgrade), /^Complete/);
+      assert.deepEqual(
+        uidsOf(sandbox).filter((uid) => before.includes(uid)),
+        [],
+      );
+    }));
 
 describe("a lower quota", () => {
   it("is taken back if the data outgrows it in the middle of a move", () =>
