@@ -13,7 +13,7 @@ import type * as resourceReasons from "./resource-reasons.ts";
  * reason would compile.
  */
 export type KubernetesReason = "OOMKilled" | "Evicted" | "BackoffLimitExceeded";
-/** Why a transfer failed. A transfer is a Job that copies, checks, restores, or deletes a snapshot. */
+/** Why a transfer failed. */
 export type TransferReason =
   | keyof typeof resourceReasons.TRANSFER_REASONS
   | "NodeLost"

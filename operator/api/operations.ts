@@ -1,7 +1,6 @@
 /**
- * Declares the operations of a cluster, which are the values of `status.operation.type`. An operation is a change in several
- * steps. While an operation makes progress, its name is also the reason of the cluster's condition `Ready`. Journals store
- * these names.
+ * Declares the operations of a cluster, which are the values of `status.operation.type`. While an operation makes progress, its
+ * name is also the reason of the cluster's condition `Ready`. Journals store these names.
  */
 
 /** A property of an operation that the operator's other decisions depend on. */

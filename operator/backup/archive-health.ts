@@ -1,6 +1,6 @@
 /**
- * Computes the condition ArchiveReady, and the status of a cluster's archive. The archive is a continuous backup, which an
- * archiver pod writes to a bucket or a volume (the store). A proof is a periodic test restore of the archive. Pure.
+ * Computes the condition ArchiveReady, and the status of a cluster's archive. "Store" means the bucket or volume that holds the
+ * archive. Pure.
  *
  * Most facts come from the report of the archiver's pod. While that pod does not answer, the previous status stands in for it.
  */

@@ -161,7 +161,7 @@ function planWithJob(
   outcome: JobOutcome,
 ): BackupDecision {
   switch (outcome.kind) {
-    // "held" means that an attempt has failed, but a sidecar keeps its pod running. Deleting the pod lets the Job try again.
+    // Deleting the pod lets the Job try again.
     case "running":
     case "held": {
       const { jobName = job.metadata.name, startedAt = timeText(observed.now) } =

@@ -1,8 +1,6 @@
 /**
- * Reads the state of a cluster's archive, from which the operator reconciles the archive's objects and computes its status.
- *
- * The archive is a continuous backup. The archiver, a Deployment, writes it to a bucket or a claim, and reports its progress over
- * HTTP. A proof is a Job that tests the archive by restoring it.
+ * Reads the state of a cluster's archive, from which the operator reconciles the archive's objects and computes its status. The
+ * archiver reports its progress over HTTP.
  */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedArchiveSpec, QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";

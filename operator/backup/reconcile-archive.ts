@@ -1,7 +1,6 @@
 /**
- * Keeps the objects of a cluster's archive in line with its spec. The archive is a continuous backup, which the archiver's
- * Deployment writes to a bucket or a PersistentVolumeClaim, called the archive's `place`. Also starts regular proofs, which are
- * Jobs that test the archive by restoring it.
+ * Keeps the objects of a cluster's archive in line with its spec, and starts regular proofs. The archive's `place` is the bucket
+ * or PersistentVolumeClaim that holds it.
  */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";

@@ -67,10 +67,7 @@ export function backupJobTemplateOf({
   return (backup.status?.jobTemplate ?? {}) as JobTemplateSpec;
 }
 
-/**
- * Whether the Job must be stopped, or is still stopping. A Job is "held" if its transfer has failed, but another container keeps
- * the pod running.
- */
+/** Whether the Job must be stopped, or is still stopping. */
 function needsStopping({ job, pods }: ObservedJob, now: number): boolean {
   // A deleted pod that is stranded on a failed node may never stop, so the deletion does not wait for it.
   if (strandedPod(pods, now) !== undefined) return false;

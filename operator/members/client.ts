@@ -181,7 +181,7 @@ export class MemberAdmin implements Admin {
     const { vitals } = await this.#call((client) =>
       client.call(Events.list, request, "local", { endpoint }),
     );
-    // The vitals are the member's current measurements. A size of 0 means that the member has not reported that size.
+    // A size of 0 means that the member has not reported that size.
     const { isFull, freeBytes, totalBytes, quotaUsedBytes } = vitals?.disk ?? diskVitals();
     return {
       isFull,

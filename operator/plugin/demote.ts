@@ -1,6 +1,6 @@
 /**
- * Implements `demote`, which makes a frozen cluster follow the cluster that has taken over from it. A cluster is frozen when a
- * switch to another cluster has made it reject writes. The command only edits the spec, and the operator does the rest.
+ * Implements `demote`, which makes a frozen cluster follow the cluster that has taken over from it. The command only edits the
+ * spec, and the operator does the rest.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import { findCondition } from "../api/conditions.ts";

@@ -1,8 +1,6 @@
 /**
  * Builds the objects of a cluster's archive, which is its continuous backup. A Deployment runs the archiver, which writes
- * snapshots and every change to a bucket or a volume (the store). A Job runs a proof, which verifies the archive by restoring it.
- *
- * An `Attached` value is the set of flags, volumes, and variables that such a pod needs for one purpose.
+ * snapshots and every change to a bucket or a volume (the store). A Job runs a proof.
  */
 import type { V1DeploymentSpec, V1NetworkPolicySpec } from "@kubernetes/client-node";
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";

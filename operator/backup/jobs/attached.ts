@@ -16,7 +16,7 @@ interface Variable {
   readonly [other: string]: unknown;
 }
 
-/** Something that a Job needs in its pod, with the flags that refer to it. */
+/** The flags, volumes, and variables that a pod needs for one purpose, such as reading a bucket. */
 export interface Attached {
   readonly args: readonly string[];
   readonly volumes: readonly Volume[];

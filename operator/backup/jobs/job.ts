@@ -1,8 +1,6 @@
 /**
  * Builds the Jobs of transfers. A transfer is a run of `quorate-operator transfer`, which copies, checks, restores, or deletes a
  * snapshot. This file has the Jobs that take and delete a backup, and `buildJob` and `buildPod`, which the other builders share.
- *
- * An `Attached` value is the set of flags, volumes, and variables that a pod needs for one purpose, such as reading a bucket.
  * Pure.
  */
 import type { DefaultedBackupSpec, JobTemplateSpec } from "../../api/gen/types.ts";

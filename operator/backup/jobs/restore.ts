@@ -39,7 +39,7 @@ export interface RestoreJobInput extends RestoreTarget {
    * the stage `Build` has written the data.
    */
   readonly origin: SnapshotLocation | null;
-  /** The name of the relay, a Job that serves a backup claim to other nodes. Absent if the snapshot is read directly. */
+  /** The name of the relay. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
   /** Whether the Job runs this operator's own `quorate-operator`. Any other may be from an earlier release. */
   readonly isOwnProgram?: boolean;

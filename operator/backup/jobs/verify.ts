@@ -20,7 +20,7 @@ const KEPT_SECONDS = 600;
 export interface CheckJobInput extends JobBase {
   readonly image: TransferImage;
   readonly origin: SnapshotLocation;
-  /** The name of the relay, a Job that serves a backup claim to other nodes. Absent if the snapshot is read directly. */
+  /** The name of the relay. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
   /**
    * Whether the Job runs this operator's own `quorate-operator`. Any other may be from an earlier release, which does not have
@@ -46,7 +46,7 @@ export function buildCheckJob({ origin, ...rest }: CheckJobInput): Job {
 
 /**
  * Resolves to the outcome of the Job, or to null if the Job does not exist or is being deleted. "sound" means that the snapshot
- * is intact. "held" means that an attempt has failed, but a sidecar keeps its pod running.
+ * is intact.
  */
 export async function readCheck(
   kube: KubeApi,

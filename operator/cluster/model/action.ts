@@ -2,8 +2,8 @@
  * Declares the actions of a cluster's reconcile. The planners in ../plan choose one action, and ../act/act.ts carries it out. The
  * reconcile then ends, and the next one reads everything again.
  *
- * A claim is a PersistentVolumeClaim. An action's `uid` is that of the object that the planner saw, so that the action cannot
- * affect a newer object with the same name.
+ * An action's `uid` is that of the object that the planner saw, so that the action cannot affect a newer object with the same
+ * name.
  */
 import type { RaisedAlarm } from "../../members/port.ts";
 import type { KubeObject, ObjectMeta, Resource } from "../../kube/api.ts";

@@ -154,7 +154,7 @@ export interface SnapshotSource {
   /** How `image` and `programImage` are pulled. */
   readonly pull: DefaultedImageSpec;
   readonly programPull: DefaultedImageSpec;
-  /** Name of the relay, a Job that serves a claim's files to other nodes. Absent if the snapshot is read directly. */
+  /** Name of the relay. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Detects whether this cluster is frozen, which means that another cluster has taken over from it, or is about to. */
+/** Detects whether this cluster is frozen. */
 import { isFreezeId, reportsFreeze } from "../../../src/api/freeze-alarm.ts";
 import type { RaisedAlarm } from "../../members/port.ts";
 import type { ObservedState } from "./observed-state.ts";

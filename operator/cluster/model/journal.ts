@@ -4,8 +4,7 @@
  * only what was intended. The operator reads from the cluster whether that was done. Enabling authentication, a compaction, and a
  * defragmentation are recorded afterward.
  *
- * An operation is work of several steps, such as adding a member. At most one runs at a time. A QuorateTask is a user's request
- * for an operation. src/api/boot.ts declares the boot files. "Claim" is short for PersistentVolumeClaim.
+ * src/api/boot.ts declares the boot files. "Claim" is short for PersistentVolumeClaim.
  *
  * Property names, operation types, and step names are stored, and operators of other versions read them. To rename a property,
  * keep its stored name in `stored-journal.ts`.
@@ -270,7 +269,7 @@ interface OperationStates {
      * volume, so if `Replace` gets stuck, the others can start again without that member.
      */
     readonly isFirstSpare?: boolean;
-    /** Whether Jobs read the claim with the backups through a relay, which is a Job that serves the claim to other nodes. */
+    /** Whether Jobs read the claim with the backups through a relay. */
     readonly isRelayed?: boolean;
     /** Whether a Job could not start with the operator's image. The restore's later Jobs then run the members' image. */
     readonly lacksOperatorImage?: boolean;

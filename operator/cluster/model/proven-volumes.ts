@@ -1,9 +1,9 @@
 /**
  * Holds back a new StorageClass or a smaller size until the setting is proven, which means that a member has such a volume.
  *
- * There are two specs here. The newest spec (`asked`) is the one in the QuorateCluster. The accepted spec (`view.spec`) is the
- * one in the journal, on which the operator acts. It keeps the earlier volume settings until the proof. So a mistake in the
- * newest spec affects neither repairs nor the store's quota, which is held back together with a smaller size.
+ * There are two specs here. The newest spec (`asked`) is the one in the QuorateCluster. The accepted spec (`view.spec`) keeps the
+ * earlier volume settings until the proof. So a mistake in the newest spec affects neither repairs nor the store's quota, which
+ * is held back together with a smaller size.
  *
  * The first such volume usually comes from a move, which is a QuorateTask that puts all members on new volumes. A move begins by
  * adding a surge member with the new settings.

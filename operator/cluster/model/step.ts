@@ -1,7 +1,6 @@
 /**
- * Helps the planners in ../plan to start, continue, and end operations. An operation, such as replacing a member, is a series of
- * steps, and the journal records the current one. Nothing here has an effect: a "write" is an `Action` with the new journal,
- * which the caller returns to be carried out.
+ * Helps the planners in ../plan to start, continue, and end operations. Nothing here has an effect: a "write" is an `Action` with
+ * the new journal, which the caller returns to be carried out.
  */
 import type { Action } from "./action.ts";
 import {

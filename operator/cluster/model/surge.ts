@@ -1,7 +1,6 @@
 /**
- * Manages the surge member, which is one member more than the spec asks for. The surge member joins before a healthy member is
- * replaced, and leaves afterward. A move to other volumes requires a surge member. A repair can do without one, because there may
- * be no room for another pod.
+ * Manages the surge member. A move to other volumes requires a surge member. A repair can do without one, because there may be no
+ * room for another pod.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import type { Action } from "./action.ts";

@@ -1,7 +1,7 @@
 /**
  * Compares the members' volumes with the spec, and computes the database quota that fits those volumes.
  *
- * The newest spec is that of the QuorateCluster. The accepted spec is the one in the journal, which may be older.
+ * The newest spec is that of the QuorateCluster. The accepted spec may be older.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";

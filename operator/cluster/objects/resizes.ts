@@ -28,8 +28,8 @@ import { buildTemplate } from "./stateful-set.ts";
 /**
  * Returns the revision whose pods differ from the newest template only in CPU and memory, or null if there is none.
  *
- * The only candidate is the last good template, which is the last one with which a majority was healthy. During a rollout, the
- * new template becomes the last good one. So the rollout stores the result in `resizeFrom` when it begins.
+ * The only candidate is the last good template. During a rollout, the new template becomes the last good one. So the rollout
+ * stores the result in `resizeFrom` when it begins.
  */
 export function resizableRevision({ journal, observed }: ClusterView): string | null {
   const { operation, lastGood, failed: failedRollout } = journal;

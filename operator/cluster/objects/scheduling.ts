@@ -15,9 +15,9 @@ import type { DefaultedSchedulingSpec } from "../../api/gen/types.ts";
 import { HOSTNAME_LABEL, SURGE_LABEL, ZONE_LABEL, selectorOf } from "../model/names.ts";
 
 /**
- * Leaves out the surge member, an extra member that exists only while others are replaced. Suppose that three members are in the
- * zones a, b, and c, and that the one in c is replaced while the surge member is there too. If the surge member counted, all
- * three zones would look equally full, and the replacement might go to a or b.
+ * Leaves out the surge member. Suppose that three members are in the zones a, b, and c, and that the one in c is replaced while
+ * the surge member is there too. If the surge member counted, all three zones would look equally full, and the replacement might
+ * go to a or b.
  */
 const WITHOUT_SURGE: Readonly<V1LabelSelector> = {
   matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }],

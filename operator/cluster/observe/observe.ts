@@ -3,8 +3,7 @@
  * API server and from the members. If a member does not answer, that is no error: its part of the result is `unknown`, with the
  * reason.
  *
- * A boot file tells one member whether it may start, and may hold its boot ticket. One ConfigMap has the boot files of all
- * members.
+ * One ConfigMap has the boot files of all members.
  */
 import { type BootFile, isSidelined } from "../../../src/api/boot.ts";
 import type { Admin, AdminPool, HistoryHash, MemberAddress } from "../../members/port.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides the next action from the observed state. A decision is a function that returns an action, a wait, or null if it has
- * nothing to do. The first action that a decision returns is carried out, and then everything is read and decided again. An
- * operation is work of several steps that the journal records, and only one runs at a time.
+ * nothing to do. The first action that a decision returns is carried out, and then everything is read and decided again.
  *
  * For a cluster that has a journal, and is neither deleted nor paused, `plan` asks the decisions in this order:
  * 1. Those that adopt the journal, maintain the finalizer, and accept a new spec.

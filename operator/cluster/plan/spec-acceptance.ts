@@ -1,9 +1,8 @@
 /**
  * Decides whether the operator accepts a changed spec now, and which part of it the operator rejects.
  *
- * The operator does not act on the QuorateCluster's spec directly. It works toward the accepted spec, which is a copy in the
- * journal, and `accepted.refusal` says what it has rejected. The journal also has the pinned settings, such as the image's
- * version and the quota, which are stored so that an upgrade of the operator does not change them.
+ * The operator does not act on the QuorateCluster's spec directly. It works toward the accepted spec, and `accepted.refusal` says
+ * what it has rejected.
  */
 import { versionInTag } from "../../../src/base/version.ts";
 import { withAccessMode } from "../model/access-mode.ts";

@@ -1,6 +1,6 @@
 /**
  * Computes the condition Ready, which is true if the cluster accepts writes with all its members, and matches its spec. The
- * accepted spec is the copy in the journal that the operator works toward. It may be older than the QuorateCluster's spec.
+ * accepted spec may be older than the QuorateCluster's spec.
  */
 import {
   findCondition,

@@ -1,9 +1,6 @@
 /**
  * Creates the journal of a cluster, before anything else is written. The cluster is either new, or it exists and has lost its
  * journal. In the second case, the settings are read from the existing StatefulSet, pods, and claims, so that no member restarts.
- *
- * The journal has the accepted spec, which is the spec that the operator works toward. It also has the pinned settings, such as
- * the image's version, which are stored so that an upgrade of the operator does not change them.
  */
 import { versionInTag } from "../../../../src/base/version.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../../kube/resources.ts";

@@ -43,8 +43,8 @@ export function planDeletion(observed: ObservedState): Action {
   if (keepsVolumes || isOrphaning(observed)) return { kind: "finalizer", present: false };
   if (statefulSet !== null && !isTerminating(statefulSet))
     return { kind: "deleteStatefulSet", uid: statefulSet.metadata.uid ?? "" };
-  // A pod is overdue if it should be gone by now. Its machine may be off, and the pod may then stay forever, so it is not waited
-  // for. Its claim is deleted below, and Kubernetes removes the claim once the pod is gone.
+  // The machine of an overdue pod may be off, and the pod may then stay forever, so it is not waited for. Its claim is deleted
+  // below, and Kubernetes removes the claim once the pod is gone.
   const stoppingPods = [...pods.values()].filter((pod) => !isOverdue(pod, observed.now));
   // The StatefulSet is waited for too, but not while an overdue pod is left.
   const awaitsStatefulSet = statefulSet !== null && pods.size === 0;

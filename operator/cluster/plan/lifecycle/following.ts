@@ -1,7 +1,7 @@
 /**
  * Plans for a cluster that follows another one, its source. The cluster is seeded at first, which means that it restores a
  * snapshot of the source. It is seeded again whenever it falls too far behind. The settings with which members reach the source
- * are pinned, which means stored in the journal. So the members restart only if those settings change.
+ * are pinned, so the members restart only if those settings change.
  */
 import { type Backoff, backoffMs } from "../../../../src/base/backoff.ts";
 import { isSameJson } from "../../../base/json.ts";

@@ -95,10 +95,7 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
   );
 }
 
-/**
- * Applies only if the joining member is the surge member: the temporary extra member that joins before a healthy one is replaced,
- * such as in a move to new volumes.
- */
+/** Applies only if the joining member is the surge member. */
 function whySurgeShouldEnd(
   view: ClusterView,
   operation: Operation<"AddMember">,

@@ -108,7 +108,7 @@ function deletePodAndDisk(
   const { member } = operation;
   const { journal } = view;
   const ordinal = slot?.ordinal ?? journal.size;
-  // Deletes the member's boot file, which says which disk the member may run with.
+  // Deletes the member's boot file.
   if (journal.boot[member] !== undefined)
     return write(view, { boot: withBootFile(journal, member, null) });
   // Shrinking the StatefulSet stops the pod. `size` is its number of replicas.

@@ -140,7 +140,7 @@ export function planScaling(view: ClusterView): Action | null {
 function mustStay(view: ClusterView, slot: MemberSlot): boolean {
   // A voter whose data is safe stays while another voter has an empty disk, or a claim that is being deleted.
   if (whyRemovalIsUnsafe(view, slot) !== null) return true;
-  // Every pod is still needed, for example because this one is the surge member: an extra member during replacements.
+  // Every pod is still needed, for example because this one is the surge member.
   if (neededMembers(view) >= view.journal.size) return true;
   // The remaining reasons protect a member, and this pod has not joined.
   if (slot.member === null) return false;

@@ -1,6 +1,5 @@
 /**
- * Removes the surge member, which is an extra member that exists while healthy members are replaced. It leaves when the
- * replacements are done, or when it would hold them up.
+ * Removes the surge member. It leaves when the replacements are done, or when it would hold them up.
  *
  * A surge ends in these steps:
  *

@@ -88,8 +88,8 @@ export function planReplacementStart(view: ClusterView): Action | null {
 }
 
 /**
- * Begins to replace a member. If that member still works, this first adds a surge member, which is a temporary extra member. The
- * caller calls again once the surge member votes. `task` is the UID of the QuorateTask that asks for this, if there is one.
+ * Begins to replace a member. If that member still works, this first adds a surge member. The caller calls again once the surge
+ * member votes. `task` is the UID of the QuorateTask that asks for this, if there is one.
  */
 export function beginReplacement(
   view: ClusterView,

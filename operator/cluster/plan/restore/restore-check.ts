@@ -121,8 +121,7 @@ function planWhileJobRuns(
   job: RunningJob,
   isOutOfTime: boolean,
 ): Action {
-  // If the Job cannot mount the PersistentVolumeClaim with the backups, it is created again. It then reads them through a relay,
-  // which is another Job that serves the claim's files to other nodes.
+  // If the Job cannot mount the PersistentVolumeClaim with the backups, it is created again. It then reads them through a relay.
   const switchToRelay = planSwitchToRelay(view, operation, job, "deleteCheckJob");
   if (switchToRelay !== null) return switchToRelay;
   const isIdleTooLong = (job.idleMs ?? 0) > CHECK_WAIT_MS;

@@ -7,8 +7,7 @@
  * That is the case in a new cluster, and with release 0.1.0, which has no stages. A stage is not the `step`, which every
  * operation has: the step names the progress of the whole restore, and the stage selects the Job.
  *
- * `restore.ts` calls `planRestoreJob` at each reconcile, once the StatefulSet is scaled to zero. A relay is another Job, which
- * serves a claim with backups to nodes that cannot mount it.
+ * `restore.ts` calls `planRestoreJob` at each reconcile, once the StatefulSet is scaled to zero.
  *
  * Three values describe the data to restore:
  * - `operation.source` is what the user has asked for, such as the name of a backup.
@@ -240,7 +239,7 @@ function planCopyAnnotationRemoval({ metadata }: Claim): Action | null {
  */
 function mayStillServe(view: ClusterView, { size }: Operation<"Restore">): boolean {
   const { pods, now } = view.observed;
-  // A pod is overdue if it should be gone by now, which suggests that its machine is off. Any other pod may still be running.
+  // An overdue pod suggests that its machine is off. Any other pod may still be running.
   const mayAnyPodRun = [...pods.values()].some((pod) => !isOverdue(pod, now));
   return mayAnyPodRun || pods.has(firstMemberOf(view)) || pods.size >= quorumOf(size);
 }

@@ -1,7 +1,7 @@
 /**
- * Decides whether a restore reads its backup claim through a relay, which is a Job that serves the claim's files to other nodes.
- * The claim may be in another zone, or on another node, than the first member's volume. Only the scheduler can tell, so a Job
- * first tries to mount the claim, and the relay is used if that fails.
+ * Decides whether a restore reads its backup claim through a relay. The claim may be in another zone, or on another node, than
+ * the first member's volume. Only the scheduler can tell, so a Job first tries to mount the claim, and the relay is used if that
+ * fails.
  */
 import { type Action, stalled, wait } from "../../model/action.ts";
 import type { RunningJob, SnapshotLocation } from "../../model/backup-port.ts";

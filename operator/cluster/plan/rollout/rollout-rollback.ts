@@ -1,11 +1,10 @@
 /**
- * Rolls back a failed rollout. The last good template is the last pod template with which a majority was healthy. While the spec
- * still asks for the failed template, each new pod gets the last good template, which the majority still runs. That applies to
- * the pod that failed, and to pods that restart for another reason. A pod keeps the new version if the older version might be
- * unable to read its disk.
+ * Rolls back a failed rollout. While the spec still asks for the failed template, each new pod gets the last good template, which
+ * the majority still runs. That applies to the pod that failed, and to pods that restart for another reason. A pod keeps the new
+ * version if the older version might be unable to read its disk.
  *
  * In this file, a revision is the StatefulSet's name for a template. A template is rendered from a spec and from the pinned
- * settings, which are values in the journal such as the image's version.
+ * settings.
  */
 import type { Action } from "../../model/action.ts";
 import { desiredStatefulSet } from "../../objects/objects.ts";
