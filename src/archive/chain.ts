@@ -1,7 +1,4 @@
-/**
- * Joins the segments of an archived log, and checks that each continues the one before. A segment is a file with consecutive
- * entries, and with marks that say when the cluster had reached an entry (see `segment.ts`).
- */
+/** Joins the segments of an archived log, and checks that each continues the one before. */
 import { QuorateError } from "../base/errors.ts";
 import {
   damaged,

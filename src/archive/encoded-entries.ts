@@ -1,6 +1,6 @@
 /**
- * Encodes the entries of a segment, a file of an archived log, as they arrive. The next segment reuses the memory. An archiver
- * handles thousands of entries a second, and would otherwise spend most of its time on garbage collection.
+ * Encodes the entries of a segment as they arrive. The next segment reuses the memory. An archiver handles thousands of entries a
+ * second, and would otherwise spend most of its time on garbage collection.
  */
 import type { LogMark, LogRecord } from "../api/gen/log.ts";
 

@@ -88,7 +88,7 @@ const MAGIC = 0x514c4f47;
 const VERSION = 1;
 /**
  * How many times a mark without a time is written. Two copies would be ambiguous, because earlier releases may write the same
- * mark twice in a tail. A tail is a segment without entries, which records until when the log had no further entry.
+ * mark twice in a tail.
  */
 const UNTIMED_COPIES = 3;
 const POSITION_BYTES = 16 + HASH_BYTES;

@@ -1,7 +1,6 @@
 /**
- * Reads the archived log that `quorate snapshot restore --log` applies on top of a snapshot. The log is a folder of segments. A
- * segment is a file with consecutive log entries, and with marks, which tell at which entry a restore to a given time or revision
- * (the target) ends.
+ * Reads the archived log that `quorate snapshot restore --log` applies on top of a snapshot. The log is a folder of segments,
+ * whose marks tell at which entry a restore to a given time or revision (the target) ends.
  *
  * The needed segments are read twice: `open` verifies them before any entry is used, and `parts` yields their entries.
  */
@@ -198,8 +197,8 @@ function withPath(path: string, error: unknown, more = ""): QuorateError {
 }
 
 /**
- * Reads the tail, a segment without entries. Its marks show how long the cluster stayed idle after the archive's last entry.
- * Returns null if there is no tail, or if the tail is out of date because further entries were archived after it.
+ * Reads the tail. Its marks show how long the cluster stayed idle after the archive's last entry. Returns null if there is no
+ * tail, or if the tail is out of date because further entries were archived after it.
  */
 async function readTail(path: string, chain: SegmentChain): Promise<Continuation | null> {
   if (!existsSync(path)) return null;

@@ -337,7 +337,7 @@ export class ArchiveAgent {
   /** Finds the history of this cluster in the archive, and the entry after which archiving continues. */
   async #enterHistory(clusterId: bigint): Promise<Archived> {
     const { archive, time, signal, upkeep, state } = this.#options;
-    // Finish the history of the previous cluster, if there was one. A tail records for how long no further entry followed.
+    // Finish the history of the previous cluster, if there was one.
     await this.#writer?.flush();
     await this.#writer?.storeTail();
     const { folder, history } = await findPlace(archive, clusterId, signal);

@@ -1,8 +1,4 @@
-/**
- * Reads and writes the objects of an archive in an object store. A history is the folder with one cluster's log, and a segment is
- * a part of that log. A tail records how long the cluster stayed idle after the last segment, and a proof is the result of a test
- * restore. See `layout.ts`.
- */
+/** Reads and writes the objects of an archive in an object store. `layout.ts` names them. */
 import { basename, dirname } from "node:path/posix";
 import { decodeSegment, type Segment } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";

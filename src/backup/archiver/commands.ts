@@ -115,7 +115,6 @@ const status = command(
     using store = await openStore(options);
     const archive = archiveIn(store, options);
     const histories = await archive.inventory(signal);
-    // A history is the archived log of one cluster, and a span is a period of it that can be restored without a gap.
     const spans = await findSpans(archive, histories, options["cluster-id"], signal);
     // `ArchiveState` computes the status, as in a running archiver that has just started. Its lag is then the greater of the
     // archiver's uptime and the age of the archive's end. A clock that stands still makes the uptime 0, which leaves the age.

@@ -1,8 +1,6 @@
 /**
  * Finds the files that a restore needs in an archive, and copies them to a folder for `quorate snapshot restore`. Those are a
- * snapshot (the base), and the log after it up to the target, which is the time or revision to restore. The log is stored in
- * files called segments, which also have marks. A last file without entries, the tail, records how long the cluster stayed idle
- * after the last segment.
+ * snapshot (the base), and the log after it up to the target, which is the time or revision to restore.
  */
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";

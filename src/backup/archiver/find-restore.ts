@@ -2,9 +2,7 @@
  * The first step of a point-in-time restore: finds the snapshot in an archive from which the log is replayed up to the target.
  * A target is a time, a revision, or the newest state.
  *
- * - A history is the archived log of one cluster, with its snapshots (bases). An archive can hold the histories of several
- *   clusters, because a restore or a switch gives the same data a new cluster ID.
- * - A span is the range of times and revisions that can be restored from one stretch.
+ * An archive can hold the histories of several clusters, because a restore or a switch gives the same data a new cluster ID.
  */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";

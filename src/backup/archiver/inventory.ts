@@ -1,8 +1,4 @@
-/**
- * Builds the inventory of an archive from a listing of its object store. The archive has a history for each cluster's log. A
- * history contains bases (snapshots), segments (parts of the log), tails (records of idle time), and proofs (results of test
- * restores).
- */
+/** Builds the inventory of an archive from a listing of its object store. */
 import { type IndexRange, missingBetween } from "../../archive/segment-names.ts";
 import { manifestKey } from "../layout.ts";
 import type { ObjectInfo, ObjectStore } from "../store.ts";
@@ -10,6 +6,7 @@ import { parseArchiveKey, parseHistoryName } from "./layout.ts";
 
 export type StoredFile = Pick<ObjectInfo, "key" | "modifiedMs">;
 
+/** A segment without entries, whose marks record how long the cluster stayed idle after the last entry. */
 export interface StoredTail extends StoredFile {
   /** The last entry of the log when the tail was written; 0 if the name does not tell it. */
   readonly index: number;
@@ -19,6 +16,7 @@ export interface StoredSegment extends IndexRange {
   readonly bytes: number;
 }
 
+/** A snapshot on top of which a restore applies the archived log. */
 export interface StoredBase {
   /** The index of the last entry in the snapshot. */
   readonly index: number;
@@ -31,7 +29,7 @@ export interface StoredBase {
   readonly modifiedMs: number | null;
 }
 
-/** The log of one cluster. */
+/** The archived log of one cluster, with its snapshots. Each history has a folder in the archive. */
 export interface History {
   /** Key of its folder. */
   readonly folder: string;

@@ -1,10 +1,9 @@
 /**
- * Stores the log of one cluster in an archive, in order, in objects called segments. The writer collects entries in one segment
- * while it uploads the previous one. Several archivers may store the same log at once, and each ends its segments at other
- * entries.
+ * Stores the log of one cluster in an archive, in order, in segments. The writer collects entries in one segment while it uploads
+ * the previous one. Several archivers may store the same log at once, and each ends its segments at other entries.
  *
  * Members send marks in the stream of entries, and a mark may arrive after its entry. `Timeline` decides which marks are stored
- * in the segments. While the cluster is idle, marks are stored in a tail, a segment without entries.
+ * in the segments. While the cluster is idle, marks are stored in a tail.
  *
  * The writer therefore tracks entries and marks separately, both as they arrive and as they are stored. For example:
  * - Entries have arrived up to 120, and are stored up to 100. So `nextIndex` is 121, and `storedIndex` is 100.

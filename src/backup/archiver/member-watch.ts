@@ -4,7 +4,7 @@
  * - Whether the member still responds (`silentMs`).
  * - Whether it can trust the member's marks (`confirms`). For that, the member's clock must agree with the clock of the archiver
  *   or with that of the object store.
- * - Whether the cluster is frozen, which means that it rejects writes because another cluster takes over from it.
+ * - Whether the cluster is frozen.
  *
  * `atMs` is a time of the archiver's monotonic clock, and `unixMs` is a time of a wall clock.
  */

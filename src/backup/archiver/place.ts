@@ -1,7 +1,4 @@
-/**
- * Finds the folder in which a cluster's log is archived, and the entry at which archiving continues. An archive has a folder,
- * called a history, for each cluster's log. The log is stored there in files called segments.
- */
+/** Finds the folder in which a cluster's log is archived, and the entry at which archiving continues. */
 import { type LogPosition, type Mark, UNKNOWN_HASH } from "../../archive/segment.ts";
 import { type Time, sleep } from "../../process/time.ts";
 import { TransferError } from "../transfer/result.ts";
@@ -9,7 +6,7 @@ import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import type { History } from "./inventory.ts";
 
 export interface Place {
-  /** The folder of the history, which is the archived log of one cluster. */
+  /** The folder of the history. */
   readonly folder: string;
   /** Null if the folder is still empty. */
   readonly history: History | null;

@@ -1,9 +1,5 @@
 /**
- * Computes the periods to which an archive can restore a cluster. The terms are:
- * - history: the archived log of one cluster. It is stored in files called segments, each with a range of entries.
- * - base: a snapshot from which a stretch can be restored.
- * - tail: a segment without entries, which may have the newest marks.
- * - span: the period that a stretch can restore, from the first mark after a base to its last mark. A stretch has at most one.
+ * Computes the periods to which an archive can restore a cluster.
  *
  * A damaged file removes only the times that depend on that file.
  */
@@ -14,7 +10,10 @@ import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { type History, type Stretch, stretchesOf } from "./inventory.ts";
 import { PLACEHOLDER_MS } from "./timeline.ts";
 
-/** A period that can be restored without a gap. Both times are in milliseconds since 1970. */
+/**
+ * The period that a stretch can restore without a gap, from the first mark after a base to its last mark, which may be in a tail.
+ * A stretch has at most one. Both times are in milliseconds since 1970.
+ */
 export interface Span {
   readonly history: History;
   readonly stretch: Stretch;

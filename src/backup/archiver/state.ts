@@ -2,8 +2,8 @@
  * Tracks the status of an archiver, the process that copies a cluster's log and snapshots to an object store. The status has the
  * archiver's problems, its lag, and the times that can be restored.
  *
- * A span is a period that can be restored without a gap. It is timed if a restore can select a time in it, and not only a
- * revision. The status shows only timed spans. The times come from marks.
+ * A span is timed if a restore can select a time in it, and not only a revision. The status shows only timed spans. The times
+ * come from marks.
  *
  * The lag is measured with pings. The archiver regularly asks a member for the cluster's last index. Once the log is stored up to
  * that index, the ping is covered: the archive has everything that was written before it. The lag is the age of the last covered
@@ -137,7 +137,7 @@ export class ArchiveState {
     if (this.revision === 0) this.revision = last.revision;
   }
 
-  /** Records the result of the last proof (a test restore). `proof` is null if there is none. */
+  /** Records the result of the last proof. `proof` is null if there is none. */
   onProof(proof: Readonly<Record<string, unknown>> | null): void {
     const provedAt = proof?.["provedAt"];
     this.provedAtMs = typeof provedAt === "string" ? Date.parse(provedAt) : null;

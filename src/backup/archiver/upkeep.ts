@@ -43,10 +43,7 @@ export interface UpkeepOptions {
   readonly signal: AbortSignal;
 }
 
-/**
- * How often a tail is stored while the cluster is idle. A tail records that no entry has followed the last stored one up to now,
- * so that recent times can still be restored.
- */
+/** How often a tail is stored while the cluster is idle, so that recent times can still be restored. */
 const TAIL_MS = 20_000;
 /** How often the archiver looks for the result of a proof. */
 const PROOF_MS = 60_000;

@@ -1,7 +1,4 @@
-/**
- * Implements `archive verify`, which reads a whole archive, checks every byte, and checks that nothing is missing. An archive has
- * a history for each cluster, with snapshots (bases) and the log in files called segments.
- */
+/** Implements `archive verify`, which reads a whole archive, checks every byte, and checks that nothing is missing. */
 import { SegmentChain } from "../../archive/chain.ts";
 import { pathAfter } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";

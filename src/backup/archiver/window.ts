@@ -3,14 +3,6 @@
  * other code deletes from an archive, except for a snapshot that has just been found damaged. Pure.
  *
  * The cleanup in `bases.ts` picks an anchor, which is a snapshot from before the window, and deletes what precedes it.
- *
- * An archive has a folder for each cluster's log, called a history. A history contains:
- * - bases, which are snapshots
- * - segments, which hold the log
- * - tails, which record how long the cluster stayed idle after an entry
- * - proofs, which are the results of test restores
- *
- * A span is a period of a history that can be restored without a gap.
  */
 import { manifestKey } from "../layout.ts";
 import { CLUSTERS_KEPT, type Succession, endsWith } from "../succession.ts";

@@ -106,10 +106,7 @@ export async function openStore(options: StoreOptions): Promise<SealedStore> {
   return new SealedStore(await openUnencryptedStore(options), options["encryption-key-file"]);
 }
 
-/**
- * Opens the object store that a restore reads. A pod that cannot mount the volume with the backups reads it through a relay, a
- * process in another pod.
- */
+/** Opens the object store that a restore reads. A pod that cannot mount the volume with the backups reads it through a relay. */
 export async function openRestoreStore(
   options: StoreOptions & FlagValues<typeof RELAYED>,
 ): Promise<SealedStore> {
