@@ -9,7 +9,7 @@
  * 5. It is flushed, and from then on survives a power failure.
  *
  * Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md). The buffer also keeps the totals of each
- * bucket: the number, size, and digest of its records. A bucket is all records of one kind, such as keys or leases.
+ * bucket: the number, size, and digest of its records.
  *
  * Callers pass a bucket, a key, and a payload. The store holds them as a record (see record.ts):
  *

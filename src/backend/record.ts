@@ -1,6 +1,5 @@
 /**
- * The format of a record in the store, and the totals that are kept for each bucket. A bucket is a key space of the store,
- * such as the keys or the leases: see buckets.ts.
+ * The format of a record in the store, and the totals that are kept for each bucket.
  *
  * ```
  * record key   = bucket (1 byte) | key within the bucket

@@ -1,4 +1,4 @@
-/** Reads whole buckets when a store is opened. A bucket is the set of records whose keys begin with the same prefix byte. */
+/** Reads whole buckets when a store is opened. */
 import type { Backend, RecordsView, RecordVisitor } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
 import { BucketTotals, corruption } from "./record.ts";

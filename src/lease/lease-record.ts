@@ -6,8 +6,6 @@
  * value: version 1 (1 byte) | TTL (8) | remaining TTL at the last checkpoint, 0 for none (8)
  * ```
  * Both TTLs are in seconds, and big-endian. The format may change only by adding a version.
- *
- * A checkpoint records how much time a lease has left, so that a new leader need not start with the full TTL.
  */
 import { assert } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";

@@ -1,7 +1,4 @@
-/**
- * The interface between the store and the watchers. As in etcd, a change is identified by two numbers: `main` is the revision
- * that clients see, and `sub` tells apart the changes of one transaction.
- */
+/** The interface between the store and the watchers. */
 import type { ValueRead } from "../backend/backend.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Revision } from "./revision.ts";
@@ -25,7 +22,10 @@ export interface UnreadRecord {
 
 export type EventRecord = Uint8Array | UnreadRecord;
 
-/** A change of one key: a put or a delete. */
+/**
+ * A change of one key: a put or a delete. As in etcd, it is identified by two numbers: `main` is the revision of its write, which
+ * clients see, and `sub` numbers the changes within that write, from 0.
+ */
 export interface Change<RecordType extends EventRecord = Uint8Array> {
   readonly key: Key;
   /**

@@ -11,9 +11,8 @@
  * generation = create revision | version | flags | n | n main revisions | n sub revisions, only with the flag `subs`
  * flags      = 1 `ended`: the last revision deletes the key, plus 2 `subs`: without it, all sub revisions are 0
  * ```
- * As in etcd, a main revision numbers a write, and a sub revision numbers the changes within that write. A generation is the life
- * of a key from its creation to its deletion (`key-index.ts`). Its main revisions are stored as differences: 7, 9, 12 as 7, 2, 3.
- * A key whose only revision is the put that created it has 0 generations, followed by the main and the sub revision of that put.
+ * A generation's main revisions are stored as differences: 7, 9, 12 as 7, 2, 3. A key whose only revision is the put that created
+ * it has 0 generations, followed by the main and the sub revision of that put.
  *
  * The checkpoint contains the state at the main revision in its header. It is written in slices of a few milliseconds while the
  * store serves requests, and leaves out newer changes. A compaction meanwhile makes it invalid.

@@ -13,8 +13,7 @@
  * 2. Go through the records in the order of revisions, hash them, and delete those that do not stay.
  * 3. Store that the compaction has finished, and drop the removed revisions from the index.
  *
- * As in etcd, a record has a `main` revision, that of its write, and a `sub` revision. A compaction is at a main revision. The
- * backend's bucket `meta` has the progress:
+ * A compaction is at a main revision. The backend's bucket `meta` has the progress:
  *
  * ```
  * meta "scheduledCompactRev" -> main, 8 bytes big-endian     written when the entry is applied

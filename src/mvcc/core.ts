@@ -1,7 +1,4 @@
-/**
- * The state that the parts of the MVCC store share, such as reads, writes, and compaction. As in etcd, a change is identified by
- * `main`, the revision of its write, and `sub`, its number within that write.
- */
+/** The state that the parts of the MVCC store share, such as reads, writes, and compaction. */
 import type { Backend } from "../backend/backend.ts";
 import type { BackendBuffer } from "../backend/buffer.ts";
 import { SUB_MAX } from "./key-index.ts";

@@ -1,6 +1,6 @@
 /**
- * Notices records that are missing from the store while `history.ts` reads past changes for a watcher. A record's revision has
- * two parts: the main revision numbers the write, and the sub revision numbers the changes within that write, from 0.
+ * Notices records that are missing from the store while `history.ts` reads past changes for a watcher. With revisions as
+ * main.sub:
  *
  * - If 7.0 is followed by 7.2, the record 7.1 is missing.
  * - If 7.0 is followed by 10.0, a restore may have raised the revision. So this gap counts as damage only if the index of keys

@@ -6,8 +6,7 @@
  * of its records, and otherwise reuses the checksum. The amount that it reads then depends on the number of writes instead of the
  * size of the store.
  *
- * As in etcd, a main revision is the revision of a transaction, which may have several records. A compaction at `main` compacts
- * the store to that revision.
+ * A compaction at `main` compacts the store to that revision.
  */
 import { joinCrc32c } from "../base/checksum.ts";
 import type { HashPart } from "./hash.ts";

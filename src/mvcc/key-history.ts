@@ -2,8 +2,6 @@
  * Lists revisions from the index of keys, without reading any record. `pastChanges` lists the changes of one key, for the
  * `history` command. `forEachRevisionAt` lists one revision of every key, so that a member knows for which old revisions it must
  * still keep the time and the user.
- *
- * `main` is a main revision, the number of a write. A generation is the revisions of a key from its creation to its deletion.
  */
 import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";

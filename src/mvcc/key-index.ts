@@ -3,9 +3,8 @@
  * tombstone that deletes it. A key has no `Generation` object if its only retained revision is a put, because the leaf of the
  * index already describes that put.
  *
- * As in etcd, a change has a main and a sub revision. `main` is the revision that clients see, and `sub` orders the changes
- * within one transaction. A revision is "retained" until a compaction removes it. The number `version` is etcd's: 1 for the put
- * that creates the key, 2 for the next put, and so on. A `Version` object describes one put, including that number.
+ * A revision is "retained" until a compaction removes it. The number `version` is etcd's: 1 for the put that creates the key, 2
+ * for the next put, and so on. A `Version` object describes one put, including that number.
  *
  * ```
  * put 2, put 3, delete 5, put 8      Generation{create 8, [8]} -> older Generation{create 2, [2, 3, 5], ended}

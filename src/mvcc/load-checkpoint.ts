@@ -1,9 +1,8 @@
 /**
  * Loads the index of keys when the store is opened, so that a starting member does not have to read all records. Most of the
- * index comes from a checkpoint, which is a saved copy of it. The rest comes from the records that were written since.
+ * index comes from a checkpoint. The rest comes from the records that were written since.
  *
- * `checkpoint.ts` describes the format. As in etcd, a `main` revision numbers a write, and a `sub` revision numbers the changes
- * within that write. `header.main` is the store's revision at the time of the checkpoint.
+ * `checkpoint.ts` describes the format. `header.main` is the store's revision at the time of the checkpoint.
  */
 import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";

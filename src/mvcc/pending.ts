@@ -1,8 +1,6 @@
 /**
  * Holds the pending changes: those that are applied, but not yet written to the backend on disk. Reads of the history find them
  * here. In this file, "committed" means written to the backend, not committed by Raft.
- *
- * As in etcd, `main` is the revision of a transaction, and `sub` numbers the changes within that transaction.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Change } from "./change.ts";

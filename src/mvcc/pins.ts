@@ -2,8 +2,7 @@
  * Tracks the revisions that readers still need. A reader pins its revision, and a compaction waits for such pins before it
  * removes records.
  *
- * As in etcd, `main` is the revision of a transaction, and `sub` numbers the changes within it. A `sub` of `SUB_MAX` stands for
- * the end of the transaction.
+ * A `sub` of `SUB_MAX` stands for the end of a transaction.
  */
 import { assert } from "../base/assert.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";

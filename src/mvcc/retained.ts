@@ -3,7 +3,6 @@
  * one is kept. The compaction first walks through the index and calls `add` for each key. Then it reads the records and calls
  * `has` for each one. That is much faster than a search in the index for each record's key.
  *
- * A record's revision has two parts: `main` is the revision of the write, and `sub` numbers the changes within that write from 0.
  * A bitmap answers for the usual record, whose `sub` is 0. The other records are looked up in the index after all.
  */
 import { retainedAt } from "./key-index.ts";

@@ -2,9 +2,8 @@
  * The index of all keys with their revisions: a B+tree. Inner nodes count the live (not deleted) keys below each child, so that
  * the current number of keys in a range is known after one descent for each bound. A leaf has one slot for each of its keys.
  *
- * As in etcd, a change is identified by (main, sub): `main` is the revision of a write, and `sub` numbers the changes within that
- * write. Each change is stored as a record, outside the index. A slot has the revisions of its key, and may also have the size
- * and a cached copy of the key's newest record.
+ * Each change is stored as a record, outside the index. A slot has the revisions of its key, and may also have the size and a
+ * cached copy of the key's newest record.
  *
  * The index has a cursor, which `#seek` moves to the slot of a key. The methods `noteSizeOfLastChange`, `cacheLast`, and
  * `uncacheLast` take no key, and work on the slot at which the previous call has left the cursor.

@@ -1,4 +1,4 @@
-/** Decodes batches, each of which is one write to the WAL, without trusting their bytes. See format.ts for the layout. */
+/** Decodes batches without trusting their bytes. See format.ts for the layout. */
 import { crc32 } from "../base/checksum.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Entry, EntryKind, Index, MemberId, Term } from "../raft/types.ts";
@@ -18,7 +18,7 @@ import {
 
 /** Where a batch is expected. Its header must agree. */
 export interface BatchLocation {
-  /** The salt, a random number that all batches of one log share. Null until it is known, and then any salt is accepted. */
+  /** The log's salt. Null until it is known, and then any salt is accepted. */
   readonly salt: number | null;
   /** The number of the file, as in its name. A reused file still has batches with its earlier numbers, which are not data. */
   readonly generation: number;
@@ -96,8 +96,8 @@ function malformed(): QuorateError {
 }
 
 /**
- * Returns the metadata, which identifies the member and its cluster. Only the first batch of a segment (a file of the WAL) has
- * it, so the result is null for other batches. `bytes` starts with the header.
+ * Returns the metadata, which identifies the member and its cluster. Only the first batch of a segment has it, so the result is
+ * null for other batches. `bytes` starts with the header.
  */
 export function readMetadata(bytes: Uint8Array, header: ParsedHeader): Uint8Array | null {
   if ((header.flags & FLAG_OPENS) === 0) return null;

@@ -1,7 +1,4 @@
-/**
- * Encodes batches, each of which is one write to the WAL. Data is copied once, and has one checksum. See format.ts for the
- * layout.
- */
+/** Encodes batches. Data is copied once, and has one checksum. See format.ts for the layout. */
 import { assert } from "../base/assert.ts";
 import { crc32 } from "../base/checksum.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";

@@ -1,9 +1,9 @@
 /**
- * The WAL's index in memory. For each durable entry, it finds the term, and the place on disk of the batch (one write to the WAL)
- * that holds the entry. It stores two numbers for each batch and two for each change of term. Recovery builds the map by the same
- * calls as normal operation, so that both arrive at the same log.
+ * The WAL's index in memory. For each durable entry, it finds the term, and the place on disk of the batch that holds the entry.
+ * It stores two numbers for each batch and two for each change of term. Recovery builds the map by the same calls as normal
+ * operation, so that both arrive at the same log.
  *
- * A segment is one file of the WAL. Its generation is its consecutive number, and its base is the entry before its first one.
+ * A segment's base is the entry before its first one.
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Index, Term } from "../raft/types.ts";

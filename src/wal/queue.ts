@@ -1,6 +1,5 @@
 /**
- * The appends that wait for the disk. The WAL (wal.ts) takes them from this queue in groups, and each group becomes one batch,
- * which is one write.
+ * The appends that wait for the disk. The WAL (wal.ts) takes them from this queue in groups, and each group becomes one batch.
  */
 import type { Entry, EntryId, HardState, Index } from "../raft/types.ts";
 import { ENTRY_OVERHEAD_MAX } from "./format.ts";

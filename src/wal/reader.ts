@@ -1,12 +1,11 @@
 /**
- * Reads batches (the writes to the WAL) from segments (its files). It reads a larger window of the file at a time, so that small
- * batches do not need a system call each.
+ * Reads batches from segments. It reads a larger window of the file at a time, so that small batches do not need a system call
+ * each.
  *
  * Two things can make entries disappear. They are released when their segment is no longer needed, and replaced when a new leader
  * overwrites the end of the log.
  *
- * A batch is valid only if its header has the right salt and generation. The salt is a random number that all batches of one log
- * share. The generation is the segment's number, which changes when its file is reused.
+ * A batch is valid only if its header has the right salt and generation. The generation changes when a file is reused.
  */
 import { assertDefined } from "../base/assert.ts";
 import { EMPTY } from "../base/bytes.ts";

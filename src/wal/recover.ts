@@ -1,7 +1,6 @@
 /**
- * Reads the log when it is opened. The log's files are called segments, and their consecutive numbers are called generations.
- * Each write to a segment is one batch, and batches have consecutive sequence numbers. A separate vote file has a second copy of
- * the term and the vote. See format.ts.
+ * Reads the log when it is opened. Batches have consecutive sequence numbers. A separate vote file has a second copy of the term
+ * and the vote. See format.ts.
  *
  * Only one write is in flight at a time, so a crash can damage only the last batch, which is then called torn. An invalid batch
  * is discarded as torn if no valid one follows, and reported as corruption otherwise.

@@ -1,6 +1,6 @@
 /**
- * What `log-map.ts` keeps in memory about a segment, which is one file of the WAL: where each of its batches begins. A batch is
- * one write. Its "position" is its number among the batches listed here, and its "offset" is its first byte in the file.
+ * What `log-map.ts` keeps in memory about a segment: where each of its batches begins. A batch's "position" is its number among
+ * the batches listed here, and its "offset" is its first byte in the file.
  */
 import type { EntryId, Index, Term } from "../raft/types.ts";
 import { segmentName } from "./format.ts";

@@ -1,7 +1,6 @@
 /**
- * Verifies a log while it is in use, for the scrub, with the checks that recovery would make. The log's files are called
- * segments, and each write to them is one batch. A damaged batch is found by its CRC, and a missing one by the sequence numbers
- * around it.
+ * Verifies a log while it is in use, for the scrub, with the checks that recovery would make. A damaged batch is found by its
+ * CRC, and a missing one by the sequence numbers around it.
  *
  * A segment has no end marker: its valid batches are followed by zeros or by old bytes. An invalid batch is therefore not damage
  * in itself. The log is damaged if the chain of valid batches ends before it reaches the sequence number that the caller expects.

@@ -4,8 +4,8 @@
  * release still see the snapshot's data. They are called cursors, and serve all later reads by seeking to the wanted keys.
  *
  * An iterator finds the start of its range in the thread pool, but every later seek is synchronous and blocks the event loop. The
- * seek to the start of a bucket (a range of keys with the same first byte) may have to skip millions of deleted records. Each
- * bucket therefore has its own cursor, whose range starts there.
+ * seek to the start of a bucket may have to skip millions of deleted records. Each bucket therefore has its own cursor, whose
+ * range starts there.
  *
  * LevelDB silently skips a block that it cannot read. classic-level reports the error only when a read goes past the end of the
  * iterator's range. A read that stops earlier may lack rows without any error, so it must end with `throwIfBlockSkipped`.

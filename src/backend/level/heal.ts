@@ -6,9 +6,8 @@
  * A key is misplaced if its records are split between two tables, or if LevelDB would find an older one before the newest. The
  * repair writes the key again.
  *
- * A record is surplus if it was deleted and a merge has brought it back. A bucket is all records of one kind, such as leases, and
- * the store keeps totals for each: the number, size, and digest of its records. A surplus record makes the bucket differ from
- * its totals. The repair deletes the record again.
+ * A record is surplus if it was deleted and a merge has brought it back. The store keeps totals for each bucket: the number,
+ * size, and digest of its records. A surplus record makes the bucket differ from its totals. The repair deletes the record again.
  */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -2,9 +2,9 @@
  * Finds the records that a bucket should not have, so that `heal.ts` can delete them. In a store that an earlier release wrote,
  * LevelDB may have brought deleted records back. Only the bucket's totals reveal such surplus records.
  *
- * A bucket is all records of one kind, such as keys or leases (../buckets.ts). Its totals are the records' count, their size, and
- * a digest, whose two halves of 32 bits are `low` and `high`. The totals are sums, and what one record adds to them is its share.
- * So the shares of the surplus records add up to the difference between the actual and the expected totals.
+ * A bucket's totals are the records' count, their size, and a digest, whose two halves of 32 bits are `low` and `high`. The
+ * totals are sums, and what one record adds to them is its share. So the shares of the surplus records add up to the difference
+ * between the actual and the expected totals.
  *
  * To find N surplus records, the search tries each set of N - 1 records, and looks up the last record by the share that remains.
  * A record is identified by its place: 0 for the first one that was added, 1 for the second, and so on.

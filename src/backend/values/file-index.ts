@@ -1,6 +1,6 @@
 /**
- * The format of a value file, and the index of its records. The store keeps the records of large values in such files, outside
- * LevelDB. Each record is one put, and the records of a file are in ascending order of their revisions.
+ * The format of a value file, and the index of its records. Each record is one put, and the records of a file are in ascending
+ * order of their revisions.
  *
  * ```
  * file    = salt (4) | (header | payload | record CRC (4))* | index, once the file is sealed
@@ -9,8 +9,7 @@
  * entry   = main (8) | sub (4) | size of the payload (4) | record CRC (4)
  * trailer = count of entries (4) | CRC of the entries and the count (4) | salt (4)
  * ```
- * Sizes are in bytes, and numbers are little-endian. `main` and `sub` are the revision of a record, as in etcd. The payload and
- * its CRC are the "record value" of ../record.ts.
+ * Sizes are in bytes, and numbers are little-endian. The payload and its CRC are the "record value" of ../record.ts.
  *
  * A file is sealed when it takes no more records. The headers serve to rebuild an index that is missing or damaged. A change of
  * this format needs a new version of the store's format.

@@ -1,7 +1,6 @@
 /**
- * Manages the value files of a store, which hold its large records outside LevelDB. For each record in a file, LevelDB holds a
- * short summary. A record is identified by its revision: `main` is the revision that clients see, and `sub` numbers the changes
- * within it. The files are kept in the order of their revisions. No two files overlap, so a revision is enough to find a record.
+ * Manages the value files of a store. For each record in a file, LevelDB holds a short summary. A record is identified by its
+ * revision. The files are kept in the order of their revisions. No two files overlap, so a revision is enough to find a record.
  *
  * A deleted record stays in its file as dead bytes, until `tidy.ts` has the file rewritten. A view is a read-only snapshot of the
  * backend, which keeps using the files that existed when it was opened.

@@ -1,7 +1,7 @@
 /**
- * Reads records from the value files, which hold the store's large values. The public methods implement those of `Values` in
- * `backend.ts`, where they are documented. A record is named by its revision (`main` and `sub`), and its payload is read into the
- * buffer `into` at the byte offset `at`. A `Place` says where a record is: in `place.file`, as the record number `place.at`.
+ * Reads records from the value files. The public methods implement those of `Values` in `backend.ts`, where they are documented.
+ * A record is named by its revision (`main` and `sub`), and its payload is read into the buffer `into` at the byte offset `at`. A
+ * `Place` says where a record is: in `place.file`, as the record number `place.at`.
  *
  * A read from the page cache takes a tenth of the time that passing it to the thread pool would, so the event loop does that
  * itself. Only a miss, a read whose bytes are not cached, goes to the pool.

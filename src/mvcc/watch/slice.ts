@@ -2,7 +2,7 @@
  * Holds a slice of the history, which is a range of revisions, and builds responses from it for watchers that are behind.
  * `catch-up.ts` serves these watchers in rounds, with at most one response for each watcher in a round.
  *
- * `main` is the revision as clients see it. All changes of one transaction have the same `main`, and go into the same response.
+ * All changes of one transaction have the same `main`, and go into the same response.
  */
 import {
   type Change,
