@@ -3,8 +3,8 @@
  * state and its effects. `admission.ts` collects the inputs and carries out the effects. `DESIGN.md` explains the rules.
  *
  * A member that starts on an empty disk or on an older copy has forgotten data. It may even have another history than its peers:
- * other entries under the same terms and indexes. Members detect both cases from their handshakes. A handshake has the sender's
- * standing, which describes its disk, and a sighting, which is what the sender has last seen of the receiver's disk.
+ * other entries under the same terms and indexes. Members detect both cases from their handshakes. `forgotten.ts` describes their
+ * two parts, the standing and the sighting.
  *
  * A member that has forgotten data is suspended: until it has caught up, its vote counts only if all voters agree. A suspension
  * is not one of the states, because a member can be suspended in any of them.

@@ -3,10 +3,8 @@
  * which peers' Raft messages this member takes ("hears"), and which members are suspended. The vote of a suspended member counts
  * only if all voters agree, until the member has caught up and is reinstated.
  *
- * Peers exchange handshakes when they connect, and then every second. Both reach the same verdict, because a handshake carries:
- *
- * - The sender's standing, which describes its disk and its run.
- * - A sighting, which is what the sender has last seen of the receiver.
+ * Peers exchange handshakes when they connect, and then every second. Both reach the same verdict, because a handshake carries
+ * the sender's standing, and its sighting of the receiver (`forgotten.ts`).
  *
  * The verdict can find two things, and `admission-rules.ts` decides what they mean for this member:
  *

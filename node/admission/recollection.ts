@@ -3,10 +3,10 @@
  * admission.ts and own-standing.ts make the decisions, and record them here. The file `RUNS` lists the member's own runs. The
  * file `SEEN`, which is saved in the background, has four things:
  *
- * - A sighting of each peer: the peer's newest run, term, and applied index.
+ * - A sighting of each peer.
  * - The history of the member's last leader: the terms of its log, each with a random ID. Peers compare histories to tell whether
  *   their logs have diverged (history.ts).
- * - Whether this member is suspended: it has forgotten data, and its vote does not count toward a majority.
+ * - Whether this member is suspended.
  * - The settled runs: runs of this member whose data the disk lacks, but whose loss has been dealt with, such as by catching up.
  *
  * A suspension is stored as a made-up sighting of the member itself, with a run number that its disk has not reached. The

@@ -161,7 +161,7 @@ export class LeaseManager {
     return outcome;
   }
 
-  /** Throws if this cluster is frozen, which means that another cluster takes over from it, and may manage the leases by now. */
+  /** Throws if this cluster is frozen, because the cluster that takes over may manage the leases by now. */
   #assertNotFrozen(): void {
     if (this.#context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
   }

@@ -1,7 +1,7 @@
 /**
  * Implements `quorate ctl follow begin`, which turns a former primary into a standby of the cluster that has taken over from it.
- * That works only after a switch, which is a planned takeover. The switch froze this cluster (stopped its writes) while both
- * clusters had the same data, so no data has to be copied. A cluster with any other history is rejected.
+ * That works only after a switch. The switch froze this cluster while both clusters had the same data, so no data has to be
+ * copied. A cluster with any other history is rejected.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";

@@ -1,7 +1,6 @@
 /**
- * Runs one connection to the source, the cluster that this standby or read replica follows. Only the leader has such a connection
- * (source-reader.ts). The connection reads the source's changes, measures how far this cluster is behind, and compares the data
- * of both clusters. It also looks for a freeze: the alarm with which a cluster that takes over stops the source's writes.
+ * Runs one connection to the source. Only the leader has such a connection (source-reader.ts). The connection reads the source's
+ * changes, measures how far this cluster is behind, and compares the data of both clusters. It also looks for a freeze.
  *
  * A position in the source is a revision if the source is etcd, and a log index if it is Quorate.
  */

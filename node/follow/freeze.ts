@@ -1,6 +1,6 @@
 /**
- * Freezes the source (the followed cluster) for a switch, in which this cluster takes over from it. A freeze is an alarm that
- * stops writes; see src/api/freeze-alarm.ts. If the switch is given up, the source is thawed: the alarm is cleared.
+ * Freezes the source for a switch, with the alarm of src/api/freeze-alarm.ts. If the switch is given up, the source is thawed:
+ * the alarm is cleared.
  *
  * Each step is written to this cluster's log first, so that every later leader knows of it. One entry comes before the alarm is
  * raised. Another entry says that the switch was given up, and only then does the current leader clear the alarm.
@@ -21,10 +21,7 @@ export async function thawSource(client: Client, id: bigint, signal: AbortSignal
   await setAlarm(client, AlarmAction.deactivate, id, signal);
 }
 
-/**
- * Raises or clears the alarm. A freeze is etcd's CORRUPT alarm, with the ID of the switch in place of a member ID. Both actions
- * are safe to repeat, unlike other writes, so the call is retried like a read.
- */
+/** Raises or clears the alarm. Both actions are safe to repeat, unlike other writes, so the call is retried like a read. */
 async function setAlarm(
   client: Client,
   action: number,

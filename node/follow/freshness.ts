@@ -62,7 +62,7 @@ export class Freshness {
 
   /**
    * The error with which watches must end because no more changes will arrive; null while changes arrive. This also applies to a
-   * cluster that is frozen, which means that its writes were stopped for a takeover.
+   * cluster that is frozen.
    */
   get watchError(): ApiError | null {
     const isDue = performance.now() - this.#cutOffAtMs >= WATCH_GRACE_MS;

@@ -125,7 +125,6 @@ export class SourceReader {
   get lagMs(): number | null {
     if (this.#readingController === null) return null;
     const { followsEtcd, record } = this.#context.machine.following;
-    // A position in the source is a revision if the source is etcd, and a log index if it is a Quorate cluster.
     const appliedPosition = followsEtcd ? this.#context.machine.store.revision : record.index;
     const asOfMs = this.#staleness.asOfMs(appliedPosition);
     return Number.isFinite(asOfMs) ? performance.now() - asOfMs : null;

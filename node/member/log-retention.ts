@@ -8,8 +8,8 @@
  * - If the store's disk is full (`disk.isFull`), or there is no space for the next WAL file (`wal.full`), it keeps none for
  *   followers either. `#isOutOfSpace` stands for either of these two.
  *
- * This file also starts the store's flushes, and the checkpoints of its key index. A checkpoint is a saved copy that only makes a
- * restart faster, so the release of entries never waits for one.
+ * This file also starts the store's flushes, and the checkpoints of its key index. A checkpoint only makes a restart faster, so
+ * the release of entries never waits for one.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";

@@ -1,5 +1,5 @@
 /**
- * The in-memory table behind authors.ts, which records who changed a key. An author is a user together with a ChangeCause.
+ * The in-memory table behind authors.ts, which records who changed a key.
  *
  * The spans are packed into one buffer in the order of their revisions. A span's position is its index there. Each span has:
  *

@@ -1,9 +1,9 @@
 /**
  * Records failed and slow calls, rejected connections, and heavy callers. `failing-clients.ts` also sees the calls that succeed.
  *
- * Calls are counted in memory, and the counts are added to episodes once a second. An episode is one event for something that
- * lasts or repeats. Calls with the same subject share an episode. The subject is the cause, or the cause and the caller.
- * The cause of a failed call is the name of its error. That of a slow call is the phase that took most of its time.
+ * Calls are counted in memory, and the counts are added to episodes once a second. Calls with the same subject share an episode.
+ * The subject is the cause, or the cause and the caller. The cause of a failed call is the name of its error. That of a slow call
+ * is the phase that took most of its time.
  */
 import { API_ERRORS, codeOfStatus, isServerError, STATUS_NAMES } from "../../src/api/api-errors.ts";
 import { GAVE_UP, isAnswer, TURNED_AWAY } from "../../src/api/client-failures.ts";

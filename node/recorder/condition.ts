@@ -5,7 +5,7 @@ const SUBJECT_FIELDS = ["cause", "address", "user"] as const;
 
 /**
  * Records a lasting state, such as a full disk, in the member's events, which `quorate ctl doctor` reads. The state becomes an
- * episode: one event with a duration. The episode ends when the caller calls `end`, or when the cause or the client changes.
+ * episode. The episode ends when the caller calls `end`, or when the cause or the client changes.
  */
 export class Condition {
   readonly #record: EventRecord;

@@ -1,7 +1,7 @@
 /**
  * The member's record of events, from which `quorate ctl doctor` and the console tell what has happened. It is kept in memory and
  * saved to a file. Three rules keep a flood of events from displacing what happened last night:
- * - A condition that lasts or repeats is recorded as an episode: one event with a duration.
+ * - A condition that lasts or repeats is recorded as an episode.
  * - Each kind and cause has a budget. Events beyond the budget are only counted, in one summary event.
  * - A full record drops events of the kind and cause that have the most.
  */
@@ -38,7 +38,10 @@ export type NewEvent = {
   };
 }[EventKind];
 
-/** An event that can still change. The caller of `EventRecord.episode` must add its figures at once, as whole numbers. */
+/**
+ * One event with a duration, for a condition that lasts or repeats. It can still change. The caller of `EventRecord.episode` must
+ * add its figures at once, as whole numbers.
+ */
 export type Episode = { -readonly [Field in keyof MemberEvent]: MemberEvent[Field] };
 
 export interface EventFilter {

@@ -2,8 +2,8 @@
  * Records slow and unreachable peers in the member's events. The link to each peer sends a probe once a second, and this file
  * looks at the answers.
  *
- * Each finding is an episode: one event with a duration. For an unreachable peer, the episode's `cause` is a category, such as
- * "gone" or "silent". Its `reason` is the text with which one side rejects the other, and is empty if there is none.
+ * Each finding is an episode. For an unreachable peer, the episode's `cause` is a category, such as "gone" or "silent". Its
+ * `reason` is the text with which one side rejects the other, and is empty if there is none.
  */
 import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";

@@ -1,6 +1,6 @@
 /**
  * Records states that need an administrator if they last, such as backlogs, stuck clients, invalid certificates, and damage. Each
- * state is recorded as an episode: one event with a duration.
+ * state is recorded as an episode.
  */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import { withoutPort } from "../../src/base/urls.ts";

@@ -1,6 +1,6 @@
 /**
- * Lists the reasons why a member can be impaired, which means much slower than its peers. The names appear in metrics and in the
- * vitals that a member reports about itself. The texts appear in messages.
+ * Lists the reasons why a member can be impaired. The names appear in metrics and in the vitals that a member reports about
+ * itself. The texts appear in messages.
  *
  * An impaired member forwards a call to a peer, or rejects the call so that the client tries another member. The rest of this
  * file has the constants that members and clients share for that.

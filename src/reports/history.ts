@@ -3,7 +3,7 @@
  * versions from before the key was deleted and created again.
  *
  * The changes come from one member's store. Its peers fill in missing users and times, and an archive, if given, adds changes
- * that were compacted. The report's `gaps` are sentences that tell the user what is still missing.
+ * that were compacted.
  */
 import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";

@@ -4,7 +4,6 @@
  * Watch.
  *
  * A row is a KeyValue: one version of the key, or a deletion. The time of a change is a range, from `earliestUnixMs` to `unixMs`.
- * A report's `gaps` are sentences that tell the user what could not be read.
  */
 import type { ResponseHeader } from "../api/gen/header.ts";
 import type { KeyChange } from "../api/gen/history.ts";

@@ -116,7 +116,7 @@ export async function readLockWaits(
   vitals: readonly ShownVitals[],
   gaps: string[],
 ): Promise<LockWait[]> {
-  // The current time comes from the leader's vitals, which are the figures that it reports about itself. Two cases are skipped:
+  // The current time comes from the leader's vitals. Two cases are skipped:
   // - There is no leader, so every client waits.
   // - The leader has no vitals, as with etcd. Finding its locks would mean reading all keys.
   const leader = reached.find(({ id, status }) => status.leader === id);

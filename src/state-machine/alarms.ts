@@ -152,7 +152,7 @@ export function errorOfAlarms(kind: CommandKind, raised: readonly AlarmMember[])
   return isRaised(AlarmType.corrupt) ? API_ERRORS.corrupt : null;
 }
 
-/** Whether the alarm is a freeze: a CORRUPT alarm with a special ID, which stops writes while another cluster takes over. */
+/** Whether the alarm is a freeze. */
 export function isFreeze({ alarm, memberId }: AlarmMember): boolean {
   return alarm === AlarmType.corrupt && isFreezeId(memberId);
 }

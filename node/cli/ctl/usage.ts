@@ -42,7 +42,7 @@ export const USAGE_COMMAND: CtlCommand = command({
   },
 });
 
-/** Lets the command show the usage without the writers. `gaps` are the sentences that tell the user what could not be read. */
+/** Lets the command show the usage without the writers. */
 function failedWritersReport(thrown: unknown): WritersReport {
   const gaps = [`Could not get the list of writers: ${whyCallFailed(thrown)}.`];
   return { writers: [], windowMs: 0, fullInMs: null, limits: [], gaps };

@@ -1,9 +1,8 @@
 /**
  * Passes a peer's large reply to a forwarded call on to the client part by part, so that it is never in memory as a whole.
  *
- * relayed-unary.ts calls `add` with each part that arrives on the relay, which is the stream from the peer. The gRPC server calls
- * `next` whenever the client can take a part, and resets the client's stream if it gets null. The relay is paused while parts
- * wait for the client.
+ * relayed-unary.ts calls `add` with each part that arrives on the relay. The gRPC server calls `next` whenever the client can
+ * take a part, and resets the client's stream if it gets null. The relay is paused while parts wait for the client.
  */
 import type { ReplySource } from "../../../src/grpc/service.ts";
 import type { Relay } from "../../peer/relay.ts";

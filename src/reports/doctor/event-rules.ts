@@ -6,11 +6,7 @@
  * Events and faults both have a `cause`. An event's is a code, such as "wal" or "paused" (src/api/event-kinds.ts lists them). A
  * fault's is the sentence that the user reads.
  *
- * Three fields of a fault decide how it appears in the report:
- *
- * - `severity` is null for a minor fault, which is reported only if it explains something, such as an election.
- * - `worstMs` is the fault's longest wait. If it is under half the election timeout, a minor fault cannot explain an election.
- * - `weight` ranks equally severe faults. If several are merged into one finding, the one with the highest weight describes it.
+ * If its `worstMs` is under half the election timeout, a minor fault cannot explain an election.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";

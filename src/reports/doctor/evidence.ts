@@ -1,7 +1,7 @@
 /**
  * Declares the evidence that the rules of `doctor` judge. It is plain JSON without stored keys or values. Its times use the clock
- * of the caller, which is the machine that runs `doctor`. Vitals are the figures that a Quorate member reports about its present
- * state. etcd and older releases have no vitals, so their metrics are read instead.
+ * of the caller, which is the machine that runs `doctor`. etcd and older releases have no vitals, so their metrics are read
+ * instead.
  */
 import type { ShownEvent, ShownVitals } from "../events-report.ts";
 

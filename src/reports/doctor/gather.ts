@@ -1,8 +1,7 @@
 /**
- * Gathers the evidence, which is everything that `doctor` bases its findings on. Each member is asked separately, so no quorum is
- * needed. A Quorate member reports its events and its vitals, which are figures about its present state. etcd and older releases
- * have neither, so their metrics are read instead. Whatever cannot be read becomes a gap: a sentence in the report that says what
- * is missing and why.
+ * Gathers the evidence for `doctor`. Each member is asked separately, so no quorum is needed. A Quorate member reports its events
+ * and its vitals. etcd and older releases have neither, so their metrics are read instead. Whatever cannot be read becomes a gap
+ * in the report.
  */
 import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";

@@ -1,7 +1,7 @@
 /**
- * A rule of the `doctor` command, for members that report themselves as impaired, which means much slower than their peers. It
- * runs after the other rules, which usually know more about the cause. If they have found a fault that explains the impairment,
- * this rule only adds a text about the effect to that fault. Otherwise it reports the impairment as a fault of its own.
+ * A rule of the `doctor` command, for members that report themselves as impaired. It runs after the other rules, which usually
+ * know more about the cause. If they have found a fault that explains the impairment, this rule only adds a text about the effect
+ * to that fault. Otherwise it reports the impairment as a fault of its own.
  */
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
 import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";

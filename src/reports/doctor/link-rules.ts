@@ -5,11 +5,10 @@
  *
  * The rules work on spells. A spell is a period in which one member, the observer, had trouble with one peer. It has one of two
  * sources:
- * - An episode, which is an event with a duration that the observer has recorded. Such a spell is "dated".
+ * - An episode that the observer has recorded. Such a spell is "dated".
  * - The present state of the link. Such a spell is "undated", because its start is unknown. `ongoingPeriod` marks it so.
  *
- * A member whose `vitals` are null runs etcd or an older release, and records no events. A fault whose `severity` is null is
- * minor: it is reported only if it explains something else, such as an election.
+ * A member whose `vitals` are null runs etcd or an older release, and records no events.
  */
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";

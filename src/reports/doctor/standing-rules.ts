@@ -1,8 +1,7 @@
 /**
  * The doctor's rules for the lasting ("standing") states that a member records as events: trouble with following another cluster,
- * backlogs (work that piles up), stuck clients, invalid TLS files, and damage. `quorate ctl doctor` gets one fault, which is a
- * possible cause of trouble, for each such event. A short state is only a minor fault: the report shows it only if it explains
- * something else, such as failed calls.
+ * backlogs (work that piles up), stuck clients, invalid TLS files, and damage. `quorate ctl doctor` gets one fault for each such
+ * event. A short state is only a minor fault: the report shows it only if it explains something else, such as failed calls.
  */
 import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
 import { isOfCluster, lastingStateText } from "../event-text.ts";

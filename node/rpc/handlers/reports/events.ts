@@ -1,7 +1,4 @@
-/**
- * Serves the RPC Events.List: the events that this member has recorded, and its vitals, which are figures about its current
- * state.
- */
+/** Serves the RPC Events.List: the events that this member has recorded, and its vitals. */
 import {
   decodeEventsRequest,
   encodeEventsResponse,

@@ -1,7 +1,7 @@
 /**
  * Implements the Holders service, from which the reports on leases, locks, and watchers get their data (src/reports). It lists
- * leases, ended leases, locks, and watchers, each as far as the caller may see them. A holder is the client that uses a lease,
- * and an end is the record of how a lease has ended.
+ * leases, ended leases, locks, and watchers, each as far as the caller may see them. An end is the record of how a lease has
+ * ended.
  *
  * Long lists are searched in slices, between which other calls are served.
  */
