@@ -161,7 +161,6 @@ function planWithJob(
   outcome: JobOutcome,
 ): BackupDecision {
   switch (outcome.kind) {
-    // Deleting the pod lets the Job try again.
     case "running":
     case "held": {
       const { jobName = job.metadata.name, startedAt = timeText(observed.now) } =

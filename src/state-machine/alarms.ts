@@ -152,7 +152,6 @@ export function errorOfAlarms(kind: CommandKind, raised: readonly AlarmMember[])
   return isRaised(AlarmType.corrupt) ? API_ERRORS.corrupt : null;
 }
 
-/** Whether the alarm is a freeze. */
 export function isFreeze({ alarm, memberId }: AlarmMember): boolean {
   return alarm === AlarmType.corrupt && isFreezeId(memberId);
 }

@@ -108,7 +108,6 @@ function deletePodAndDisk(
   const { member } = operation;
   const { journal } = view;
   const ordinal = slot?.ordinal ?? journal.size;
-  // Deletes the member's boot file.
   if (journal.boot[member] !== undefined)
     return write(view, { boot: withBootFile(journal, member, null) });
   // Shrinking the StatefulSet stops the pod. `size` is its number of replicas.

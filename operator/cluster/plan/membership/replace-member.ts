@@ -94,7 +94,6 @@ function deleteDiskAndPod(
   slot: MemberSlot,
 ): Action {
   const { journal } = view;
-  // Deletes the member's boot file.
   if (journal.boot[slot.name] !== undefined)
     return write(view, { boot: withBootFile(journal, slot.name, null) });
   const { claim, pod } = slot;
