@@ -64,12 +64,12 @@ export class ValueBackend implements Backend, Values {
       return await withStorageErrors(`open the value files in ${directory}`, async () => {
         // In two cases, the tidier need not search LevelDB for large records to move to value files: the marker file SEPARATED
         // says that there are none, or the store has no revisions.
-        const isMarked = (await readdir(directory)).includes(SEPARATED);
+        const hasSeparatedFile = (await readdir(directory)).includes(SEPARATED);
         const isEmpty = (await newestRevision(records)).main < 0;
         const files = await recoverFiles(directory, records, valueFileBytes);
         const writer = new ValueWriter(files, records, usesValueFiles);
         const parts = { files, records, writer, reader: new ValueReader(files, records) };
-        return new ValueBackend(parts, new Tidier(parts, { isMarked, isEmpty }));
+        return new ValueBackend(parts, new Tidier(parts, { hasSeparatedFile, isEmpty }));
       });
     } catch (error) {
       await records.close();

@@ -115,14 +115,14 @@ export class Tidier {
    */
   #copied: { readonly file: ValueFile; readonly views: readonly object[] } | null = null;
 
-  /** `atOpen` describes the store when it was opened. `isMarked` says whether it had the file `SEPARATED`. */
+  /** `atOpen` describes the store when it was opened. */
   constructor(
     parts: StoreParts,
-    atOpen: { readonly isMarked: boolean; readonly isEmpty: boolean },
+    atOpen: { readonly hasSeparatedFile: boolean; readonly isEmpty: boolean },
   ) {
     this.#parts = parts;
-    this.#hasSeparatedFile = atOpen.isMarked;
-    this.#searchFrom = atOpen.isMarked || atOpen.isEmpty ? null : KEYS_BUCKET_RANGE.from;
+    this.#hasSeparatedFile = atOpen.hasSeparatedFile;
+    this.#searchFrom = atOpen.hasSeparatedFile || atOpen.isEmpty ? null : KEYS_BUCKET_RANGE.from;
   }
 
   /** Whether the store is completely in the format that `writer.usesValueFiles` asks for. */
