@@ -107,10 +107,6 @@ export interface KubeApi {
 
 /** Calls that only the kubectl plugin and tests need. */
 export interface KubeExtras {
-  /** Reads `spec.replicas` of the `scale` subresource. */
-  readScale(resource: Resource, ref: ObjectRef): Promise<number>;
-  /** Sets `spec.replicas` of the `scale` subresource, as `kubectl scale` does. */
-  scale(resource: Resource, ref: ObjectRef, replicas: number): Promise<void>;
   /** The bytes of a container's log. With `follow`, until the signal is aborted or the container ends. */
   logs(ref: ObjectRef, options: LogOptions, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Opens a connection to a port of a pod, as `kubectl port-forward` does. */

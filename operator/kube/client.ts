@@ -250,27 +250,6 @@ export class KubeClient implements KubeApi, KubeExtras {
     }
   }
 
-  async readScale(resource: Resource, ref: ObjectRef): Promise<number> {
-    const path = objectPath(resource, ref, "scale");
-    const body = await this.#transport.call({
-      method: "GET",
-      path,
-      ...metricLabels("get", resource),
-    });
-    return (body as { spec?: { replicas?: number } }).spec?.replicas ?? 0;
-  }
-
-  async scale(resource: Resource, ref: ObjectRef, replicas: number): Promise<void> {
-    await this.#transport.call({
-      method: "PATCH",
-      path: objectPath(resource, ref, "scale"),
-      query: { fieldManager: this.#fieldManager },
-      body: { spec: { replicas } },
-      contentType: MERGE_PATCH_TYPE,
-      ...metricLabels("patch", resource),
-    });
-  }
-
   async *logs(
     ref: ObjectRef,
     options: LogOptions,

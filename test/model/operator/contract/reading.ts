@@ -3,16 +3,7 @@ import assert from "node:assert/strict";
 import { CONFIG_MAP, NAMESPACE, SECRET } from "../../../../operator/kube/resources.ts";
 import { type KubeApi, type WatchEvent } from "../../../../operator/kube/api.ts";
 import { WIDGETS } from "./widgets.ts";
-import {
-  type Claims,
-  type Thing,
-  type Subject,
-  configMap,
-  widget,
-  rejects,
-  present,
-  never,
-} from "./subject.ts";
+import { type Claims, type Subject, configMap, rejects, never } from "./subject.ts";
 
 /** Collects watch events until `enough` accepts them. */
 async function heard(
@@ -139,15 +130,6 @@ export const READING: Claims = {
     })();
     await until("the watch is over", async () => over);
     await reading;
-  },
-
-  "scale reads and sets the replicas": async ({ api, namespace }) => {
-    const ref = { namespace, name: "w" };
-    await api.apply(WIDGETS, widget(namespace, "w", { replicas: 1 }));
-    assert.equal(await api.readScale(WIDGETS, ref), 1);
-    await api.scale(WIDGETS, ref, 3);
-    const scaled = present(await api.get<Thing>(WIDGETS, ref));
-    assert.deepEqual([scaled.spec?.["replicas"], scaled.metadata.generation], [3, 2]);
   },
 
   "names that would change the request path are rejected": async ({ api, namespace }) => {

@@ -225,21 +225,6 @@ export class FakeClient implements KubeApi, KubeExtras {
     );
   }
 
-  readScale(resource: Resource, ref: ObjectRef): Promise<number> {
-    return this.#call("scale", resource, ref, (store) => {
-      const object = store.get(resource, ref);
-      if (object === null)
-        throw new KubeError("notFound", `${resource.plural} "${ref.name}" not found`);
-      return Number(object.spec?.["replicas"] ?? 0);
-    });
-  }
-
-  scale(resource: Resource, ref: ObjectRef, replicas: number): Promise<void> {
-    return this.#call("scale", resource, ref, (store) => {
-      store.mergePatch(resource, ref, { spec: { replicas } }, this.#manager);
-    });
-  }
-
   async *logs(
     ref: ObjectRef,
     _options: LogOptions,
@@ -281,6 +266,5 @@ const REF_NEEDED = new Set<string>([
   "patch",
   "delete",
   "evict",
-  "scale",
   "logs",
 ]);

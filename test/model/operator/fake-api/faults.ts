@@ -16,7 +16,6 @@ export interface Call {
     | "evict"
     | "watch"
     | "discover"
-    | "scale"
     | "logs";
   /** Plural name of the resource. */
   readonly resource: string;

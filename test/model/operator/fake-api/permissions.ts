@@ -20,7 +20,6 @@ const NEEDED: Readonly<Record<Call["verb"], readonly (readonly [verb: string, su
   resize: [["patch", "/resize"]],
   delete: [["delete", ""]],
   evict: [["create", "/eviction"]],
-  scale: [["patch", "/scale"]],
   logs: [["get", "/log"]],
   // Every client may read the discovery documents.
   discover: [],

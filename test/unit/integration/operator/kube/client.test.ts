@@ -212,8 +212,7 @@ describe("the client", () => {
 
   it("sends each request in the form that the API server expects", async () => {
     const client = stub.client();
-    stub.answer = (_asked, response) =>
-      json(response, 200, { metadata: { name: "a" }, spec: { replicas: 3 } });
+    stub.answer = (_asked, response) => json(response, 200, { metadata: { name: "a" } });
     const object = configMap("n", "a");
     await client.apply(CONFIG_MAP, object);
     await client.applyStatus(STATEFUL_SET, object);
@@ -224,7 +223,6 @@ describe("the client", () => {
       gracePeriodSeconds: 5,
     });
     await client.evict(REF, { uid: "u" });
-    assert.equal(await client.readScale(STATEFUL_SET, REF), 3);
     const said = stub.asked.map(
       ({ method, path, query, headers }) =>
         `${method} ${path}?${query.toString()} ${headers["content-type"]}`,
@@ -235,7 +233,6 @@ describe("the client", () => {
       "PATCH /api/v1/namespaces/n/configmaps/a?fieldManager=quorate-operator application/merge-patch+json",
       "DELETE /api/v1/namespaces/n/pods/a? application/json",
       "POST /api/v1/namespaces/n/pods/a/eviction? application/json",
-      "GET /apis/apps/v1/namespaces/n/statefulsets/a/scale? undefined",
     ]);
     assert.deepEqual(JSON.parse(stub.asked[3]?.body ?? ""), {
       apiVersion: "v1",
