@@ -4,9 +4,9 @@ import { basename } from "node:path";
 export const ETCD_PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;
 export type Program = "quorate" | (typeof ETCD_PROGRAMS)[number];
 
-/** Returns the program that was called. `script` is the path that Node was given, before any link in it is resolved. */
-export function programOf(script: string = process.argv[1] ?? ""): Program {
-  return ETCD_PROGRAMS.find((name) => name === basename(script)) ?? "quorate";
+/** Returns the program that was called. `argv[1]` is the path that Node was given, before any link in it is resolved. */
+export function programOf(): Program {
+  return ETCD_PROGRAMS.find((name) => name === basename(process.argv[1] ?? "")) ?? "quorate";
 }
 
 const ETCD_NAMES: readonly (readonly [RegExp, string])[] = [

@@ -5,7 +5,7 @@
 import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { QuorateError, codeOf } from "./errors.ts";
-import { decodePemFile, decodeText } from "./text.ts";
+import { decodePemFile } from "./text.ts";
 
 /** The largest files are revocation lists of large CAs. A device such as /dev/urandom has no end. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -19,10 +19,6 @@ const RETRY_MS = 10;
 const pipeContents = new Map<number | string, Buffer>();
 /** Reads of named pipes that are in progress. Callers share one read, since two readers would each get only a part. */
 const pendingPipeReads = new Map<string, Promise<Buffer>>();
-
-export function readUserText(path: string, where: string = path): string {
-  return decodeText(where, readUserBytes(path, where));
-}
 
 /** Certificates, keys and revocation lists: see `decodePemFile`. */
 export function readUserPem(path: string, where: string = path): Buffer {

@@ -27,7 +27,6 @@ export interface Counters {
   connectionsAccepted: number;
   connectionsRefused: number;
   streams: number;
-  streamsOpened: number;
   /** Memory for unfinished messages and the headers of open calls. */
   heldBytes: number;
   /** Connections that the server ended with an error, by a GOAWAY other than NO_ERROR. */
@@ -96,7 +95,6 @@ export class Engine {
     connectionsAccepted: 0,
     connectionsRefused: 0,
     streams: 0,
-    streamsOpened: 0,
     heldBytes: 0,
     connectionErrors: 0,
     slowReaders: 0,

@@ -379,7 +379,6 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   #open(stream: Stream): void {
     this.#streams.set(stream.id, stream);
     this.engine.counters.streams++;
-    this.engine.counters.streamsOpened++;
     this.openedCount++;
   }
 

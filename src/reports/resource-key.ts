@@ -54,9 +54,9 @@ export function parseResourceKey(key: string, root: string = REGISTRY): Resource
 }
 
 /** The prefix of a resource's keys. Built-in resources are named without their group: `deployments`, not `deployments.apps`. */
-export function resourcePrefix(resource: string, root: string = REGISTRY): string {
+export function resourcePrefix(resource: string): string {
   const dot = resource.indexOf(".");
-  if (dot >= 0) return `${root}${resource.slice(dot + 1)}/${resource.slice(0, dot)}/`;
+  if (dot >= 0) return `${REGISTRY}${resource.slice(dot + 1)}/${resource.slice(0, dot)}/`;
   const olderName = [...RENAMED].find(([, name]) => name === resource)?.[0];
-  return `${root}${olderName ?? resource}/`;
+  return `${REGISTRY}${olderName ?? resource}/`;
 }

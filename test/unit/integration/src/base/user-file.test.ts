@@ -14,7 +14,7 @@ import { loadConfig } from "../../../../../node/config/config.ts";
 import { areFilesEqual, readFiles } from "../../../../../node/tls/material.ts";
 import { openStore, gcsCredentials } from "../../../../../src/backup/transfer/options.ts";
 import { Credentials } from "../../../../../operator/kube/credentials.ts";
-import { readUserBytes, readUserText } from "../../../../../src/base/user-file.ts";
+import { readUserBytes } from "../../../../../src/base/user-file.ts";
 import { readCredentials } from "../../../../../src/client/tls.ts";
 import { encodePem } from "../../../../../src/x509/pem.ts";
 import { issueRevocationList } from "../../../../support/revocation-list.ts";
@@ -159,18 +159,18 @@ describe("a pipe", () => {
   });
 
   it("may be standard input, also a socket that does not block and is written late", async () => {
-    const script = `import { readUserText } from "${READER}";
+    const script = `import { readUserBytes } from "${READER}";
       process.stdin.pause();
       process.stderr.write("reading");
-      process.stdout.write(readUserText("/dev/stdin") + readUserText("-"));`;
+      process.stdout.write(Buffer.concat([readUserBytes("/dev/stdin"), readUserBytes("-")]));`;
     const child = spawn(process.execPath, ["--no-warnings", "--input-type=module", "-e", script]);
     await once(child.stderr, "data");
-    child.stdin.end("\ufeffa\r\n");
+    child.stdin.end("a\n");
     assert.equal(await text(child.stdout), "a\na\n");
   });
 });
 
 it("what is not a small file is an error that names it", () => {
   assert.throws(() => readUserBytes("/dev/zero"), /\/dev\/zero is too large/);
-  assert.throws(() => readUserText(scene.folder, "--flag"), /--flag cannot be read \(EISDIR\)/);
+  assert.throws(() => readUserBytes(scene.folder, "--flag"), /--flag cannot be read \(EISDIR\)/);
 });
