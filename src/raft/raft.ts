@@ -66,7 +66,11 @@ export type Input =
   | { readonly kind: "read"; readonly request: number }
   | { readonly kind: "transfer"; readonly target: MemberId }
   | { readonly kind: "campaign" }
-  /** The batch that ends in this entry is durable. See `Persisted` in `ready.ts`. */
+  /**
+   * Reports that a batch is durable. It names the batch's last entry, or the position of the snapshot if the log was reset to
+   * one. The term makes an outdated report harmless. Each batch with `append` or `snapshot` is reported once, in order. Several
+   * Readys that are written as one batch get one report, with the last entry.
+   */
   | { readonly kind: "persisted"; readonly index: Index; readonly term: Term }
   /** All entries up to `index` are applied. A snapshot counts as applied once it is installed. */
   | { readonly kind: "applied"; readonly index: Index }

@@ -41,13 +41,3 @@ export interface Ready {
   /** A snapshot that replaces the log: install it, then reset the log to it, before anything else in this Ready. Null if none. */
   readonly snapshot: SnapshotPosition | null;
 }
-
-/**
- * Reports that a batch is durable. It names the batch's last entry, or the position of the snapshot if the log was reset to one.
- * The term makes an outdated report harmless. Each batch with `append` or `snapshot` is reported once, in order. Several Readys
- * that are written as one batch get one report, with the last entry.
- */
-export interface Persisted {
-  readonly index: Index;
-  readonly term: Term;
-}

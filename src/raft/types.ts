@@ -51,13 +51,6 @@ export interface Membership {
   readonly learners: readonly MemberId[];
 }
 
-/** A change of the membership by one member (Ongaro's thesis, section 4.1). Validated when it is applied. */
-export type MembershipChange =
-  /** Also promotes a learner. */
-  | { readonly kind: "addVoter"; readonly id: MemberId }
-  | { readonly kind: "addLearner"; readonly id: MemberId }
-  | { readonly kind: "remove"; readonly id: MemberId };
-
 /** Identifies an entry: no two entries of the cluster share index and term. */
 export interface EntryId {
   readonly index: Index;

@@ -1,5 +1,12 @@
 /** Membership changes of the modeled state machines. The product has its own in `src/state-machine/members.ts`. */
-import type { MemberId, Membership, MembershipChange } from "../../src/raft/types.ts";
+import type { MemberId, Membership } from "../../src/raft/types.ts";
+
+/** A change of the membership by one member (Ongaro's thesis, section 4.1). Validated when it is applied. */
+export type MembershipChange =
+  /** Also promotes a learner. */
+  | { readonly kind: "addVoter"; readonly id: MemberId }
+  | { readonly kind: "addLearner"; readonly id: MemberId }
+  | { readonly kind: "remove"; readonly id: MemberId };
 
 /** The membership after a change; the same object if the change is rejected. Every member must decide alike. */
 export function changeMembership(

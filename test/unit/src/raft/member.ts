@@ -17,11 +17,10 @@ import type {
   Index,
   MemberId,
   Membership,
-  MembershipChange,
   SnapshotPosition,
   Term,
 } from "../../../../src/raft/types.ts";
-import { changeMembership } from "../../../support/membership.ts";
+import { changeMembership, type MembershipChange } from "../../../support/membership.ts";
 
 export const id = (number: number): MemberId => BigInt(number) as MemberId;
 export const index = (number: number): Index => number as Index;

@@ -11,7 +11,8 @@ import {
 } from "./describe.ts";
 import type { Message } from "../../../../../src/raft/message.ts";
 import type { RaftConfig } from "../../../../../src/raft/raft.ts";
-import type { Membership, MembershipChange } from "../../../../../src/raft/types.ts";
+import type { Membership } from "../../../../../src/raft/types.ts";
+import type { MembershipChange } from "../../../../support/membership.ts";
 import { Member, entryText, fixedRandom, id, index } from "../member.ts";
 import type { Execute } from "./runner.ts";
 
