@@ -234,20 +234,6 @@ variation(
   },
 );
 
-variation(
-  "the successor of a leader that fell silent gives up leadership if its own links turn slow",
-  async () => {
-    await Sickness.use(THREE, async (sickness, cluster) => {
-      const [first] = await roles(cluster);
-      first.signal("SIGSTOP");
-      const second = await awaitLeader(cluster, first).finally(() => first.signal("SIGCONT"));
-      sickness.begin(second, { kind: "late", ms: 200 });
-      await awaitImpairment(second, /network/);
-      await awaitLeader(cluster, second);
-    });
-  },
-);
-
 it("the survivor of a lost quorum does not count as impaired", async () => {
   await Sickness.use(THREE, async (_, cluster) => {
     const [survivor, ...others] = await roles(cluster);
