@@ -62,6 +62,6 @@ function headline(rows: readonly Row[]): string {
     rows.toSorted((x, y) => y.a.p99Ms - x.a.p99Ms)[0],
     "there are loads",
   );
-  return `  Beside each of ${steady.length} heavy loads, at most ${badMax("a")}% of another tenant's requests fail or take over 250 ms. With etcd, up to ${badMax("b")}% do.
+  return `  Beside each of ${steady.length} heavy loads other than large deletes, at most ${badMax("a")}% of another tenant's requests fail or take over 250 ms. With etcd, up to ${badMax("b")}% do.
   That tenant lost ${lost("a")} leases in all, and ${lost("b")} with etcd. The worst case is "${LOADS[load]}", which delays its requests by ${(a.p99Ms / 1000).toFixed(1)} s.`;
 }
