@@ -11,11 +11,27 @@ import { inspect } from "node:util";
 
 import { loadConfig } from "../../node/config/config.ts";
 import { commandOf } from "../support/cluster.ts";
-import { EDGE_SETTINGS, etcdServesWith, type Recording } from "../support/edge-settings.ts";
+import {
+  EDGE_SETTINGS,
+  type EdgeSetting,
+  etcdServesWith,
+  type Recording,
+} from "../support/edge-settings.ts";
 import { IS_LONG } from "../support/parts.ts";
 import { firstStart } from "./support/first-start.ts";
 
 const IS_RECORDING = process.env["RECORD"] === "1";
+/** With a negative retention, etcd compacts at once, and panics if its server has not started by then. */
+const LOST_RACE = /^panic: [^]*v3compactor/m;
+const STARTS_MAX = 30;
+
+async function doesEtcdServe(setting: EdgeSetting): Promise<boolean> {
+  for (let count = 0; count < STARTS_MAX; count++) {
+    const { serves, output } = await firstStart(commandOf("etcd"), setting);
+    if (!LOST_RACE.test(output)) return serves;
+  }
+  return false;
+}
 
 describe("a setting at zero, empty or negative", () => {
   if (IS_LONG || IS_RECORDING) {
@@ -23,7 +39,7 @@ describe("a setting at zero, empty or negative", () => {
       const recording: Recording = {};
       const differing: string[] = [];
       for (const setting of EDGE_SETTINGS) {
-        const { serves } = await firstStart(commandOf("etcd"), setting);
+        const serves = await doesEtcdServe(setting);
         if (serves) ((recording[setting.name] ??= {})[setting.source] ??= []).push(setting.value);
         if (serves !== etcdServesWith(setting)) differing.push(setting.title);
       }
