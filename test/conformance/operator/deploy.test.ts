@@ -10,6 +10,7 @@ import { after, before, describe, it } from "node:test";
 import { parse, stringify } from "yaml";
 import { buildTag } from "../../../operator/deploy/tag.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
+import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
@@ -19,6 +20,8 @@ import { ControlPlane } from "../support/kubernetes.ts";
 
 const LOCAL = `localhost/quorate:${buildTag()}`;
 const PUSHED = `registry.example/team/quorate:${buildTag(["--platform=linux/s390x"])}`;
+/** Members that are older than this get no command, because they cannot skip a minor version. */
+const LAST_RELEASE = `old.example/quorate:${KNOWN_RELEASES.at(-2)?.series}.0`;
 const REGISTRY = "--registry=registry.example/team";
 const INPUTS = `--secret=id=npmrc,src=TMP/npmrc --secret=id=ca,src=TMP/ca --build-arg=VERSION=${QUORATE_VERSION} --build-arg=REVISION=${ownCommit()}`;
 const [WORKS, FAILS] = ["exit 0", "echo 'no engine' >&2; exit 1"];
@@ -257,7 +260,7 @@ describe("npm run deploy", () => {
     await kubectl(`apply --server-side --filename=${join(ROOT, "manifests/install.yaml")}`);
     await kubectl(`create --filename=${join(ROOT, "manifests/samples/cluster-smallest.yaml")}`);
     await kubectl(
-      'patch qc kv --subresource=status --type=merge --patch={"status":{"image":"old.example/quorate:0.2.0"}}',
+      `patch qc kv --subresource=status --type=merge --patch={"status":{"image":"${LAST_RELEASE}"}}`,
     );
     const images = async (): Promise<string[]> =>
       (await kubectl("get deployments --all-namespaces --output=yaml")).match(
