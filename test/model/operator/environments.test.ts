@@ -154,7 +154,7 @@ describe("a full cluster", () => {
 for (const [when, oversizedClaims] of [
   ["", undefined],
   [" after a rollback", []],
-])
+] as const)
   it(`a move to a smaller size that 0.3.0 has begun${when} moves the remaining members too`, () =>
     within(fixedClass, async (sandbox) => {
       const before = uidsOf(sandbox);
