@@ -4,43 +4,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { OPERATOR } from "../support/cluster.ts";
-import { succeed } from "../support/tools.ts";
 import {
-  type Archive,
   ARCHIVES,
-  archiveFlags,
   clientOf,
   LEASE,
   type Moments,
+  restoredHash,
   sites,
   startArchiver,
   stateOf,
 } from "./copies.ts";
-import { offlineHash, quorate, startAll } from "./programs.ts";
+import { quorate, startAll } from "./programs.ts";
 import { jsonOf, LATER_RELEASES, unpack } from "./releases.ts";
-
-/** The hash of what an archive restores. */
-async function restoredHash(
-  folder: string,
-  archive: Archive,
-  ...when: readonly string[]
-): Promise<number> {
-  const work = mkdtempSync(join(folder, "restore-"));
-  const [fetched, data] = [join(work, "fetched"), join(work, "data")];
-  await succeed([
-    process.execPath,
-    OPERATOR,
-    "archive",
-    "fetch",
-    ...archiveFlags(folder, archive),
-    `--dir=${fetched}`,
-    ...when,
-  ]);
-  const source = [join(fetched, "base.db"), `--log=${join(fetched, "log")}`];
-  await quorate("snapshot", "restore", ...source, `--data-dir=${data}`, ...when);
-  return await offlineHash("--data-dir", data);
-}
 
 for (const release of LATER_RELEASES)
   describe(`copies of release ${release}`, () => {
@@ -53,7 +28,7 @@ for (const release of LATER_RELEASES)
     for (const archive of ARCHIVES)
       it(`the ${archive} archive restores the newest state, and that of a time`, async () => {
         assert.equal(await restoredHash(folder, archive), newest.hash);
-        assert.equal(await restoredHash(folder, archive, toEarlier), earlier.hash);
+        assert.equal(await restoredHash(folder, archive, [toEarlier]), earlier.hash);
       });
 
     it("the standby and the archives go on where they were, and the standby can take over", async () => {
@@ -72,7 +47,7 @@ for (const release of LATER_RELEASES)
           assert.deepEqual((await archiver.reach(now.hashRevision)).gaps, []);
           assert.equal(await restoredHash(folder, archive), now.hash);
         }
-        assert.equal(await restoredHash(folder, "encrypted", toEarlier), earlier.hash);
+        assert.equal(await restoredHash(folder, "encrypted", [toEarlier]), earlier.hash);
         await quorate("ctl", `--endpoints=127.0.0.1:${west.port}`, "follow", "switch");
         await standby.kv.put("session", "taken over", { lease: LEASE });
         await assert.rejects(source.kv.put("session", "too late", { timeoutMs: 2_000 }));

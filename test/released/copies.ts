@@ -3,14 +3,14 @@
  * has a plain and an encrypted archive. Both members were killed, so their logs have entries that their stores lack.
  */
 import { randomBytes } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { Client } from "../../src/client/client.ts";
 import { freePorts, OPERATOR } from "../support/cluster.ts";
-import { Running, until } from "../support/tools.ts";
-import { LIFETIME_MS, type Place, pack, quorate, startAll } from "./programs.ts";
+import { Running, succeed, until } from "../support/tools.ts";
+import { LIFETIME_MS, offlineHash, type Place, pack, quorate, startAll } from "./programs.ts";
 import { PATIENT } from "../support/patient.ts";
 
 export type Archive = "plain" | "encrypted";
@@ -57,6 +57,30 @@ export async function stateOf(client: Client): Promise<State> {
 export function archiveFlags(folder: string, archive: Archive): readonly string[] {
   const keys = archive === "encrypted" ? [`--encryption-key-file=${join(folder, KEY_FILE)}`] : [];
   return ["--store=claim", `--claim-root=${join(folder, archive)}`, "--cluster=kv", ...keys];
+}
+
+/** The hash of what an archive restores. The flags in `when` choose a time, and those in `whose` a cluster. */
+export async function restoredHash(
+  folder: string,
+  archive: Archive,
+  when: readonly string[] = [],
+  whose: readonly string[] = [],
+): Promise<number> {
+  const work = mkdtempSync(join(folder, "restore-"));
+  const [fetched, data] = [join(work, "fetched"), join(work, "data")];
+  await succeed([
+    process.execPath,
+    OPERATOR,
+    "archive",
+    "fetch",
+    ...archiveFlags(folder, archive),
+    `--dir=${fetched}`,
+    ...when,
+    ...whose,
+  ]);
+  const source = [join(fetched, "base.db"), `--log=${join(fetched, "log")}`];
+  await quorate("snapshot", "restore", ...source, `--data-dir=${data}`, ...when);
+  return await offlineHash("--data-dir", data);
 }
 
 export interface Archiver extends AsyncDisposable {

@@ -41,6 +41,7 @@ const MACHINES: Readonly<Record<Release, readonly [file: string, name: string]>>
   "743dfa22": ["src/state-machine/state-machine.ts", "StateMachine"],
   c00d1e95: ["src/state-machine/state-machine.ts", "StateMachine"],
   f4ed1419: ["src/state-machine/state-machine.ts", "StateMachine"],
+  "64cfac89": ["src/state-machine/state-machine.ts", "StateMachine"],
 };
 const [READ, WRITE, READ_WRITE] = [0, 1, 2];
 const USERS = ["root", "writer", "editor"];

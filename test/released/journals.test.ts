@@ -1,7 +1,8 @@
 /** Journals of the operator that releases wrote, one for each step of each operation. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { revised } from "../../operator/cluster/model/journal.ts";
+import { isDeepStrictEqual } from "node:util";
+import { isSearching, revised } from "../../operator/cluster/model/journal.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { unusedRevisionOf } from "../../operator/cluster/plan/restore/reached-revision.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
@@ -68,6 +69,46 @@ it("what 0.3.0 has added to the journal is read under the same names", () => {
   // No recorded cluster has a revision that is high enough for this field.
   const journal = parseJournal(JSON.stringify({ ...stored[0], reachedRevision: 7e9 }));
   assert.equal(unusedRevisionOf(journal), 7.5e9);
+});
+
+describe("what 0.4.0 has added to the journal, or recorded for the first time", () => {
+  const journals = Object.values(jsonOf("64cfac89", "journals.json.gz") as object).map((stored) =>
+    parseJournal(JSON.stringify(stored)),
+  );
+  const operations = journals.flatMap(({ operation }) => operation ?? []);
+
+  it("says where the data came from", () => {
+    const reasons = new Set(journals.flatMap(({ bootstrapped }) => bootstrapped?.reason ?? []));
+    assert.deepEqual(reasons, new Set(["Restored", "NothingToRestore"]));
+    assert.ok(
+      journals.some(({ lineage }) => lineage?.isComplete && lineage.restoredFrom?.[0]?.time),
+    );
+    assert.ok(journals.some(({ lineage }) => lineage?.replaced?.length === 1));
+    assert.ok(operations.some((each) => each.type === "Bootstrap" && each.foundNothingIn?.newest));
+  });
+
+  it("continues a restore", () => {
+    const restores = operations.filter((each) => each.type === "Restore");
+    assert.ok(restores.some((each) => isSearching(each) && each.searchFailure?.reason));
+    assert.ok(restores.some(({ step }) => step === "RemoveUsers"));
+    assert.ok(journals.some((journal) => unusedRevisionOf(journal) === 7_500_000_001));
+  });
+
+  it("has the spread of a move, and the claims that may be moved or deleted", () => {
+    const spread = { zones: 1, hosts: 1 };
+    assert.ok(journals.some(({ volumeMove }) => isDeepStrictEqual(volumeMove?.crowding, spread)));
+    assert.deepEqual(journals.find(({ crowdedMove }) => crowdedMove)?.crowdedMove, {
+      storageClassName: "fast",
+      replicas: 3,
+      crowding: spread,
+    });
+    assert.ok(journals.some(({ oversizedClaims }) => oversizedClaims?.length === 3));
+    assert.ok(journals.some(({ history }) => history.some(({ claimUid }) => claimUid)));
+  });
+
+  it("keeps an image that is pinned by its digest", () => {
+    assert.ok(journals.some(({ accepted }) => accepted.spec.image.digest?.startsWith("sha256:")));
+  });
 });
 
 it("the divergent member of a repair, which no recorded journal has, keeps its stored name", () => {

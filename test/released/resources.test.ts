@@ -1,8 +1,12 @@
 /** Custom resources of a release, with the status that its operator wrote, fit today's definitions. */
 import assert from "node:assert/strict";
-import { it } from "node:test";
-import type { QuorateCluster } from "../../operator/api/gen/types.ts";
-import { jsonOf, LATER_RELEASES } from "./releases.ts";
+import { describe, it } from "node:test";
+import type { QuorateBackup, QuorateCluster, QuorateTask } from "../../operator/api/gen/types.ts";
+import type { Claim } from "../../operator/cluster/model/kube-types.ts";
+import { DISMISSED_ANNOTATION } from "../../operator/cluster/model/lineage.ts";
+import { asCreated } from "../../operator/cluster/model/proven-volumes.ts";
+import { isDismissed } from "../../src/api/dismissal.ts";
+import { jsonOf, LATER_RELEASES, releasesSince } from "./releases.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 for (const release of LATER_RELEASES)
@@ -20,3 +24,44 @@ it("the recorded clusters have the fields that 0.2.0 has added", () => {
   assert.ok(clusters.some(({ status }) => status?.storeFormat !== undefined));
   assert.ok(clusters.some(({ status }) => status?.members?.[0]?.commit !== undefined));
 });
+
+describe("the resources that 0.4.0 has stored", () => {
+  const stored = Object.values(jsonOf("64cfac89", "resources.json.gz") as Record<string, Resource>);
+  const ofKind = (name: string): unknown[] => stored.filter(({ kind }) => kind === name);
+  const clusters = ofKind("QuorateCluster") as QuorateCluster[];
+
+  it("have the fields that it has added, or recorded for the first time", () => {
+    assert.ok(clusters.some(({ spec }) => spec.image?.digest));
+    assert.ok(clusters.some(({ spec }) => spec.bootstrap?.restoreNewest?.backups));
+    assert.ok(clusters.some(({ status }) => status?.lineage?.restoredFrom));
+    const backups = ofKind("QuorateBackup") as QuorateBackup[];
+    for (const field of ["missing", "cold", "error"] as const)
+      assert.ok(
+        backups.some(({ status }) => status?.lastCheck?.[field]),
+        field,
+      );
+    assert.ok(backups.some(({ status }) => status?.storedSize && status.leftBehind?.[0]?.key));
+    const tasks = ofKind("QuorateTask") as QuorateTask[];
+    assert.ok(tasks.some(({ spec }) => spec.moveVolumes?.allowLessSpread));
+  });
+
+  it("still dismiss the histories that their status has reported", () => {
+    const dismissed = clusters.flatMap(
+      ({ metadata }) => metadata.annotations?.[DISMISSED_ANNOTATION]?.split(",") ?? [],
+    );
+    const { leftBehind = [] } =
+      clusters.find(({ status }) => status?.archive?.leftBehind)?.status?.archive ?? {};
+    assert.deepEqual(
+      leftBehind.map(({ clusterID, time }) => isDismissed(dismissed, clusterID, Date.parse(time))),
+      [true, true],
+    );
+  });
+});
+
+for (const release of releasesSince("64cfac89"))
+  it(`a claim of release ${release} keeps the size that its move tests, after an autoresizer has acted`, () => {
+    const claims = Object.values(jsonOf(release, "claims.json.gz") as Record<string, Claim>);
+    const claim = claims.find(({ metadata }) => metadata.name === "data-kv-3") ?? assert.fail();
+    const enlarged = { ...claim, spec: { resources: { requests: { storage: "100Gi" } } } };
+    assert.deepEqual(asCreated(enlarged).spec?.resources, claim.spec?.resources);
+  });

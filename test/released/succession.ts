@@ -23,7 +23,7 @@ type Name = (typeof NAMES)[number];
 /** Each cluster but the last is named after its fate. */
 export type Successors = Readonly<Record<Name, State & { readonly clusterID: string }>>;
 
-function backupFlags(folder: string): readonly string[] {
+export function backupFlags(folder: string): readonly string[] {
   return [`--store-dir=${folder}`, "--path=backups", "--cluster=kv", "--backup-namespace=data"];
 }
 
