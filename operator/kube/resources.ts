@@ -74,6 +74,20 @@ export const STORAGE_CLASS: Resource = resource(
   "storageclasses",
   "Cluster",
 );
+export const CSI_DRIVER: Resource = resource(
+  "storage.k8s.io",
+  "v1",
+  "CSIDriver",
+  "csidrivers",
+  "Cluster",
+);
+export const CUSTOM_RESOURCE_DEFINITION: Resource = resource(
+  "apiextensions.k8s.io",
+  "v1",
+  "CustomResourceDefinition",
+  "customresourcedefinitions",
+  "Cluster",
+);
 
 /**
  * Kinds of cert-manager, the Prometheus operator, the Gateway API and the snapshot controller, which may be installed or removed

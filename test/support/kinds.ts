@@ -1,15 +1,8 @@
 /** Installs custom resources of other operators. Those operators are not installed: the tests do their work. */
 import type { KubeObject, Resource } from "../../operator/kube/api.ts";
 import type { KubeClient } from "../../operator/kube/client.ts";
+import { CUSTOM_RESOURCE_DEFINITION } from "../../operator/kube/resources.ts";
 import { until } from "./tools.ts";
-
-export const CUSTOM_RESOURCE_DEFINITION: Resource = {
-  group: "apiextensions.k8s.io",
-  version: "v1",
-  kind: "CustomResourceDefinition",
-  plural: "customresourcedefinitions",
-  namespaced: false,
-};
 
 function nameOf({ plural, group }: Resource): string {
   return `${plural}.${group}`;

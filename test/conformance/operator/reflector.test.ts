@@ -3,8 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { CONFIG_MAP } from "../../../operator/kube/resources.ts";
-import { CUSTOM_RESOURCE_DEFINITION } from "../../support/kinds.ts";
+import { CONFIG_MAP, CUSTOM_RESOURCE_DEFINITION } from "../../../operator/kube/resources.ts";
 import { KubeError, type KubeObject } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";

@@ -1,5 +1,6 @@
 /** A storage provider: binds claims, and resizes and modifies their volumes. */
 import {
+  CSI_DRIVER,
   PERSISTENT_VOLUME,
   PERSISTENT_VOLUME_CLAIM,
   STORAGE_CLASS,
@@ -9,7 +10,6 @@ import { quantityOf } from "../../../operator/api/quantity.ts";
 import type { FakeApi } from "./fake-api/fake-api.ts";
 import { volumeOn } from "./scheduler.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import { CSI_DRIVER } from "./fake-api/kinds.ts";
 
 const EVERY_MS = 500;
 /** Claims without a storage class get this one. */

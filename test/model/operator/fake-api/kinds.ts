@@ -1,6 +1,7 @@
 /** The API server's rules for each kind, as far as the operator's tests need them. */
 import {
   CONFIG_MAP,
+  CSI_DRIVER,
   DEPLOYMENT,
   EVENT,
   JOB,
@@ -21,14 +22,6 @@ import {
 import type { KubeObject, ObjectRef, Resource } from "../../../../operator/kube/api.ts";
 import { quantityOf } from "../../../../operator/api/quantity.ts";
 import type { Claim } from "../../../../operator/cluster/model/kube-types.ts";
-
-export const CSI_DRIVER: Resource = {
-  group: "storage.k8s.io",
-  version: "v1",
-  kind: "CSIDriver",
-  plural: "csidrivers",
-  namespaced: false,
-};
 
 /** How server-side apply merges a list: by keys or as a set. A list without a rule is one value. */
 export type ListRule = { readonly keys: readonly string[] } | "set";
