@@ -16,7 +16,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout stops the next pod while another member is unhealthy",
     theme: "members",
-    first: 43,
+    first: 57,
     edits: [
       [
         "operator/cluster/plan/rollout/rollout.ts",
@@ -42,7 +42,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a disk is deleted before its member was removed",
     theme: "members",
-    first: 24,
+    first: 34,
     edits: [
       [
         "operator/cluster/plan/membership/replace-member.ts",
@@ -55,7 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member list that cannot be read counts as empty",
     theme: "members",
-    first: 66,
+    first: 68,
     edits: [
       [
         "operator/cluster/observe/observe.ts",
@@ -99,7 +99,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a killed restore that may have replaced the data is abandoned",
     theme: "restore",
-    first: 25,
+    first: 30,
     edits: [
       ["operator/cluster/plan/restore/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"],
     ],
@@ -149,7 +149,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a new CA signs before every member trusts it",
     theme: "certificates",
-    first: 7,
+    first: 8,
     edits: [
       ["operator/cluster/plan/security/ca-rotation.ts", "trusted.includes(print)", 'print !== ""'],
       [
@@ -233,7 +233,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member is replaced because an alarm names it",
     theme: "corruption",
-    first: 43,
+    first: 64,
     edits: [
       [
         "operator/cluster/plan/repair/corruption-repair.ts",
@@ -259,7 +259,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "an alarm waits for an operation that waits for the alarm",
     theme: "corruption",
-    first: 26,
+    first: 156,
     edits: [
       ["operator/cluster/plan/plan.ts", "planRepairPreemption(view, operation, next)", "null"],
       [
@@ -273,7 +273,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "NOSPACE is cleared while a database is full",
     theme: "volumes",
-    first: 44,
+    first: 52,
     edits: [
       [
         "operator/cluster/plan/repair/space-repair.ts",
@@ -286,7 +286,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member is removed while an alarm is raised",
     theme: "volumes",
-    first: 26,
+    first: 52,
     edits: [
       [
         "operator/cluster/plan/membership/remove-member.ts",
@@ -304,14 +304,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout continues while NOSPACE is raised",
     theme: "volumes",
-    first: 10,
+    first: 26,
     edits: [["operator/cluster/plan/rollout/rollout.ts", "if (!isClear)", "if (false)"]],
     rule: /operator-9: the pod \S+ was deleted while the alarm/,
   },
   {
     claim: "a member is defragmented while another one is unhealthy",
     theme: "volumes",
-    first: 100,
+    first: 119,
     edits: [
       [
         "operator/cluster/plan/repair/space-repair.ts",
@@ -366,7 +366,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a restored cluster keeps the old password",
     theme: "named logins",
-    first: 72,
+    first: 92,
     edits: [
       [
         "operator/cluster/plan/restore/restore-job.ts",
@@ -379,7 +379,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "the operator logs in only with passwords that it saved",
     theme: "logins",
-    first: 2,
+    first: 4,
     edits: [
       [
         "operator/cluster/model/passwords.ts",
@@ -431,7 +431,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "an operation that waits for a lost quorum blocks the recovery",
     theme: "quorum",
-    first: 25,
+    first: 49,
     edits: [
       ["operator/cluster/plan/plan.ts", "planRecoveryPreemption(view, operation, next)", "null"],
     ],
@@ -440,7 +440,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "the next healthy member goes before the last replacement votes",
     theme: "people",
-    first: 21,
+    first: 34,
     edits: [
       [
         "operator/cluster/model/safe-copies.ts",
@@ -485,7 +485,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a restored journal counts as that of another owner",
     theme: "people",
-    first: 2,
+    first: 4,
     edits: [
       [
         "operator/cluster/observe/observe.ts",
@@ -520,7 +520,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "the recovery of older claims waits for their quorum",
     theme: "people",
-    first: 17,
+    first: 21,
     edits: [["operator/cluster/plan/lifecycle/bootstrap.ts", "planRecoveryTask(view) ?? (", "("]],
     rule: /convergence.*rescue-\S+ waiting for the operation Bootstrap/,
   },

@@ -14,7 +14,7 @@ import { Copies } from "./judge-copies.ts";
 import { evictablePods, harmOfEviction } from "./judge-evictions.ts";
 import { Holds } from "./holds.ts";
 import { JudgeVersions } from "./judge-versions.ts";
-import { refusesWrites } from "./soundness.ts";
+import { isCondemned, refusesWrites } from "./soundness.ts";
 import { parted } from "./reach.ts";
 import { isAt } from "./spoken.ts";
 import { StatusJudge } from "./true-status.ts";
@@ -41,6 +41,8 @@ export class Judges {
   readonly #world: World;
   /** When each member was last seen healthy, by ID. */
   readonly #wellAt = new Map<string, number>();
+  /** When each member last seemed healthy, by ID. That includes a member whose history differs, unless an alarm names it. */
+  readonly #seemedWellAt = new Map<string, number>();
   /** Nonces of bootstrap tickets, by recovery epoch (`incarnation`). */
   readonly #seeds = new Map<number, Set<string>>();
   /** When the operator fenced each member for a user. */
@@ -86,9 +88,11 @@ export class Judges {
       const learners = lineage.seats.filter(({ learner }) => learner);
       if (learners.length > 1) this.breach("operator-1", `${learners.length} learners at one time`);
       for (const { disk } of this.#world.running(lineage)) {
-        const isSound = !this.#world.odd.has(idOf(disk));
-        const isNear = disk.index + LAG_MAX >= lineage.entries.length;
-        if (lineage.leader !== null && isNear && isSound) this.#wellAt.set(idOf(disk), now);
+        if (lineage.leader === null || disk.index + LAG_MAX < lineage.entries.length) continue;
+        const id = idOf(disk);
+        const isSound = !this.#world.odd.has(id);
+        if (isSound) this.#wellAt.set(id, now);
+        if (isSound || !isCondemned(this.#world, id)) this.#seemedWellAt.set(id, now);
       }
     }
   }
@@ -254,7 +258,11 @@ export class Judges {
   #mayLose(rule: string, { what, lineage, seat, gone, since }: Loss): void {
     const voters = votersOf(lineage);
     const others = voters.filter(({ id }) => id !== seat.id);
-    const well = others.filter(({ id }) => (this.#wellAt.get(id) ?? -1) >= since);
+    // A voter that is down takes neither a vote nor a copy with it. So only votes count, and a member that differs still has one.
+    const isDown =
+      (this.#seemedWellAt.get(seat.id) ?? -1) < since && !this.#runs(lineage, seat.name);
+    const wellAt = isDown ? this.#seemedWellAt : this.#wellAt;
+    const well = others.filter(({ id }) => (wellAt.get(id) ?? -1) >= since);
     const needed = quorumOf(voters.length - gone);
     if (well.length < needed) {
       const left = `${well.length} of ${voters.length} voters`;
@@ -272,7 +280,11 @@ export class Judges {
   }
 
   #isWellNow(lineage: Lineage, pod: string): boolean {
-    return lineage.leader !== null && this.#world.running(lineage).some((each) => each.pod === pod);
+    return lineage.leader !== null && this.#runs(lineage, pod);
+  }
+
+  #runs(lineage: Lineage, pod: string): boolean {
+    return this.#world.running(lineage).some((each) => each.pod === pod);
   }
 
   /** Unless the user gave the cluster up, each acknowledged write on this disk must also be on another readable one. */
