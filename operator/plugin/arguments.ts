@@ -54,10 +54,15 @@ export interface Arguments {
   readonly ignored: readonly string[];
 }
 
+/** Returns the position of the command, which flags may precede, or -1 if `args` name none. */
+export function indexOfCommand(args: readonly string[]): number {
+  const isFlagValue = (at: number): boolean => takesNext(ALL_FLAGS, args[at - 1] ?? "");
+  return args.findIndex((each, at) => !each.startsWith("-") && !isFlagValue(at));
+}
+
 /** Returns the help of the command that `args` name, or the list of all commands if they name none. */
 export function helpText(args: readonly string[] = []): string {
-  const isFlagValue = (at: number): boolean => takesNext(ALL_FLAGS, args[at - 1] ?? "");
-  const word = args.find((each, at) => !each.startsWith("-") && !isFlagValue(at));
+  const word = args[indexOfCommand(args)];
   const named = COMMANDS.find(({ words }) => words === word);
   const globalFlags = `Flags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
   if (named !== undefined)

@@ -7,7 +7,13 @@ import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { ownCommit } from "../../src/process/commit.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
-import { helpText, ctlCommandHelp, readArguments, splitCtlCommand } from "./arguments.ts";
+import {
+  ctlCommandHelp,
+  helpText,
+  indexOfCommand,
+  readArguments,
+  splitCtlCommand,
+} from "./arguments.ts";
 import { type ApiConnection, connectApi } from "./connect.ts";
 import { run } from "./run.ts";
 
@@ -18,15 +24,14 @@ const argv = process.argv.slice(2);
 const dashesAt = argv.indexOf("--");
 /** The plugin's own arguments. Those after `--` are passed on to `quorate ctl`. */
 const ownArgs = dashesAt < 0 ? argv : argv.slice(0, dashesAt);
-const isHelpCommand = argv[0] === "help";
+const commandAt = indexOfCommand(ownArgs);
+const isHelpCommand = ownArgs[commandAt] === "help";
 const hasHelpFlag = ownArgs.includes("--help") || ownArgs.includes("-h");
 if (argv.length === 0 || isHelpCommand || hasHelpFlag) {
   // Some commands only run `quorate ctl`, and their help comes from there. For any other command, this is null.
-  const ctlCommand = splitCtlCommand(argv.slice(isHelpCommand ? 1 : 0));
-  const text =
-    ctlCommand === null
-      ? helpText(ownArgs.slice(isHelpCommand ? 1 : 0))
-      : await ctlCommandHelp(ctlCommand);
+  const topic = isHelpCommand ? ownArgs.toSpliced(commandAt, 1) : ownArgs;
+  const ctlCommand = splitCtlCommand(topic);
+  const text = ctlCommand === null ? helpText(topic) : await ctlCommandHelp(ctlCommand);
   process.stdout.write(fitText(text, columnsOf(process.stdout)));
 } else if (ownArgs.includes("--version"))
   process.stdout.write(`kubectl-quorate ${QUORATE_VERSION} (commit ${ownCommit()})\n`);

@@ -202,6 +202,13 @@ describe("kubectl quorate ctl", () => {
     assert.match(help.stdout, /^usage: kubectl quorate usage CLUSTER[^]*--depth[^]*--namespace/);
   });
 
+  it("takes help as a command after flags", async () => {
+    const own = await plugin("-n", "data", "help", "cancel");
+    assert.match(own.stdout, /^Usage: kubectl quorate cancel/, own.stderr);
+    const passed = await plugin("-n", "data", "help", "usage");
+    assert.match(passed.stdout, /^usage: kubectl quorate usage CLUSTER/, passed.stderr);
+  });
+
   it("passes undo on with its flags", async () => {
     await prepare("put", "undone/key", "back");
     await prepare("del", "undone/", "--prefix");
