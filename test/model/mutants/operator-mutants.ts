@@ -86,7 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a journal overwrites that of another operator",
     theme: "members",
-    first: 107,
+    first: 209,
     edits: [
       [
         "operator/cluster/act/act.ts",
@@ -246,7 +246,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "CORRUPT is cleared before the members were compared",
     theme: "corruption",
-    first: 13,
+    first: 17,
     edits: [
       [
         "operator/cluster/plan/repair/corruption-repair.ts",
