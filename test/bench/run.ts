@@ -17,7 +17,7 @@
  * `--write` also puts the figures into docs/performance.md and the README.
  *
  * `sick` runs by itself, and by default only the `DEFAULT_ROWS` of sick-rows.ts. `--only .` selects all, which takes hours.
- * `--jobs` measures several rows at the same time; each needs about a third of a core. The `busy` rows run alone, and also
+ * `--jobs` measures several rows at the same time; each needs up to half a core. The `busy` rows run alone, and also
  * measure release 0.2.0, unless `--b` is `none`.
  *
  * `size` runs by itself too, and needs root. `--seconds` is the time limit of each of its steps. `--only` chooses the steps that
