@@ -324,7 +324,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout stops a pod while a backup reads",
     theme: "backups",
-    first: 19,
+    first: 214,
     edits: [
       ["operator/cluster/plan/rollout/rollout.ts", "if (isBackupReading(observed))", "if (false)"],
     ],
@@ -392,7 +392,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a version is accepted while a member is two minor versions behind",
     theme: "versions",
-    first: 31,
+    first: 36,
     edits: [
       [
         "operator/cluster/plan/spec-acceptance.ts",
@@ -467,7 +467,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a drain may evict one member while the operator stops another",
     theme: "drains",
-    first: 29,
+    first: 44,
     edits: [
       ["operator/cluster/plan/evictions.ts", "planReservation(view, budget, voter, admit) ?? ", ""],
     ],
