@@ -233,11 +233,12 @@ function readValue(name: string, flag: Flag, text: string, dialect: Dialect): un
   return flag.read(text, { ...dialect, name, reject });
 }
 
-/** Whether the next argument is the value of this one, as after `-o` or `--output`. */
+/** Whether the next argument is the value of this one, as after `-o`, `--output`, or the group `-fo`. */
 export function takesNext(table: FlagTable, argument: string): boolean {
-  return [...flagsByName(table)].some(
-    ([name, { kind, short }]) =>
-      kind !== "boolean" &&
-      (argument === `--${name}` || (short !== undefined && argument === `-${short}`)),
-  );
+  return [...flagsByName(table)].some(([name, { kind, short }]) => {
+    const isShort = short !== undefined && argument.startsWith(`-${short}`);
+    const tail = argument.slice(2);
+    if (kind === "boolean") return isShort && /^\w/.test(tail) && takesNext(table, `-${tail}`);
+    return argument === `--${name}` || (isShort && tail === "");
+  });
 }

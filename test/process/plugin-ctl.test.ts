@@ -207,6 +207,8 @@ describe("kubectl quorate ctl", () => {
     assert.match(own.stdout, /^Usage: kubectl quorate cancel/, own.stderr);
     const passed = await plugin("-n", "data", "help", "usage");
     assert.match(passed.stdout, /^usage: kubectl quorate usage CLUSTER/, passed.stderr);
+    const grouped = await plugin("-An", "data", "help", "cancel");
+    assert.match(grouped.stdout, /^Usage: kubectl quorate cancel/, grouped.stderr);
   });
 
   it("passes undo on with its flags", async () => {
