@@ -258,10 +258,11 @@ export class Judges {
   #mayLose(rule: string, { what, lineage, seat, gone, since }: Loss): void {
     const voters = votersOf(lineage);
     const others = voters.filter(({ id }) => id !== seat.id);
-    // A voter that is down takes neither a vote nor a copy with it. So only votes count, and a member that differs still has one.
+    // Removing a voter that is down and has no sound data costs no vote and no copy. So a member that differs still counts.
     const isDown =
       (this.#seemedWellAt.get(seat.id) ?? -1) < since && !this.#runs(lineage, seat.name);
-    const wellAt = isDown ? this.#seemedWellAt : this.#wellAt;
+    const costsNothing = gone > 0 && isDown && !this.#hasSoundData(seat);
+    const wellAt = costsNothing ? this.#seemedWellAt : this.#wellAt;
     const well = others.filter(({ id }) => (wellAt.get(id) ?? -1) >= since);
     const needed = quorumOf(voters.length - gone);
     if (well.length < needed) {
@@ -277,6 +278,11 @@ export class Judges {
     });
     if (well.length - absent.length < needed)
       this.breach("operator-14", `${what} and an eviction together took the quorum`);
+  }
+
+  #hasSoundData({ id }: Seat): boolean {
+    const { disks, odd } = this.#world;
+    return !odd.has(id) && [...disks.values()].some((disk) => idOf(disk) === id && !disk.isDamaged);
   }
 
   #isWellNow(lineage: Lineage, pod: string): boolean {
