@@ -8,7 +8,7 @@ import { parse } from "yaml";
 import { DEFAULT_IMAGE } from "../../../operator/deploy/install-manifest.ts";
 import { QUORATE_CLUSTER, SERVICE, STATEFUL_SET } from "../../../operator/kube/resources.ts";
 import { DEFAULT_REPOSITORY } from "../../../operator/runtime/config.ts";
-import { succeed, tool, until } from "../../support/tools.ts";
+import { run, succeed, tool, until } from "../../support/tools.ts";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { CHART, objectsOf } from "../support/helm.ts";
 import type { End } from "../support/kubernetes.ts";
@@ -54,6 +54,21 @@ export function describeEnd(end: End): void {
   const image = (): Promise<string> =>
     kubectl("get deployment quorate-operator -n quorate-system -o jsonpath={..image}");
 
+  /** The API server can put off the cleanup of a deleted definition for five minutes. A write makes it try again at once. */
+  const areDefinitionsGone = async (): Promise<boolean> => {
+    if ((await kubectl("get crd -o name")) === "") return true;
+    // The exit code does not matter, because a definition may disappear before the write.
+    await run([
+      ...server.kubectlCommand,
+      "annotate",
+      "crd",
+      "--all",
+      "--overwrite",
+      `at=${Date.now()}`,
+    ]);
+    return false;
+  };
+
   if (end === "oldest")
     it("is the oldest version that the manual and the chart allow", async () => {
       const { serverVersion } = JSON.parse(await kubectl("version -o json"));
@@ -76,12 +91,7 @@ export function describeEnd(end: End): void {
       await helm(program, "rollback");
       assert.equal(await image(), "example:v1");
       await helm(program, "uninstall");
-      await until(
-        "the definitions are gone",
-        120_000,
-        async () => (await kubectl("get crd -o name")) === "",
-        250,
-      );
+      await until("the definitions are gone", 120_000, areDefinitionsGone, 5_000);
     });
 
   describe("the install manifest", () => {
