@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
-# Checksum of the templates: 6feb0c937dbb2b6e
+# Checksum of the templates: 20efa069c5a127fc
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,7 +16,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   maxUnavailable: 1
   selector:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 automountServiceAccountToken: false
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -4228,7 +4228,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups:
       - quorate.io
@@ -4492,7 +4492,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4527,7 +4527,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups:
@@ -4551,7 +4551,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4569,7 +4569,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups:
       - coordination.k8s.io
@@ -4595,7 +4595,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4613,7 +4613,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 2
   selector:
@@ -4674,7 +4674,7 @@ spec:
                   },
                 {
                     name: OPERATOR_IMAGE,
-                    value: ghcr.io/quorate/quorate:0.4.0
+                    value: ghcr.io/quorate/quorate:0.5.0
                   }
               ],
             ports:
@@ -4715,7 +4715,7 @@ spec:
                 limits: { memory: 1Gi },
                 requests: { cpu: 50m, memory: 256Mi }
               },
-            image: ghcr.io/quorate/quorate:0.4.0, imagePullPolicy: Never
+            image: ghcr.io/quorate/quorate:0.5.0, imagePullPolicy: Never
           }
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:

@@ -43,6 +43,7 @@ export const KNOWN_RELEASES: readonly Release[] = [
   { series: "0.2", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
   { series: "0.3", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
   { series: "0.4", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
+  { series: "0.5", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
 ];
 
 /** Returns the known releases that a program with this version may be, oldest first. Empty for a version newer than ours. */

@@ -37,6 +37,7 @@ const RECORDED: Readonly<Record<string, readonly string[]>> = {
   "0.2": FORMATS_OF_0_2,
   "0.3": FORMATS_OF_0_2,
   "0.4": FORMATS_OF_0_2,
+  "0.5": FORMATS_OF_0_2,
 };
 
 const DECLARATION =
