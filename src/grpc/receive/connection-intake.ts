@@ -143,7 +143,9 @@ export class ConnectionIntake {
    */
   onDataHandled(stream: Stream): void {
     const missingBytes = stream.consumer?.missingBytes ?? 0;
-    const fitsWindow = missingBytes <= this.#windowBytesOf(stream);
+    // A stream between two messages needs no admission, even if the smaller windows have made its own negative.
+    const fitsWindow = missingBytes === 0 || missingBytes <= this.#windowBytesOf(stream);
+    if (fitsWindow) this.#waiting.delete(stream);
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) {
       // An admitted message already has all the window that it needs, so there is nothing to decide until it has arrived.

@@ -138,6 +138,17 @@ describe("a server without memory for large requests", () => {
     await client.until(() => granted(client, 3) > 0, "window for the next");
   });
 
+  it("leaves an idle stream a window, however much it has sent before", async () => {
+    roomBytes = 0;
+    const server = await start();
+    const client = await join(server);
+    const earlier = message(Buffer.alloc(3 * SMALL_WINDOW_BYTES));
+    client.write(frame(FrameType.headers, 4, 1, requestBlock("/t.T/Chat")));
+    send(client, 1, earlier, false);
+    await press(client, [3, 5]);
+    assert.equal(granted(client, 1), earlier.length);
+  });
+
   it("makes the windows large again when no client waits", async () => {
     roomBytes = 0;
     const server = await start({ keepaliveTimeoutMs: 200 });
