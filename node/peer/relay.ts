@@ -93,13 +93,21 @@ export class Relay {
 
   /** Cancels the call, and makes the peer drop the responses that it has queued. */
   reset(): void {
-    if (this.#release()) this.#stream.cancel();
+    if (this.#release()) this.#cancel();
   }
 
   /** Gives up on a peer that does not answer. Unlike `reset`, this calls the listener's `onLost`. */
   abort(): void {
     this.#onEnd();
-    this.#stream.cancel();
+    this.#cancel();
+  }
+
+  /**
+   * Cancels in the next turn. grpc-js starts a call in a microtask, even if the call was canceled before that. The peer would then
+   * get no reset, and would keep a reply that nothing reads.
+   */
+  #cancel(): void {
+    setImmediate(() => this.#stream.cancel());
   }
 
   /**
