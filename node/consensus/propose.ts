@@ -25,7 +25,7 @@ import { writePhases, type Phases, type Trace } from "../stats/request-trace.ts"
 import { describeCommand } from "./describe-request.ts";
 import { fail, failWith } from "./fail.ts";
 import type { Replica } from "./replica.ts";
-import { keptBytesOf, keysCostOf, releasesLock } from "./write-cost.ts";
+import { keptBytesOf, keysCostOf } from "./write-cost.ts";
 
 const STALLED: ApiError = {
   code: "unavailable",
@@ -93,8 +93,6 @@ export class ProposalCall<Context> implements Proposal, Trace {
   readonly mayWait = true;
   keysCost = 0;
   keptBytes = 0;
-  /** Whether it releases a lock or a lease. Others wait for that, so it is proposed even if its caller has left. */
-  isRelease = false;
   readonly caller: UnaryCall;
   readonly #context: Context;
   readonly #answer: Answer<Context>;
@@ -116,7 +114,7 @@ export class ProposalCall<Context> implements Proposal, Trace {
   }
 
   get isAbandoned(): boolean {
-    return this.caller.ended && !this.isRelease;
+    return this.caller.ended || this.caller.hasClientLeft === true;
   }
 
   onReply(reply: Reply): void {
@@ -196,7 +194,6 @@ function propose<Context extends Replica>(
   const proposal = new ProposalCall(context, call, sequence, entry, answer);
   proposal.keysCost = keysCostOf(context.machine, write);
   proposal.keptBytes = keptBytesOf(context.machine, write);
-  proposal.isRelease = field === CommandField.leaseRevoke || releasesLock(context.machine, write);
   context.loop.propose(proposal);
 }
 

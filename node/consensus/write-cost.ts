@@ -4,7 +4,6 @@
  */
 import { toKey } from "../../src/base/bytes.ts";
 import type { RequestOp } from "../../src/api/gen/kv.ts";
-import { NO_LEASE } from "../../src/lease/lessor.ts";
 import { assumedValueBytesOf } from "../../src/mvcc/key-sizes.ts";
 import type { Write } from "../../src/state-machine/portable-write.ts";
 import { toRangeEnd } from "../../src/state-machine/range-end.ts";
@@ -73,14 +72,4 @@ function branchKeptBytesOf(
   let bytes = 0;
   for (const { request } of ops) bytes += keptBytesOf(machine, request, unknownBytes);
   return bytes;
-}
-
-/** Whether the write deletes a single key that has a lease, perhaps under a condition. That is how a lock is released. */
-export function releasesLock(machine: StateMachine, op: Write | RequestOp["request"]): boolean {
-  if (op?.kind === "txn")
-    return (
-      op.value.success.length === 1 && releasesLock(machine, op.value.success[0]?.request ?? null)
-    );
-  if (op?.kind !== "deleteRange" && op?.kind !== "requestDeleteRange") return false;
-  return op.value.rangeEnd.length === 0 && machine.lessor.leaseOf(toKey(op.value.key)) !== NO_LEASE;
 }

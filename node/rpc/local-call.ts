@@ -26,6 +26,8 @@ import { systemScheduler } from "../runtime/scheduler.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
 export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect"> & {
+  /** The client's own call, if this one is a step of it. A write that has not entered the log is dropped when that call ends. */
+  readonly parent?: Pick<ServerCall, "ended"> | null;
   /** Called before a reply in parts is joined in memory. Throws if there is no room for it. */
   readonly holdReply?: (bytes: number) => void;
   /** Counts the messages of a stream until they are consumed. */
@@ -179,6 +181,10 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   get certificate(): PeerCertificate | null {
     return this.#caller.certificate;
+  }
+
+  get hasClientLeft(): boolean {
+    return this.#caller.parent?.ended === true;
   }
 
   get queuedBytes(): number {

@@ -104,6 +104,8 @@ export interface ReplySource {
 }
 
 export interface UnaryCall extends ServerCall {
+  /** Set if the call is a step of another call that has ended. The step still gets its outcome, but should not begin any more. */
+  readonly hasClientLeft?: boolean;
   /** Counts what the service keeps besides the request's bytes toward `EngineOptions.openCalls`, until the reply is sent. */
   countKept?(bytes: number): void;
   /** Sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */

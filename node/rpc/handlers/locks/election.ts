@@ -2,7 +2,7 @@
  * Implements etcd's Election service with transactions on this member's own KV service. Each candidate puts a key into a queue
  * (lock-queue.ts), and the candidate with the oldest key leads. The value of the key is what the candidate proclaims.
  *
- * Transactions are sent with `NEVER_ABORTED`: they run to their end even if the client cancels, so that their outcome is known.
+ * Transactions are sent with `NEVER_ABORTED`: once they are in the log, their outcome is awaited even if the client cancels.
  */
 import { API_ERRORS, toError } from "../../../../src/api/api-errors.ts";
 import {
@@ -36,6 +36,7 @@ import {
   putOp,
   rangeOp,
   rowsOf,
+  forCleanup,
   leaseOrGrant,
   sessionOf,
   NEVER_ABORTED,
@@ -82,7 +83,7 @@ async function runForLeader(
   } catch (error) {
     // If only the wait has failed, the key stays, as in etcd: the client can campaign again with the same lease.
     const hasOnlyWaitFailed = !signal.aborted && isValueStored;
-    if (!hasOnlyWaitFailed) await deleteKey(session, candidate).catch(() => {});
+    if (!hasOnlyWaitFailed) await deleteKey(forCleanup(session), candidate).catch(() => {});
     throw error;
   }
   return { header, leader: candidate };

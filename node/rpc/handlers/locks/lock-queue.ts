@@ -62,8 +62,14 @@ export function sessionOf(local: LocalCalls, call: ServerCall): Session {
       header: (name) => (name === "hasleader" ? undefined : call.header(name)),
       remoteAddress: call.remoteAddress,
       certificate: call.certificate,
+      parent: call,
     },
   };
+}
+
+/** The session for deleting the key of a waiter that has failed or left. Its writes do not depend on the client's call. */
+export function forCleanup({ local, caller }: Session): Session {
+  return { local, caller: { ...caller, parent: null } };
 }
 
 /**

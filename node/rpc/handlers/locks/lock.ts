@@ -20,6 +20,7 @@ import {
   queuePrefix,
   createdAt,
   firstInQueue,
+  forCleanup,
   putOp,
   rangeOp,
   rowsOf,
@@ -69,7 +70,7 @@ async function acquire(
     if (held.kvs.length > 0) return { header: held.header, key };
   } catch (error) {
     await local
-      .unary(caller, KV.deleteRange, deleteRangeRequest({ key }), NEVER_ABORTED)
+      .unary(forCleanup(session).caller, KV.deleteRange, deleteRangeRequest({ key }), NEVER_ABORTED)
       .catch(() => {
         // The key is then deleted when its lease expires.
       });

@@ -12,8 +12,7 @@ import {
   rangeRequest,
   txnRequest,
 } from "../../../../../src/api/gen/kv.ts";
-import { KV, Lease } from "../../../../../src/api/gen/methods.ts";
-import { toKey } from "../../../../../src/base/bytes.ts";
+import { Election, KV, Lease, Lock } from "../../../../../src/api/gen/methods.ts";
 import { Status } from "../../../../../src/grpc/service.ts";
 import { STEP_SLOTS } from "../../../../../src/mvcc/range.ts";
 import { Leaf } from "../../../../../src/mvcc/tree-node.ts";
@@ -84,13 +83,16 @@ it("a put overtakes another user's deletes and compares of many keys", async (t)
   }
 });
 
-it("releases a lock or a lease after its caller has left, but drops other writes", async (t) => {
+it("drops a write whose caller has left, even one that takes or releases a lock", async (t) => {
   const { loop, machine } = member.running.member;
   for (const id of [1n, 2n]) {
     await member.ask(RITA, Lease.leaseGrant, { id, ttl: 3_600 });
     await member.ask(RITA, KV.put, put(`right/lock/${id}`, id));
   }
   await member.ask(RITA, KV.put, put("right/plain"));
+  const campaign = { name: Buffer.from("right/vote"), lease: 1n, value: Buffer.from("first") };
+  const { leader } = await member.ask(RITA, Election.campaign, campaign);
+  const revision = machine.store.revision;
   const release = fillStore(t);
   const leaving = new AbortController();
   const remove = (key: string) =>
@@ -104,17 +106,22 @@ it("releases a lock or a lease after its caller has left, but drops other writes
     remove("right/plain"),
     remove("right/lock/1"),
     member.local.unary(RITA, Lease.leaseRevoke, { id: 2n }, leaving.signal),
+    member.local.unary(RITA, Lock.unlock, { key: Buffer.from("right/lock/1") }, leaving.signal),
+    member.local.unary(
+      RITA,
+      Lock.lock,
+      { name: Buffer.from("right/x"), lease: 1n },
+      leaving.signal,
+    ),
+    member.local.unary(RITA, Election.proclaim, { leader, value: leader.key }, leaving.signal),
+    member.local.unary(RITA, Election.resign, { leader }, leaving.signal),
   ];
+  await until("all writes wait", 60_000, () => loop.proposals.count === calls.length);
   leaving.abort();
   await Promise.allSettled(calls);
   release();
   await until("no write waits", 60_000, () => loop.proposals.count === 0);
-  const exists = (key: string): boolean => machine.store.current(toKey(Buffer.from(key))) !== null;
-  assert.deepEqual(["right/plain", "right/lock/1", "right/lock/2"].map(exists), [
-    true,
-    false,
-    false,
-  ]);
+  assert.equal(machine.store.revision, revision);
 });
 
 it("lists take turns once their time is used up, and the recorder names the user with most", async () => {
