@@ -2,13 +2,12 @@
 import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../process/released-build.ts";
-import type { Release } from "../released/releases.ts";
 import { CACHE, succeed } from "../support/tools.ts";
 
 const BUILD_MS_MAX = 600_000;
 
-/** Returns a folder that `commandOf` accepts. */
-export async function builtRelease(release: Release): Promise<string> {
+/** `release` is a commit. Returns a folder that `commandOf` accepts. */
+export async function builtRelease(release: string): Promise<string> {
   const folder = join(CACHE, "releases", release);
   if (!existsSync(folder)) {
     if (NO_RELEASED_BUILD !== false) throw new Error(NO_RELEASED_BUILD);

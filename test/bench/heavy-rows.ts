@@ -2,7 +2,7 @@
 import type { Outcome } from "./heavy-trial.ts";
 
 /** What the heavy tenant does, by the name of its load in `kubeload/heavy.go`. */
-export const LOADS: Readonly<Record<string, string>> = {
+const PLAIN_LOADS: Readonly<Record<string, string>> = {
   list: "32 callers list 40 MB",
   "txn-list": "32 callers list 40 MB in a transaction with a put",
   oldest: "100 callers ask for the oldest of 100,000 keys",
@@ -23,6 +23,25 @@ export const LOADS: Readonly<Record<string, string>> = {
   delete: "one delete of 500,000 keys",
   "watched-delete": "one delete of 150,000 keys that are watched with `prev_kv`",
 };
+
+const BEHIND_SERVICE = "service-";
+/** The loads whose callers write to all members. */
+const WRITING: readonly string[] = ["txn-list", "compare", "import", "puts", "one-lease"];
+
+/** All rows. Those behind a Service have eight connections that each know one member, and each caller stays on one. */
+export const LOADS: Readonly<Record<string, string>> = {
+  ...PLAIN_LOADS,
+  ...Object.fromEntries(
+    WRITING.map((load) => [`${BEHIND_SERVICE}${load}`, `Service: ${PLAIN_LOADS[load]}`]),
+  ),
+};
+
+/** The flags with which `kubeload` runs a row. */
+export function flagsOfLoad(load: string): string[] {
+  return load.startsWith(BEHIND_SERVICE)
+    ? [`--tenant=${load.slice(BEHIND_SERVICE.length)}`, "--behind-service"]
+    : [`--tenant=${load}`];
+}
 
 /** All later writes wait for these single entries, so they have floors of their own. */
 export const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]);

@@ -5,6 +5,7 @@ import { issue, type Pki } from "../support/tls.ts";
 import { Running, tool, until } from "../support/tools.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { startCluster } from "./comparison.ts";
+import { flagsOfLoad } from "./heavy-rows.ts";
 import { ownMemoryMiB, processorSeconds } from "./usage.ts";
 
 /** `kubeload/tenants.go` explains the fields. */
@@ -51,7 +52,7 @@ class Tenant extends Running implements Disposable {
   constructor({ load, scale, seconds, tls }: Trial, cluster: Cluster, user: "bystander" | "heavy") {
     tls.write(user, issue(tls.authority, { commonName: user, uses: ["client"] }));
     const flags = [
-      `--tenant=${user === "heavy" ? load : user}`,
+      ...flagsOfLoad(user === "heavy" ? load : user),
       `--endpoints=${cluster.endpoints}`,
       `--interval=${seconds}s`,
       `--scale=${scale}`,

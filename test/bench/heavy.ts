@@ -2,10 +2,11 @@
  * Measures what one tenant notices of another, heavy one. The exit code is 1 if `--a` misses a floor of heavy-rows.ts,
  * or if a trial fails.
  *
- *   npm run bench -- heavy [LOAD…] [--list] [--seconds 12] [--scale 1] [--json FILE] [--a quorate] [--b etcd] [--release 0.3.0]
+ *   npm run bench -- heavy [LOAD…] [--list] [--seconds 12] [--scale 1] [--json FILE] [--a quorate] [--b etcd] [--release 0.4.0]
+ *   npm run bench -- heavy service-compare --b none --release none
  *   npm run bench -- heavy --write [--release none]
  *
- * A server is `quorate`, `etcd`, `0.3.0`, the folder of a checkout, or `none`. `--scale` multiplies keys, callers, and watchers.
+ * A server is `quorate`, `etcd`, `0.4.0`, the folder of a checkout, or `none`. `--scale` multiplies keys, callers, and watchers.
  * `--write` puts the figures of all loads into docs/performance.md and the README.
  */
 import { mkdtempDisposableSync, writeFileSync } from "node:fs";
@@ -41,7 +42,7 @@ const { values: options, positionals } = parseArgs({
   options: {
     a: { type: "string", default: "quorate" },
     b: { type: "string", default: "etcd" },
-    release: { type: "string", default: "0.3.0" },
+    release: { type: "string", default: "0.4.0" },
     seconds: { type: "string", default: "12" },
     scale: { type: "string", default: "1" },
     json: { type: "string" },
@@ -81,7 +82,7 @@ async function measure(loads: readonly string[]): Promise<string[]> {
   for (const load of loads) {
     const outcomes: Outcomes = (all[load] = {});
     for (const name of sides) {
-      const side = options[name] === "0.3.0" ? await builtRelease("f4ed1419") : options[name];
+      const side = options[name] === "0.4.0" ? await builtRelease("9d764e7c") : options[name];
       try {
         outcomes[name] = await runTrial({ load, side, seconds, scale, tls });
       } catch (error) {

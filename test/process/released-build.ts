@@ -29,8 +29,8 @@ export interface ReleasedBuild extends Disposable {
   remove(): void;
 }
 
-/** `more` names further paths to unpack. */
-export function unpackReleasedBuild(release: Release, more: readonly string[] = []): ReleasedBuild {
+/** `release` is a commit. `more` names further paths to unpack. */
+export function unpackReleasedBuild(release: string, more: readonly string[] = []): ReleasedBuild {
   const folder = mkdtempSync(join(tmpdir(), "quorate-released-"));
   const parts = ["package.json", "src", "node", ...more];
   const archive = execFileSync("git", ["-C", ROOT, "archive", release, ...parts], {

@@ -19,11 +19,13 @@ const (
 	heavyPrefix          = "/heavy/keys/"
 	heavyOtherKey        = "/heavy/other"
 	connectionsPerMember = 2
+	serviceConnections   = 8
 	lastCallsTimeout     = 30 * time.Second
 )
 
 var (
-	scale = flag.Float64("scale", 1, "with -tenant: multiplies the numbers of keys, callers, and watchers")
+	scale           = flag.Float64("scale", 1, "with -tenant: multiplies the numbers of keys, callers, and watchers")
+	isBehindService = flag.Bool("behind-service", false, "with -tenant: there are eight connections, and each caller stays on one")
 
 	heavyClients           []*clientv3.Client
 	heavyDone, heavyFailed atomic.Int64
@@ -110,7 +112,11 @@ func runHeavyTenant() heavyOutcome {
 	if prepare == nil {
 		fail("there is no tenant %s", *tenant)
 	}
-	for i := range connectionsPerMember * len(split(*endpoints)) {
+	connections := connectionsPerMember * len(split(*endpoints))
+	if *isBehindService {
+		connections = serviceConnections
+	}
+	for i := range connections {
 		heavyClients = append(heavyClients, must(connectHeavy(i)))
 	}
 	run := prepare()
@@ -151,11 +157,17 @@ func fillHeavy(unscaled, valueBytes int, options ...clientv3.OpOption) int {
 	return count
 }
 
+// repeatCalls sends each caller to the members in turn, as a client with all endpoints does. Behind a Service, a caller stays on
+// its connection, so a member that answers sooner also gets more calls.
 func repeatCalls(callers int, call heavyCall) heavyLoad {
+	step := scaled(callers)
+	if *isBehindService {
+		step = (step + serviceConnections - 1) / serviceConnections * serviceConnections
+	}
 	return func(during context.Context) {
 		for caller := range scaled(callers) {
 			go func() {
-				for i := caller; during.Err() == nil; i += scaled(callers) {
+				for i := caller; during.Err() == nil; i += step {
 					if call(during, i) == nil {
 						heavyDone.Add(1)
 					} else if during.Err() == nil {
