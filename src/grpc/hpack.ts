@@ -16,6 +16,8 @@ import {
 const OVERSIZE_FACTOR_MAX = 2;
 /** The decoder frees its arrays before the next block if they have more fields than this. */
 const FIELDS_KEPT_MAX = 256;
+/** The instruction that sets the size of the dynamic table to 0 (section 6.3). */
+const NO_TABLE = Buffer.of(0b0010_0000);
 
 /**
  * The decoder of one connection. `names[0, count)` and `values[0, count)` are the fields of the last block; the next one
@@ -150,9 +152,13 @@ function corrupt(what: string): ConnectionError {
 /**
  * Encodes fields without the dynamic table, so that the result can be sent on any connection. `:status: 200` is encoded as entry
  * 8 of the static table (0x88), and every other field as a literal. Values are latin1.
+ *
+ * The result is a whole block, and begins with `NO_TABLE`. After a peer has lowered SETTINGS_HEADER_TABLE_SIZE, the next block
+ * must begin with a size that fits, even if the table is empty (RFC 9113, section 4.3.1). nghttp2 and Netty otherwise end the
+ * connection. Any block can be that next one, 0 fits every setting, and a block may repeat the current size.
  */
 export function encodeFields(fields: readonly (readonly [name: string, value: string])[]): Buffer {
-  const parts: Buffer[] = [];
+  const parts: Buffer[] = [NO_TABLE];
   for (const [name, value] of fields) {
     if (name === ":status" && value === "200") parts.push(Buffer.of(0x88));
     else {

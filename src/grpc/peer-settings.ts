@@ -8,7 +8,10 @@ import {
   readUint32,
 } from "./frame.ts";
 
-/** The client's HTTP/2 SETTINGS that matter to a server that neither pushes nor compresses headers. */
+/**
+ * The peer's HTTP/2 SETTINGS that matter to a sender that neither pushes nor compresses headers. The size of the header table is
+ * not among them, because each block from `encodeFields` declares a size of 0.
+ */
 export class PeerSettings {
   initialWindowBytes: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;

@@ -48,7 +48,8 @@ describe("metadata", () => {
         await scene.refuses(what, expected, () => request(endpoint, frames));
       await refuses("17 MiB of metadata", FRAME_SIZE_ERROR, headers(1, RANGE, large(17 * MIB)));
       await refuses("160 MiB of metadata", CALM, headers(1, RANGE, large(160 * MIB)));
-      const some = encodeFields(many(100_000));
+      // Only the start of a block may have the first byte, which sets the size of the table.
+      const some = encodeFields(many(100_000)).subarray(1);
       const block = Buffer.concat([requestBlock(RANGE), ...Array<Buffer>(35).fill(some)]);
       await refuses("3,500,000 fields of metadata", CALM, headerFrames(1, block));
     });
