@@ -5,6 +5,7 @@ import type { CallStats } from "../stats/grpc-calls.ts";
 import type { Member } from "../member/member.ts";
 import { exposeAbsent } from "./absent.ts";
 import { exposeCalls } from "./grpc-calls.ts";
+import { exposeAuth } from "./auth.ts";
 import { exposeDisk } from "./disk.ts";
 import { exposeFollow } from "./follow.ts";
 import { exposeIntegrity } from "./integrity.ts";
@@ -39,6 +40,7 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeQuorate(registry, parts);
   exposeIntegrity(registry, parts.member.integrity, parts.member.admission);
   exposeLeases(registry, parts.member);
+  exposeAuth(registry, parts.member);
   exposeUsage(registry, parts.member);
   exposeFollow(registry, parts.member);
   exposeTls(registry, parts.tls);

@@ -36,15 +36,24 @@ export function parseToken(token: string): TokenParts | null {
 }
 
 interface GrantedToken {
+  readonly digest: string;
   readonly user: string;
   readonly index: number;
   /** Time of the last use, in monotonic milliseconds. */
   usedMs: number;
+  /** The neighbors in the order of last use. */
+  older: GrantedToken | null;
+  newer: GrantedToken | null;
 }
 
 export class SimpleTokens {
-  /** Ordered by last use, the oldest first. */
   readonly #byDigest = new Map<string, GrantedToken>();
+  /**
+   * The ends of a list that is ordered by last use. The map's own order would not do: moving an entry leaves a deleted one,
+   * which V8 walks over at each later move until it rebuilds the map. A use would then be slower the more tokens there are.
+   */
+  #oldest: GrantedToken | null = null;
+  #newest: GrantedToken | null = null;
 
   get size(): number {
     return this.#byDigest.size;
@@ -52,7 +61,11 @@ export class SimpleTokens {
 
   /** Stores a token. `index` is the index of the entry that announced it. */
   grant(digest: string, user: string, index: number, nowMs: number): void {
-    this.#byDigest.set(digest, { user, index, usedMs: nowMs });
+    const replaced = this.#byDigest.get(digest);
+    if (replaced !== undefined) this.#unlink(replaced);
+    const granted: GrantedToken = { digest, user, index, usedMs: nowMs, older: null, newer: null };
+    this.#byDigest.set(digest, granted);
+    this.#append(granted);
   }
 
   /** Returns the token's user, and counts as a use; null if the token is unknown, or was not used for `ttlMs`. */
@@ -61,8 +74,8 @@ export class SimpleTokens {
     const granted = this.#byDigest.get(digest);
     if (granted === undefined || granted.index !== index) return null;
     granted.usedMs = nowMs;
-    this.#byDigest.delete(digest);
-    this.#byDigest.set(digest, granted);
+    this.#unlink(granted);
+    this.#append(granted);
     return granted.user;
   }
 
@@ -73,13 +86,14 @@ export class SimpleTokens {
   }
 
   forgetUser(user: string): void {
-    for (const [digest, granted] of this.#byDigest) {
-      if (granted.user === user) this.#byDigest.delete(digest);
+    for (const granted of this.#byDigest.values()) {
+      if (granted.user === user) this.#delete(granted);
     }
   }
 
   clear(): void {
     this.#byDigest.clear();
+    this.#oldest = this.#newest = null;
   }
 
   /**
@@ -87,16 +101,34 @@ export class SimpleTokens {
    * carries its own over.
    */
   inherit(others: SimpleTokens, isValid: (user: string) => boolean): void {
-    for (const [digest, granted] of others.#byDigest) {
-      if (isValid(granted.user)) this.#byDigest.set(digest, granted);
+    for (let each = others.#oldest; each !== null; each = each.newer) {
+      if (isValid(each.user)) this.grant(each.digest, each.user, each.index, each.usedMs);
     }
   }
 
   /** Deletes expired tokens. Must be called regularly, because a member that is never asked about a token would keep them all. */
   expire(nowMs: number, ttlMs: number): void {
-    for (const [digest, granted] of this.#byDigest) {
-      if (granted.usedMs + ttlMs > nowMs) return;
-      this.#byDigest.delete(digest);
-    }
+    while (this.#oldest !== null && this.#oldest.usedMs + ttlMs <= nowMs)
+      this.#delete(this.#oldest);
+  }
+
+  #delete(granted: GrantedToken): void {
+    this.#byDigest.delete(granted.digest);
+    this.#unlink(granted);
+  }
+
+  #unlink({ older, newer }: GrantedToken): void {
+    if (older === null) this.#oldest = newer;
+    else older.newer = newer;
+    if (newer === null) this.#newest = older;
+    else newer.older = older;
+  }
+
+  #append(granted: GrantedToken): void {
+    granted.older = this.#newest;
+    granted.newer = null;
+    if (this.#newest === null) this.#oldest = granted;
+    else this.#newest.newer = granted;
+    this.#newest = granted;
   }
 }

@@ -134,6 +134,8 @@ describe("passwords and tokens", () => {
           "the log output was searched",
         );
         assert.ok(responses.some((text) => text.includes("etcd_debugging_auth_revision")));
+        const tokens = /^quorate_auth_tokens (\d+)$/m.exec(responses.join("\n"))?.[1];
+        assert.equal(tokens === "0", scheme === "jwt", `${tokens} tokens`);
       });
     });
   }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { digestOf, newTokenPrefix, parseToken, SimpleTokens } from "../../../../src/auth/token.ts";
+import { Prng } from "../../../../src/base/prng.ts";
 import { enabledAuth, Records, text } from "./fixture.ts";
 
 const TTL_MS = 300_000;
@@ -57,6 +58,50 @@ describe("SimpleTokens", () => {
     assert.equal(tokens.size, 1);
     tokens.expire(TTL_MS + 10, TTL_MS);
     assert.equal(tokens.size, 0);
+  });
+
+  // V8 keeps a map's deleted entries for a while, and `set` walks over those of the same key.
+  it("a use does not delete and set an entry of a map", (t) => {
+    const tokens = granted();
+    tokens.grant("other", "bob", 8, 0);
+    const methods = ["set", "delete"] as const;
+    const spies = methods.map((method) => t.mock.method(Map.prototype, method));
+    for (let nowMs = 0; nowMs < TTL_MS; nowMs += 10_000) tokens.use(TOKEN, nowMs, TTL_MS);
+    const counts = spies.map(({ mock }) => mock.callCount());
+    t.mock.restoreAll();
+    assert.deepEqual(counts, [0, 0]);
+  });
+
+  it("each token expires on time, in any order of grants, uses, and removals", () => {
+    const random = new Prng(1);
+    const usedMs = new Map<string, number>();
+    let tokens = new SimpleTokens();
+    for (let nowMs = 0; nowMs < 20_000; nowMs++) {
+      tokens.expire(nowMs, 30);
+      for (const [name, atMs] of usedMs) if (atMs + 30 <= nowMs) usedMs.delete(name);
+      assert.equal(tokens.size, usedMs.size);
+      const name = `${random.between(0, 9)}`;
+      const roll = random.next();
+      if (roll < 0.3) {
+        tokens.grant(name, name, 7, nowMs);
+        usedMs.set(name, nowMs);
+      } else if (roll < 0.9) {
+        const user = tokens.use({ digest: name, index: 7 }, nowMs, 30);
+        assert.equal(user, usedMs.has(name) ? name : null);
+        if (user !== null) usedMs.set(name, nowMs);
+      } else if (roll < 0.95) {
+        tokens.forgetUser(name);
+        usedMs.delete(name);
+      } else if (roll < 0.99) {
+        const previous = tokens;
+        tokens = new SimpleTokens();
+        tokens.inherit(previous, (user) => user !== name);
+        usedMs.delete(name);
+      } else {
+        tokens.clear();
+        usedMs.clear();
+      }
+    }
   });
 
   it("new letters are random, and their digest does not contain them", () => {
