@@ -19,6 +19,7 @@ import { runAtOnce } from "../base/generators.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BucketWriter } from "../backend/backend.ts";
 import { ExpiryHeap, heapEntry, type HeapEntry } from "./expiry-heap.ts";
+import { LateDeletes } from "./late-deletes.ts";
 import { LeaseKeys, type PermittedKeys } from "./lease-keys.ts";
 import { decodeLease, encodeLease, type LeaseRecord, toLeaseKey } from "./lease-record.ts";
 
@@ -133,11 +134,11 @@ class Lease implements LeaseRecord, LeaseView {
   }
 
   get keyCount(): number {
-    return this.#keys instanceof LeaseKeys ? this.#keys.all.size : Number(this.#keys !== null);
+    return this.#keys instanceof LeaseKeys ? this.#keys.size : Number(this.#keys !== null);
   }
 
   keys(): Iterable<Key> {
-    if (this.#keys instanceof LeaseKeys) return this.#keys.all;
+    if (this.#keys instanceof LeaseKeys) return this.#keys.all();
     return this.#keys === null ? [] : [this.#keys];
   }
 }
@@ -171,7 +172,9 @@ const TTL_POWERS = 24;
 export class Lessor {
   readonly #writer: BucketWriter;
   readonly #leases = new Map<bigint, Lease>();
-  readonly #leaseOfKey = new Map<Key, Lease>();
+  /** Null for the keys in `#detached`. */
+  readonly #leaseOfKey = new Map<Key, Lease | null>();
+  readonly #detached = new LateDeletes(this.#leaseOfKey);
   #primary = false;
   /** Deadlines of leases whose revoke is not proposed yet; empty unless this member leads. See also `#promotion`. */
   readonly #expiries = new ExpiryHeap<Lease>();
@@ -206,7 +209,7 @@ export class Lessor {
 
   /** The number of keys that have a lease. */
   get keyCount(): number {
-    return this.#leaseOfKey.size;
+    return this.#leaseOfKey.size - this.#detached.size;
   }
 
   get isPrimary(): boolean {
@@ -314,16 +317,18 @@ export class Lessor {
     const lease = assertDefined(this.#leases.get(id), "a key is attached to an existing lease");
     const old = this.#leaseOfKey.get(key);
     if (old === lease) return;
-    old?.detach(key);
+    if (old === null) this.#detached.cancel(key);
+    else old?.detach(key);
     lease.attach(key);
     this.#leaseOfKey.set(key, lease);
   }
 
   detach(key: Key): void {
     const lease = this.#leaseOfKey.get(key);
-    if (lease === undefined) return;
+    if (lease === undefined || lease === null) return;
     lease.detach(key);
-    this.#leaseOfKey.delete(key);
+    this.#leaseOfKey.set(key, null);
+    this.#detached.add(key);
   }
 
   /** The lease to which `key` is attached; 0 for none. */
