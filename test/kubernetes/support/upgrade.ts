@@ -22,9 +22,10 @@ export const STEP_MS_MAX = 300_000;
 const COMMITS: Readonly<Record<string, string>> = {
   "0.2.0": "c00d1e955bf7a5ddad583da389eefe2dcf2dbd56",
   "0.3.0": "f4ed14199b207d8abf7c3e88010bc54e896865d5",
+  "0.4.0": "64cfac895ad14822118885ff40e35ccef1acd83f",
 };
 
-const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0"]
+const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0", "release-0.3.0"]
   .map((page) => readFileSync(join(ROOT, `docs/${page}.md`), "utf8"))
   .join("\n");
 
@@ -41,6 +42,7 @@ export const PAGE = {
   members: blockIn("Upgrade the members"),
   membersFromFirst: blockIn("Upgrade from 0.1.0"),
   membersFromSecond: blockIn("Upgrade from 0.2.0"),
+  membersFromThird: blockIn("Upgrade from 0.3.0"),
   membersBack: blockIn("Go back on Kubernetes", 0),
   helmBack: blockIn("Go back on Kubernetes", 1),
   convert: blockIn("Go back to 0.1.0 on Kubernetes", 0),
