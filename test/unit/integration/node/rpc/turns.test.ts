@@ -13,6 +13,7 @@ import {
   txnRequest,
 } from "../../../../../src/api/gen/kv.ts";
 import { Election, KV, Lease, Lock } from "../../../../../src/api/gen/methods.ts";
+import { toKey } from "../../../../../src/base/bytes.ts";
 import { Status } from "../../../../../src/grpc/service.ts";
 import { STEP_SLOTS } from "../../../../../src/mvcc/range.ts";
 import { Leaf } from "../../../../../src/mvcc/tree-node.ts";
