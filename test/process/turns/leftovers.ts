@@ -1,0 +1,76 @@
+/** Finds what a member still holds when its clients have nothing open: bytes in its accounts, and objects of closed calls. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Member } from "../../support/cluster.ts";
+import { scrape } from "../../support/scrape.ts";
+import { until } from "../../support/tools.ts";
+import type { Ledger } from "./ledger.ts";
+
+export const PRELOAD: URL = new URL("./census-preload.ts", import.meta.url);
+/** A member has this long to give up what belongs to closed calls. */
+const RELEASE_MS = 15_000;
+/** The classes whose objects belong to a call or a stream. */
+const OF_CALLS = /(Call|Stream|Exchange|Request|Reply|Watcher|Trail)$|^Relay/;
+const OF_CONNECTIONS = /^closed socket$/;
+/** Members make calls of their own, and some fields keep the last object that they were used for. */
+const SPARE_OBJECTS = 4;
+
+export type Census = ReadonlyMap<string, number>;
+
+export async function takeCensus(member: Member): Promise<Census> {
+  const file = `${member.dataDir}.census`;
+  rmSync(file, { force: true });
+  member.signal("SIGUSR2");
+  await until(`the census of ${member.name}`, 60_000, () => existsSync(file));
+  const census = new Map(JSON.parse(readFileSync(file, "utf8")) as [string, number][]);
+  // The links between the members always have streams.
+  assert.ok(census.has("Stream"), "the census does not find the server's classes by their names");
+  return census;
+}
+
+async function usedAccounts(member: Member): Promise<string[]> {
+  const samples = (await scrape(member.httpUrl)).get("quorate_budget_used_bytes")?.samples ?? [];
+  assert.ok(samples.length > 0, "the member reports no accounts");
+  return samples
+    .map(({ labels, value }) => ({ budget: labels.get("budget") ?? "", value }))
+    .filter(({ budget, value }) => value !== 0 && !/-cache$|^store-buffer$/.test(budget))
+    .map(({ budget, value }) => `${value} bytes of ${budget}`);
+}
+
+async function extraObjects(member: Member, before: Census, classes: RegExp): Promise<string[]> {
+  return [...(await takeCensus(member))]
+    .map(([name, count]) => ({ name, extra: count - (before.get(name) ?? 0) }))
+    .filter(({ name, extra }) => classes.test(name) && extra > SPARE_OBJECTS)
+    .map(({ name, extra }) => `${extra} of ${name}`);
+}
+
+/** Returns what `find` still finds after `RELEASE_MS`. */
+async function lasting(find: () => Promise<string[]>): Promise<string[]> {
+  const endMs = performance.now() + RELEASE_MS;
+  for (let pauseMs = 100; ; pauseMs *= 2) {
+    const found = await find();
+    if (found.length === 0 || performance.now() > endMs) return found;
+    await sleep(Math.min(pauseMs, 3_000));
+  }
+}
+
+/** The clients' connections must still be open, since their end would free the streams that they have kept. */
+export async function checkCalls(member: Member, before: Census, ledger: Ledger): Promise<void> {
+  const [accounts, objects] = await Promise.all([
+    lasting(() => usedAccounts(member)),
+    lasting(() => extraObjects(member, before, OF_CALLS)),
+  ]);
+  if (accounts.length > 0)
+    ledger.report("accounts", null, `${member.name} counts ${accounts.join(", ")}`);
+  if (objects.length > 0) ledger.report("leak", null, `${member.name} keeps ${objects.join(", ")}`);
+}
+
+export async function checkConnections(
+  member: Member,
+  before: Census,
+  ledger: Ledger,
+): Promise<void> {
+  const objects = await lasting(() => extraObjects(member, before, OF_CONNECTIONS));
+  if (objects.length > 0) ledger.report("leak", null, `${member.name} keeps ${objects.join(", ")}`);
+}

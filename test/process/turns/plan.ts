@@ -1,0 +1,238 @@
+/** Turns a seed into the budgets, the clients, and the sickness of one round. */
+import { Prng } from "../../../src/base/prng.ts";
+import type { Halt } from "./line.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+/** The shortest load. */
+export const LOAD_MS = 5_000;
+/** The most that the open requests or responses of one job add up to, which keeps a round short. */
+const JOB_BYTES_MAX = 24 * MIB;
+/** Beyond this many callers, further jobs stay small. Otherwise this process would be what all calls wait for. */
+const CALLERS_MAX = 2_500;
+
+/** Keys that are written once, for the lists. */
+export const SHELVES = [
+  { count: 20, bytes: 500 },
+  { count: 200, bytes: 2_000 },
+  { count: 30, bytes: 100_000 },
+  { count: 6, bytes: 1_000_000 },
+] as const;
+
+export type Job =
+  /** With more than one key, each call is a transaction. */
+  | { kind: "put"; callers: number; keys: number; bytes: number }
+  /** "txn" also writes. So does "excess", whose sorted reads pass the documented limit of a response. */
+  | { kind: "list"; callers: number; shelf: number; form: ListForm }
+  /** Fills a prefix and deletes it, again and again. */
+  | { kind: "churn"; keys: number; bytes: number; prevKv: boolean }
+  /** Watches all that `churn` writes. */
+  | { kind: "watch"; watchers: number; options: WatchOptions }
+  | { kind: "lock"; callers: number }
+  | { kind: "compact" }
+  /** Puts one small value after another. See passing.ts. */
+  | { kind: "pace" }
+  /** Lists on a new connection each time, and often closes it before the response. */
+  | { kind: "visit"; shelf: number };
+
+type ListForm = "range" | "sorted" | "stream" | "txn" | "excess";
+
+interface WatchOptions {
+  prevKv: boolean;
+  fragment: boolean;
+  onlyDeletes: boolean;
+  fromStart: boolean;
+}
+
+export type Conduct =
+  | { kind: "steady" }
+  /** Stops often, for less than a second. */
+  | { kind: "pauses"; halt: Halt }
+  /** Cancels this share of its calls. */
+  | { kind: "cancels"; share: number }
+  /** Stops until the other clients are done, and then continues or disconnects. */
+  | { kind: "freezes"; halt: Halt; afterMs: number; returns: boolean };
+
+export interface ClientPlan {
+  name: string;
+  /** 0 is the first leader. */
+  member: number;
+  host: string;
+  /** The receive window of a gRPC stream. Null for a client of the JSON API. */
+  windowBytes: number | null;
+  /** A stream of renewals and a watch stream, which have sent this much before the load. */
+  session: { sentBytes: number; isBusy: boolean } | null;
+  startMs: number;
+  conduct: Conduct;
+  jobs: Job[];
+}
+
+export interface SicknessPlan {
+  member: number;
+  /** The delay of each write to the disk. */
+  delay: number | "stall";
+  /** Null if the load waits until the member is impaired. */
+  fromMs: number | null;
+  untilMs: number;
+}
+
+export interface Plan {
+  seed: number;
+  proposalBytes: number;
+  responseBytes: number;
+  sickness: SicknessPlan | null;
+  clients: ClientPlan[];
+}
+
+export function pick<T>(random: Prng, choices: readonly T[]): T {
+  return choices[random.between(0, choices.length)] as T;
+}
+
+/**
+ * A round leaves out some kinds of jobs and of conduct, and has most of its clients at one member. An even mix of everything
+ * would rarely put enough pressure on any one account.
+ */
+export function planRound(seed: number): Plan {
+  const random = new Prng(seed);
+  const crowded = random.between(0, 3);
+  const kinds = Array.from({ length: random.between(1, 4) }, () => pick(random, KINDS));
+  const mix = { kinds, conducts: CONDUCTS.filter(() => random.chance(0.6)) };
+  const clients = Array.from({ length: pick(random, [3, 5, 8, 12]) }, (_, at) => {
+    const member = random.chance(0.8) ? crowded : random.between(0, 3);
+    return planClient(random.fork(`client ${at}`), at, member, mix);
+  });
+  limitCallers(clients);
+  const add = (job: Job, fields: Partial<ClientPlan> = {}): void => {
+    const client = planClient(random.fork(job.kind), clients.length, crowded, mix);
+    clients.push({ ...client, conduct: { kind: "steady" }, jobs: [job], ...fields });
+  };
+  if (kinds.includes("watch")) add(planJob(random, "churn", false));
+  if (random.chance(0.2)) add({ kind: "compact" });
+  // Light clients on hosts of their own show whether the others leave them their turns.
+  const light = pick(random, [
+    { callers: 8, bytes: 5_000 },
+    { callers: 6, bytes: 8_000 },
+  ]);
+  add({ kind: "pace" }, { host: "127.0.0.98", windowBytes: MIB, startMs: 0 });
+  add({ kind: "put", keys: 1, ...light }, { host: "127.0.0.99", windowBytes: MIB });
+  const sickness: SicknessPlan = {
+    member: random.chance(0.8) ? crowded : random.between(0, 3),
+    delay: pick(random, ["stall", "stall", "stall", 400] as const),
+    fromMs: random.chance(0.75) ? null : random.between(0, 1_500),
+    untilMs: random.between(LOAD_MS - 1_500, LOAD_MS + 4_000),
+  };
+  return {
+    seed,
+    proposalBytes: pick(random, [1, 1, 2, 4]) * MIB,
+    responseBytes: pick(random, [1, 2, 4, 8, 32]) * MIB,
+    sickness: random.chance(0.5) ? sickness : null,
+    clients,
+  };
+}
+
+function limitCallers(clients: readonly ClientPlan[]): void {
+  let left = CALLERS_MAX;
+  for (const job of clients.flatMap(({ jobs }) => jobs)) {
+    if (!("callers" in job)) continue;
+    job.callers = Math.min(job.callers, Math.max(left, 20));
+    left -= job.callers;
+  }
+}
+
+const KINDS = [
+  "put",
+  "put",
+  "put",
+  "list",
+  "list",
+  "list",
+  "watch",
+  "watch",
+  "watch",
+  "churn",
+  "lock",
+] as const;
+const CONDUCTS = ["pauses", "cancels", "freezes"] as const;
+
+interface Mix {
+  readonly kinds: readonly Job["kind"][];
+  readonly conducts: readonly Conduct["kind"][];
+}
+
+function planConduct(random: Prng, kind: Conduct["kind"], jobs: readonly Job[]): Conduct {
+  const isSending = jobs.some((job) => job.kind !== "watch");
+  const halt = pick<Halt>(random, ["process", isSending ? "sending" : "reading", "reading"]);
+  switch (kind) {
+    case "steady":
+      return { kind };
+    case "pauses":
+      return { kind, halt };
+    case "cancels":
+      return { kind, share: pick(random, [0.2, 0.6, 0.9]) };
+    case "freezes":
+      return { kind, halt, afterMs: random.between(0, LOAD_MS / 2), returns: random.chance(0.7) };
+  }
+}
+
+function planClient(random: Prng, at: number, member: number, mix: Mix): ClientPlan {
+  const isJson = random.chance(0.2);
+  const jobs = Array.from({ length: pick(random, [1, 1, 1, 2]) }, () =>
+    planJob(random, random.chance(0.05) ? "visit" : pick(random, mix.kinds), isJson),
+  );
+  const conduct = planConduct(random, pick(random, ["steady", ...mix.conducts]), jobs);
+  const session = { sentBytes: pick(random, [0, 6_000, 20_000]), isBusy: random.chance(0.5) };
+  return {
+    name: `c${at}`,
+    member,
+    host: `127.0.0.${random.chance(0.2) ? 2 : 10 + at}`,
+    windowBytes: isJson ? null : pick(random, [64 * KIB, MIB, 16 * MIB]),
+    session: !isJson && random.chance(0.6) ? session : null,
+    startMs: random.between(0, LOAD_MS / 4),
+    conduct,
+    jobs,
+  };
+}
+
+function planJob(random: Prng, kind: Job["kind"], isJson: boolean): Job {
+  const callersFor = (bytes: number, choices: readonly number[]): number => {
+    const most = isJson ? Math.min(40, JOB_BYTES_MAX / 2 / bytes) : JOB_BYTES_MAX / bytes;
+    return Math.ceil(Math.min(pick(random, choices), most));
+  };
+  const shelf = random.between(0, SHELVES.length);
+  switch (kind) {
+    case "put": {
+      const bytes = pick(random, [20, 1_000, 3_500, 3_500, 10_000, 100_000, 1_000_000]);
+      const keys = bytes <= 10_000 && random.chance(0.25) ? pick(random, [8, 128]) : 1;
+      return { kind, keys, bytes, callers: callersFor(keys * (bytes + 300), [1, 30, 600, 2_000]) };
+    }
+    case "list": {
+      if (!isJson && random.chance(0.04)) return { kind, shelf: 3, form: "excess", callers: 1 };
+      const { count, bytes } = SHELVES[shelf] ?? SHELVES[0];
+      const form = pick(random, ["range", "sorted", "txn", isJson ? "range" : "stream"] as const);
+      return { kind, shelf, form, callers: callersFor(count * bytes, [1, 4, 20, 100]) };
+    }
+    case "churn": {
+      // A revision is large from 4 MiB or 4,096 keys on. Some fit into the smallest response budget, and some into none.
+      const bytes = pick(random, [500, 20_000, 20_000, 200_000]);
+      const totalBytes = pick(random, [300_000, 4_400_000, 4_400_000, 4_400_000, 9_000_000]);
+      const keys = Math.min(5_000, Math.ceil(totalBytes / bytes));
+      return { kind, keys, bytes, prevKv: random.chance(0.5) };
+    }
+    case "watch": {
+      const options = {
+        prevKv: random.chance(0.85),
+        fragment: random.chance(0.5),
+        onlyDeletes: random.chance(0.5),
+        fromStart: random.chance(0.3),
+      };
+      return { kind, watchers: isJson ? 1 : pick(random, [1, 1, 3]), options };
+    }
+    case "lock":
+      return { kind, callers: callersFor(1, [2, 20, 200, 1_200]) };
+    case "visit":
+      return { kind, shelf };
+    case "compact":
+    case "pace":
+      return { kind };
+  }
+}
