@@ -17,7 +17,7 @@ import { leaseGrantRequest } from "../../../src/api/gen/lease.ts";
 import { KV, Lease, Lock } from "../../../src/api/gen/methods.ts";
 import { type Client, isRetried } from "./client.ts";
 import type { Ending, Exchange } from "./line.ts";
-import { type Job, SHELVES } from "./plan.ts";
+import { type Job, LIST_FORMS, type ListForm, pick, SHELVES } from "./plan.ts";
 
 export type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 
@@ -111,18 +111,31 @@ export function pace(client: Client, stage: Stage): Promise<void> {
 }
 
 export function list(client: Client, stage: Stage, job: JobOf<"list">): Promise<void> {
-  const { shelf, form } = job;
+  return repeat(client, stage, job.callers, () => listOnce(client, stage, job.shelf, job.form));
+}
+
+export function browse(client: Client, stage: Stage): Promise<void> {
+  const { random } = client;
+  return repeat(client, stage, 1, () =>
+    listOnce(client, stage, random.between(0, SHELVES.length), pick(random, LIST_FORMS)),
+  );
+}
+
+async function listOnce(
+  client: Client,
+  stage: Stage,
+  shelf: number,
+  form: ListForm,
+): Promise<void> {
   const isSorted = form === "sorted" || form === "excess";
   const order = isSorted ? { sortOrder: SortOrder.descend, sortTarget: SortTarget.value } : {};
   const request = rangeRequest({ ...prefix(`shelf/${shelf}/`), ...order });
-  return repeat(client, stage, job.callers, async () => {
-    if (form === "txn" || form === "excess") return writeAndRead(client, stage, request, form);
-    const count = await (form === "stream"
-      ? countStreamed(client, request)
-      : client.call(KV.range, request).then((response) => response?.kvs.length));
-    if (count !== undefined && count !== SHELVES[shelf]?.count)
-      client.ledger.report("content", client.plan, `a list of shelf ${shelf} has ${count} keys`);
-  });
+  if (form === "txn" || form === "excess") return writeAndRead(client, stage, request, form);
+  const count = await (form === "stream"
+    ? countStreamed(client, request)
+    : client.call(KV.range, request).then((response) => response?.kvs.length));
+  if (count !== undefined && count !== SHELVES[shelf]?.count)
+    client.ledger.report("content", client.plan, `a list of shelf ${shelf} has ${count} keys`);
 }
 
 async function countStreamed(client: Client, request: RangeRequest): Promise<number | undefined> {

@@ -30,12 +30,15 @@ export type Job =
   | { kind: "watch"; watchers: number; options: WatchOptions }
   | { kind: "lock"; callers: number }
   | { kind: "compact" }
+  /** Makes one list after another, each of any shelf and form. */
+  | { kind: "browse" }
   /** Puts one small value after another. See passing.ts. */
   | { kind: "pace" }
   /** Lists on a new connection each time, and often closes it before the response. */
   | { kind: "visit"; shelf: number };
 
-type ListForm = "range" | "sorted" | "stream" | "txn" | "excess";
+export const LIST_FORMS = ["range", "sorted", "stream", "txn"] as const;
+export type ListForm = (typeof LIST_FORMS)[number] | "excess";
 
 interface WatchOptions {
   prevKv: boolean;
@@ -108,6 +111,8 @@ export function planRound(seed: number): Plan {
   };
   if (kinds.includes("watch")) add(planJob(random, "churn", false));
   if (random.chance(0.2)) add({ kind: "compact" });
+  // Heavy clients mostly cancel calls that still wait. This one also cancels those that are served at once.
+  add({ kind: "browse" }, { conduct: { kind: "cancels", share: 0.9 }, windowBytes: MIB });
   // Light clients on hosts of their own show whether the others leave them their turns.
   const light = pick(random, [
     { callers: 8, bytes: 5_000 },
@@ -208,7 +213,10 @@ function planJob(random: Prng, kind: Job["kind"], isJson: boolean): Job {
     case "list": {
       if (!isJson && random.chance(0.04)) return { kind, shelf: 3, form: "excess", callers: 1 };
       const { count, bytes } = SHELVES[shelf] ?? SHELVES[0];
-      const form = pick(random, ["range", "sorted", "txn", isJson ? "range" : "stream"] as const);
+      const form = pick(
+        random,
+        LIST_FORMS.filter((each) => !isJson || each !== "stream"),
+      );
       return { kind, shelf, form, callers: callersFor(count * bytes, [1, 4, 20, 100]) };
     }
     case "churn": {
@@ -231,6 +239,7 @@ function planJob(random: Prng, kind: Job["kind"], isJson: boolean): Job {
       return { kind, callers: callersFor(1, [2, 20, 200, 1_200]) };
     case "visit":
       return { kind, shelf };
+    case "browse":
     case "compact":
     case "pace":
       return { kind };

@@ -11,7 +11,18 @@ import { type Bout, Sickness } from "../../support/sickness.ts";
 import { until } from "../../support/tools.ts";
 import { Client } from "./client.ts";
 import { ELECTION_MS, Excuses } from "./excuses.ts";
-import { churn, compact, fillings, list, lock, pace, put, type Stage, visit } from "./jobs.ts";
+import {
+  browse,
+  churn,
+  compact,
+  fillings,
+  list,
+  lock,
+  pace,
+  put,
+  type Stage,
+  visit,
+} from "./jobs.ts";
 import { Ledger } from "./ledger.ts";
 import { checkCalls, checkConnections, PRELOAD, takeCensus } from "./leftovers.ts";
 import { PASSED_LAPS_MAX } from "./passing.ts";
@@ -65,6 +76,8 @@ function runJob(client: Client, stage: Stage, job: Job): Promise<void> {
       return put(client, stage, job);
     case "list":
       return list(client, stage, job);
+    case "browse":
+      return browse(client, stage);
     case "churn":
       return churn(client, stage, job);
     case "watch":
