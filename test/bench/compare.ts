@@ -117,7 +117,7 @@ async function printTables(names: readonly string[]): Promise<string[]> {
     const table = TABLES[name];
     if (table === undefined)
       return [
-        `no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick, size, timings, soak, large, or archive by itself`,
+        `no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick, size, timings, heavy, age, large, or archive by itself`,
       ];
     console.error(`== ${table.title}`);
     const figures = new Figures(sides, table.bars);

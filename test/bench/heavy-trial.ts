@@ -19,7 +19,7 @@ interface OfBystander {
 }
 
 /** `kubeload/heavy.go` explains the fields. */
-interface OfHeavyTenant {
+export interface OfHeavyTenant {
   readonly perSecond: number;
   readonly seconds: number;
   readonly failed: number;
@@ -48,8 +48,13 @@ export interface Trial {
 const SLACK_MS = 240_000;
 const MEMORY_SAMPLE_MS = 50;
 
-class Tenant extends Running implements Disposable {
-  constructor({ load, scale, seconds, tls }: Trial, cluster: Cluster, user: "bystander" | "heavy") {
+/** A process of `kubeload/tenants.go`. */
+export class Tenant extends Running implements Disposable {
+  constructor(
+    { load, scale, seconds, tls }: Omit<Trial, "side">,
+    cluster: Cluster,
+    user: "bystander" | "heavy",
+  ) {
     tls.write(user, issue(tls.authority, { commonName: user, uses: ["client"] }));
     const flags = [
       ...flagsOfLoad(user === "heavy" ? load : user),

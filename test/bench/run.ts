@@ -10,7 +10,7 @@
  *   npm run bench -- size [--keys 600000] [--value-kib 2,10] [--memory-mib 1024] [--seconds 240] [--only REGEXP] [--b none]
  *                         [--json FILE]
  *   npm run bench -- --check
- *   npm run bench -- timings|soak|large|archive|heavy [OPTION…]
+ *   npm run bench -- timings|age|large|archive|heavy [OPTION…]
  *
  * The tables are in compare.ts; the default is all but `slow` and `small`. The exit code is 1 if a floor is missed.
  * `--b ../other` compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
@@ -23,13 +23,13 @@
  * `size` runs by itself too, and needs root. `--seconds` is the time limit of each of its steps. `--only` chooses the steps that
  * follow the creates.
  *
- * The files of the same names describe the options of `timings`, `soak`, `large`, `archive`, and `heavy`.
+ * The files of the same names describe the options of `timings`, `age`, `large`, `archive`, and `heavy`.
  */
 
 /** Each reads its own options. */
 const PROGRAMS: Readonly<Record<string, () => Promise<unknown>>> = {
   timings: () => import("./timings.ts"),
-  soak: () => import("./soak.ts"),
+  age: () => import("./age.ts"),
   large: () => import("./large.ts"),
   archive: () => import("./archive.ts"),
   heavy: () => import("./heavy.ts"),

@@ -34,11 +34,10 @@ var (
 	valueKiB  = flag.String("value-kib", "2,10", "least and greatest size of a pod")
 	sample    = flag.Int("sample", 0, "updates, gets, deletes and lists of a namespace touch only about so many keys; 0 is all")
 	callers   = flag.Int("callers", 50, "concurrent writes or gets")
-	names     = flag.String("phases", allPhases, "phases to run, in this order; there are also soak and those of a day")
+	names     = flag.String("phases", allPhases, "phases to run, in this order; there are also those of a day")
 	pids      = flag.String("pids", "", "process IDs of the servers, to report their CPU time, disk writes and memory")
 	readTime  = flag.Duration("read-time", time.Second, "a phase that reads is repeated for at least this long")
-	interval  = flag.Duration("interval", time.Minute, "length of a soak phase, and of each phase of a day")
-	rate      = flag.Int("rate", 0, "updates a second in a soak phase; 0 is as many as possible")
+	interval  = flag.Duration("interval", time.Minute, "length of each phase of a day, of a heavy load, or with -age of a fault")
 )
 
 var (
@@ -60,6 +59,10 @@ func main() {
 	// Never touched, so it takes no memory. Without it, so small a heap would be collected hundreds of times a second.
 	ballast := make([]byte, 64<<20)
 	defer runtime.KeepAlive(ballast)
+	if *age {
+		runAge()
+		return
+	}
 	pods, leases := newPods(*keys), newLeases(*keys*5/3)
 	phases := map[string]struct {
 		run func(*resource) result
@@ -68,7 +71,7 @@ func main() {
 		"create": {create, pods}, "update": {update, pods}, "get": {get, pods}, "list-namespace": {listNamespace, pods},
 		"list": {list, pods}, "keys-only": {keysOnly, pods}, "range-stream": {rangeStream, pods}, "catch-up": {catchUp, pods},
 		"update-compacting": {updateCompacting, pods}, "snapshot": {snapshot, pods}, "delete": {deleteHalf, pods},
-		"heartbeat-create": {create, leases}, "heartbeat": {heartbeat, leases}, "soak": {soak, pods},
+		"heartbeat-create": {create, leases}, "heartbeat": {heartbeat, leases},
 		"day-50": {day(50, nothing), pods}, "day-500": {day(500, nothing), pods}, "day-list": {day(200, listEachSecond), pods},
 		"day-upkeep": {day(200, upkeep), pods}, "day-idle": {day(0, nothing), pods},
 	}

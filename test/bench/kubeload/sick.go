@@ -137,11 +137,14 @@ func runSickTrial() {
 	check(json.NewEncoder(os.Stdout).Encode(total))
 }
 
-// The settings are those of k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go.
 func connectLikeKubernetes(endpoints ...string) *clientv3.Client {
-	return connect(clientv3.Config{
-		Endpoints: endpoints, DialTimeout: 20 * time.Second, DialKeepAliveTime: 30 * time.Second, DialKeepAliveTimeout: 10 * time.Second,
-	})
+	return connect(withKubernetesTimeouts(clientv3.Config{Endpoints: endpoints}))
+}
+
+// The settings are those of k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go.
+func withKubernetesTimeouts(config clientv3.Config) clientv3.Config {
+	config.DialTimeout, config.DialKeepAliveTime, config.DialKeepAliveTimeout = 20*time.Second, 30*time.Second, 10*time.Second
+	return config
 }
 
 func nextValue() string {

@@ -50,10 +50,11 @@ func awaitStart() {
 	must(orders.ReadString('\n'))
 }
 
-func addTenants() {
+// addTenants gives each user the prefix with its name, and turns authentication on.
+func addTenants(more ...string) {
 	c := connect(clientv3.Config{Endpoints: split(*endpoints)})
 	defer c.Close()
-	for _, name := range []string{"root", "bystander", "heavy"} {
+	for _, name := range append([]string{"root", "bystander", "heavy"}, more...) {
 		must(c.UserAdd(background, name, tenantPassword))
 		must(c.RoleAdd(background, name))
 		must(c.UserGrantRole(background, name, name))
@@ -69,13 +70,17 @@ var tenantConfig = sync.OnceValue(func() clientv3.Config {
 
 // connectBystander logs in from an address of its own, as a tenant on another machine would.
 func connectBystander(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	return clientv3.New(bystanderConfig(ctx, net.IPv4(127, 0, 0, 2), endpoints))
+}
+
+func bystanderConfig(ctx context.Context, from net.IP, endpoints []string) clientv3.Config {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}
 	config := tenantConfig()
 	config.Context, config.Endpoints, config.Username, config.Password = ctx, endpoints, "bystander", tenantPassword
 	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "tcp", address)
 	})}
-	return clientv3.New(config)
+	return config
 }
 
 type bystanderOutcome struct {

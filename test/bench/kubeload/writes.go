@@ -145,26 +145,6 @@ func updateCompacting(r *resource) result {
 	return compacting(func() result { return r.writeEach(indexes, false) })
 }
 
-// soak updates for -interval, at -rate if that is set.
-func soak(r *resource) result {
-	indexes := r.existing()
-	return compacting(func() result {
-		return r.watched(func(m *meter) {
-			for done := 0; time.Since(m.began) < *interval; done += len(indexes) {
-				inParallel(*callers, len(shuffled(indexes)), func(i int) {
-					if *rate > 0 {
-						due := time.Duration(done+i) * time.Second / time.Duration(*rate)
-						time.Sleep(min(due, *interval) - time.Since(m.began))
-					}
-					if time.Since(m.began) < *interval {
-						r.write(background, m, indexes[i], false)
-					}
-				})
-			}
-		})
-	})
-}
-
 // compacting starts a compaction of all history together with a phase, and waits for both.
 func compacting(phase func() result) result {
 	revision, took := currentRevision(), make(chan time.Duration, 1)

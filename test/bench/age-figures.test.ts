@@ -1,0 +1,54 @@
+/** How `npm run bench -- age` judges its figures. test/conformance/age.test.ts runs it. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { type AgeFigures, complaintsOf, type MemberFigures, type Round } from "./age-figures.ts";
+
+const MEMBER = {
+  heapMiB: 100,
+  externalMiB: 100,
+  anonymousMiB: 300,
+  openFiles: 100,
+  storeMiB: 100,
+  walMiB: 100,
+};
+const ROUND = { membersMicroseconds: 100, clientMicroseconds: 50 };
+
+function endingWith(change: Partial<MemberFigures>, rounds: Round[] = [ROUND]): AgeFigures {
+  const measurements = [
+    { minute: 10, members: [MEMBER, MEMBER], rounds: [ROUND] },
+    { minute: 60, members: [MEMBER, { ...MEMBER, ...change }], rounds },
+  ];
+  return { steps: [], measurements, lost: [], errors: [] };
+}
+
+it("one member's growth by more than a tenth is a miss", () => {
+  const within = { heapMiB: 109, externalMiB: 109, openFiles: 109, storeMiB: 125, walMiB: 360 };
+  assert.deepEqual(complaintsOf(endingWith(within)), []);
+  for (const change of [
+    { heapMiB: 111 },
+    { externalMiB: 121 },
+    { openFiles: 111 },
+    { storeMiB: 127 },
+    { walMiB: 370 },
+  ])
+    assert.match(complaintsOf(endingWith(change)).join("\n"), /^grown: m1: .*$/);
+});
+
+it("slower members are a miss, but a slower machine or one slow round is not", () => {
+  const slower = { ...ROUND, membersMicroseconds: 111 };
+  assert.match(complaintsOf(endingWith({}, [slower])).join("\n"), /^grown: CPU time .*$/);
+  assert.deepEqual(complaintsOf(endingWith({}, [slower, ROUND, ROUND])), []);
+  assert.deepEqual(complaintsOf(endingWith({}, [{ ...slower, clientMicroseconds: 55 }])), []);
+});
+
+it("a loss, a slow recovery, an error, and a missing measurement each fail the run", () => {
+  const good = endingWith({});
+  const step = { minute: 1, name: "import", seconds: { renew: 2.1, list: 2 }, counts: {} };
+  for (const change of [
+    { lost: ["a lease"] },
+    { steps: [step] },
+    { errors: ["a load has failed"] },
+    { measurements: good.measurements.slice(1) },
+  ])
+    assert.equal(complaintsOf({ ...good, ...change }).length, 1, JSON.stringify(change));
+});

@@ -1,0 +1,102 @@
+/** Measures the members of `npm run bench -- age` at like moments: with the same leader and live data, and after the same probe. */
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Cluster, Member } from "../support/cluster.ts";
+import { run, until } from "../support/tools.ts";
+import type { OldClients } from "./age-clients.ts";
+import { type Setup, TOKEN_SECONDS } from "./age-cluster.ts";
+import type { Measurement, MemberFigures, Round } from "./age-figures.ts";
+import { targetOf } from "./comparison.ts";
+import { MIB } from "./kubeload.ts";
+import { diskMiB, ownMemoryMiB, processorSeconds } from "./usage.ts";
+
+export interface Occasion {
+  readonly minute: number;
+  /** A brief measurement is noisy, and includes tokens that have yet to expire. */
+  readonly isBrief: boolean;
+}
+
+const THOROUGH = { warmUps: 3, rounds: 11, samples: 5, seconds: TOKEN_SECONDS + 10 };
+const BRIEF = { warmUps: 1, rounds: 1, samples: 1, seconds: 0 };
+const SAMPLE_EVERY_MS = 1_500;
+const COLLECTION_MS_MAX = 30_000;
+
+/** The turnover must be paused. */
+export async function measure(
+  cluster: Cluster,
+  clients: OldClients,
+  setup: Setup,
+  { minute, isBrief }: Occasion,
+): Promise<Measurement> {
+  const effort = isBrief ? BRIEF : THOROUGH;
+  const rested = sleep(effort.seconds * 1000, null, { ref: false });
+  await clients.order("lead", 0);
+  await clients.order("tidy");
+  const { pids } = targetOf(cluster);
+  const rounds: Round[] = [];
+  while (rounds.length < effort.warmUps + effort.rounds) {
+    const before = processorSeconds(pids);
+    const { requests, clientCpuSeconds } = await clients.order("probe");
+    rounds.push({
+      membersMicroseconds: ((processorSeconds(pids) - before) * 1e6) / requests,
+      clientMicroseconds: (clientCpuSeconds * 1e6) / requests,
+    });
+  }
+  // Collections come after the probe, because they discard optimized code.
+  await clients.order("tidy");
+  await rested;
+  const members = await Promise.all(
+    cluster.members.map((member) => lowestOf(member, effort.samples)),
+  );
+  for (const member of cluster.members) await saveDetails(member, setup, minute);
+  return { minute, members, rounds: rounds.slice(effort.warmUps) };
+}
+
+/** Work in progress only adds to a figure, whereas a leak is in every sample. */
+async function lowestOf(member: Member, count: number): Promise<MemberFigures> {
+  const samples: MemberFigures[] = [];
+  while (samples.length < count) {
+    await sleep(SAMPLE_EVERY_MS);
+    samples.push(await sample(member));
+  }
+  const lowest = (name: keyof MemberFigures): number =>
+    Math.min(...samples.map((each) => each[name]));
+  return {
+    heapMiB: lowest("heapMiB"),
+    externalMiB: lowest("externalMiB"),
+    anonymousMiB: lowest("anonymousMiB"),
+    openFiles: lowest("openFiles"),
+    storeMiB: lowest("storeMiB"),
+    walMiB: lowest("walMiB"),
+  };
+}
+
+async function sample(member: Member): Promise<MemberFigures> {
+  const file = `${member.dataDir}.heap`;
+  rmSync(file, { force: true });
+  member.signal("SIGUSR2");
+  await until(`${member.name} has collected`, COLLECTION_MS_MAX, () => existsSync(file));
+  const { heapUsed, external } = JSON.parse(readFileSync(file, "utf8")) as NodeJS.MemoryUsage;
+  const walMiB = diskMiB(join(member.dataDir, "member/wal"));
+  return {
+    heapMiB: heapUsed / MIB,
+    externalMiB: external / MIB,
+    anonymousMiB: ownMemoryMiB([member.pid ?? 0]),
+    openFiles: readdirSync(`/proc/${member.pid}/fd`).length,
+    storeMiB: diskMiB(member.dataDir) - walMiB,
+    walMiB,
+  };
+}
+
+/** Keeps what can explain a growth: the spaces of the heap, the open files, the files on disk, and the metrics. */
+async function saveDetails(member: Member, { tls, output }: Setup, minute: number): Promise<void> {
+  const heap = readFileSync(`${member.dataDir}.heap`, "utf8");
+  // Files may vanish while they are listed.
+  const files = await run(["ls", "-lRs", `/proc/${member.pid}/fd`, member.dataDir]);
+  const metrics = await tls.get(`${member.httpUrl}/metrics`);
+  writeFileSync(
+    join(output, `${member.name}-minute-${minute}.txt`),
+    [heap, files.stdout, metrics.body].join("\n"),
+  );
+}
