@@ -99,8 +99,9 @@ export class OldApiServer implements AsyncDisposable {
     const { body } = await this.#plane.call("GET", "/metrics");
     // Parsing all metrics would hold up the peer traffic, which passes through this process.
     const name = "apiserver_watch_cache_consistent_read_total";
-    const lines = String(body).match(new RegExp(`^${name}.*`, "gm")) ?? [];
-    const labels = { resource: "configmaps", success: "true", fallback: "false" };
+    // Older versions write the resource with a slash.
+    const lines = String(body).match(new RegExp(`^${name}.*resource="/?configmaps".*`, "gm")) ?? [];
+    const labels = { success: "true", fallback: "false" };
     return valueOf(parseMetrics(lines.join("\n")).get(name), labels) ?? 0;
   }
 

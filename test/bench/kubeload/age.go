@@ -3,6 +3,7 @@ package main
 // The clients of `npm run bench -- age`. The process reads one order on each line, and answers it with a line of JSON.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -99,16 +100,19 @@ func lose(format string, arguments ...any) {
 	losses[fmt.Sprintf(format, arguments...)]++
 }
 
-// persist repeats `attempt` until it succeeds or `ctx` ends.
+// persist repeats `attempt` until it succeeds or `ctx` ends. The error of an attempt that was cut short says least.
 func persist(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
-	for {
+	for before := error(nil); ; time.Sleep(50 * time.Millisecond) {
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		err := attempt(limited)
 		cancel()
-		if err == nil || ctx.Err() != nil {
-			return err
+		if err == nil {
+			return nil
 		}
-		time.Sleep(50 * time.Millisecond)
+		if ctx.Err() != nil {
+			return cmp.Or(before, err)
+		}
+		before = err
 	}
 }
 

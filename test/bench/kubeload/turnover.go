@@ -74,18 +74,20 @@ func visit(ctx context.Context, i int) {
 	}
 }
 
-// turnWatchersOver creates and cancels watchers on the old stream, and hurries while that is young.
+// turnWatchersOver creates and cancels watchers on the old stream, and hurries while that is young. During a pause, it only slows
+// down: a stream keeps the token with which it was opened, and can create no watcher once that has expired.
 func (c *oldClient) turnWatchersOver() {
 	for i := 0; ; i++ {
-		isCreated := false
-		unlessPaused(func(ctx context.Context) {
-			key := fmt.Sprintf("%spassing/%s/%0*d", bystanderPrefix, c.name, passingKeyBytes, i)
-			isCreated = (<-c.Watch(ctx, key, clientv3.WithCreatedNotify())).Created
-		})
+		ctx, cancel := context.WithTimeout(background, requestTimeout)
+		key := fmt.Sprintf("%spassing/%s/%0*d", bystanderPrefix, c.name, passingKeyBytes, i)
+		isCreated := (<-c.Watch(ctx, key, clientv3.WithCreatedNotify())).Created
+		cancel()
 		if isCreated {
 			passingWatchers.Add(1)
 		}
-		if !isCreated || !c.watches.isYoung() {
+		if isPaused := !unlessPaused(func(context.Context) {}); isPaused {
+			time.Sleep(2 * time.Second)
+		} else if !isCreated || !c.watches.isYoung() {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
