@@ -1,4 +1,4 @@
-/** The cluster of `npm run bench -- age`: three members with mutual TLS, a memory limit, and a revision close to a power of two. */
+/** The cluster of `npm run bench -- age`: three members with mutual TLS, a memory limit, and a revision near a power of two. */
 import { copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";

@@ -1,4 +1,4 @@
-/** One run of `npm run bench -- age`. It takes the steps of the cycle, checks the old clients after each, and goes on after errors. */
+/** One run of `npm run bench -- age`. It takes the steps, checks the old clients after each, and goes on after errors. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

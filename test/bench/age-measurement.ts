@@ -1,4 +1,4 @@
-/** Measures the members of `npm run bench -- age` at like moments: with the same leader and live data, and after the same probe. */
+/** Measures the members of `npm run bench -- age` at like moments: with the same leader and data, and after the same probe. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

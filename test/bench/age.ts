@@ -5,8 +5,8 @@
  *   npm run bench -- age [--minutes 60] [--output FOLDER] [--a quorate] [--kubernetes newest|oldest]
  *                        [--only REGEXP] [--scale 1] [--lease-seconds 10] [--revision-bits 32]
  *
- * `--output` gets `figures.json`, the logs, and each member's files and metrics at each measurement. The default is a new temporary
- * folder. `--a` can be the folder of another checkout. `--scale` multiplies the keys, callers, and watchers of the heavy loads.
+ * `--output` gets `figures.json`, the logs, and each member's files and metrics at each measurement. The default is a
+ * temporary folder. `--a` can be another checkout. `--scale` multiplies the keys, callers, and watchers of the heavy loads.
  * The revision starts just below 2 to the power of `--revision-bits`. `--only` chooses steps, and takes each at least once.
  */
 import { mkdirSync, mkdtempDisposableSync, mkdtempSync } from "node:fs";
