@@ -7,13 +7,11 @@
  */
 import type { Registry } from "prom-client";
 import { API_ERRORS } from "../src/api/api-errors.ts";
-import { ClientBudget } from "../src/grpc/client-budget.ts";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
 import { dropFreeBuffers } from "../src/base/buffer-pool.ts";
 import { dropFreeSegments } from "../src/grpc/send/output.ts";
-import { UnsentBudget } from "../src/grpc/send/unsent-budget.ts";
-import type { HttpHandler, Limits, Router } from "../src/grpc/service.ts";
+import type { HttpHandler, Limits, Router, ServerCall } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import { AssertionError } from "../src/base/assert.ts";
 import { adoptionWarnings } from "./boot/adoption-warnings.ts";
@@ -390,7 +388,7 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
     onTurnedAway,
     local: new LocalCalls({ router, observer, onError }),
     messageBytesMax: limits.messageBytesMax,
-    heldBytesMax: limits.heldBytesMax,
+    memory: member.memory,
   });
   const gatewayStreams = config.gateway
     ? buildHttpStreams(access, gateway, limits.messageBytesMax)
@@ -410,19 +408,15 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
     member.holders.onDisconnected(address);
     member.recorder.onDisconnected(address);
   };
-  const unsent = new UnsentBudget(config.unsentBudgetBytes);
-  const shared = { limits, unsent, onError, onDisconnected, onTurnedAway, manyClients: true };
+  const reject = (call: ServerCall): void => fail(call, API_ERRORS.tooManyRequests);
+  const memory = { unsent: member.memory.unsent, requestLimits: { ...member.memory, reject } };
+  const shared = { limits, ...memory, onError, onDisconnected, onTurnedAway, manyClients: true };
   const clients = new GrpcServer({
     router,
     http: clientUrlsServeHttp ? httpWithProfiles : null,
     streams: clientUrlsServeHttp ? gatewayStreams : null,
     ...shared,
     observer,
-    roomBytes: () => (member.states.standIn === null ? member.loop : member.forwarder).roomBytes,
-    openCalls: {
-      budget: new ClientBudget(config.openCallsBytes),
-      reject: (call) => fail(call, API_ERRORS.tooManyRequests),
-    },
     onTurn: (connection, step) => systemScheduler.onTurn(connection, step),
     networkThreads: config.networkThreads,
   });

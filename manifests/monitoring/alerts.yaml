@@ -243,14 +243,14 @@ groups:
             replicate (the other members or the network), apply, read, respond."
       - alert: QuorateBudgetNearlyFull
         expr: |
-          quorate_budget_used_bytes{job=~".*(etcd|quorate).*|.+/.+", budget!~".*-cache"} / quorate_budget_limit_bytes{job=~".*(etcd|quorate).*|.+/.+"} > 0.9
+          quorate_budget_used_bytes{job=~".*(etcd|quorate).*|.+/.+", budget!~"disk-reads|read-ahead|raft-cache|value-cache"} / quorate_budget_limit_bytes{job=~".*(etcd|quorate).*|.+/.+"} > 0.9
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: A memory budget is nearly full.
-          description: When it is full, requests wait. If much more arrives, writes fail with 'too many requests'. Slow down the
-            clients, read ranges in pages, or raise the budget.
+          description: When it is full, calls wait for their turns. Slow down the clients, read ranges in pages, or raise the
+            budget.
       - alert: QuorateApplyBehind
         expr: |
           quorate_apply_backlog_entries{job=~".*(etcd|quorate).*|.+/.+"} > 4000

@@ -276,16 +276,14 @@ const LIMITS = {
 };
 
 const BUDGETS = {
-  "proposal-budget-bytes": free(
-    integer(64 * MIB, "maximum size of the client writes in progress; further writes wait", { min: MIB }),
-  ),
+  "proposal-budget-bytes": free(integer(64 * MIB, "memory for the calls in progress; further calls wait", { min: MIB })),
   "store-buffer-bytes": free(
     integer(64 * MIB, "maximum size of the writes that have not reached the store; further writes wait", { min: MIB }),
   ),
   "raft-cache-bytes": free(integer(8 * MIB, "memory for caching the newest log entries for followers", { min: 0 })),
   "value-cache-bytes": free(integer(8 * MIB, "memory for caching the newest values", { min: 0 })),
   "response-budget-bytes": free(
-    integer(256 * MIB, "maximum size of the large range responses in progress; further responses wait", { min: MIB }),
+    integer(256 * MIB, "memory for the large responses in progress; further responses wait", { min: MIB }),
   ),
   "watch-stream-bytes": free(integer(MIB, "maximum size of the events that are queued on a watch stream", { min: 64 * KIB })),
   "wal-segment-bytes": free(integer(64 * MIB, "maximum size of a write-ahead log file", { min: 4 * MIB }), "walSegmentBytes"),

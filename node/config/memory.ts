@@ -3,29 +3,22 @@
  * queue may use.
  */
 import type { MemoryReport } from "../../src/api/boot.ts";
+import { type AccountName, ACCOUNTS, type BudgetSizes } from "../../src/api/memory-budgets.ts";
 import { CACHE_BYTES } from "../../src/backend/level.ts";
+import { MemoryAccount } from "../../src/base/memory-account.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
 import type { IndexSize } from "../../src/mvcc/index-size.ts";
 import type { FlagOf, MemberFlags } from "./flags.ts";
 
-export interface MemoryBudgets {
-  readonly proposalBudgetBytes: number;
-  readonly storeBufferBytes: number;
-  readonly raftCacheBytes: number;
-  readonly valueCacheBytes: number;
+export interface MemoryBudgets extends BudgetSizes {
   /** LevelDB's cache of blocks. */
   readonly blockCacheBytes: number;
-  readonly responseBudgetBytes: number;
-  /** The limit for all other responses that clients have not read yet. */
-  readonly unsentBudgetBytes: number;
-  /** The limit for the unary calls whose replies have not been sent yet. */
-  readonly openCallsBytes: number;
   readonly watchStreamBytes: number;
   /** When this many bytes of replies are queued on one connection, further read requests on that connection wait. */
   readonly connectionBacklogBytes: number;
-  /** The limit for the partly received requests of all clients together. gRPC and the HTTP API each have this much. */
-  readonly incompleteRequestBytes: number;
 }
+
+export type Accounts = Readonly<Record<AccountName, MemoryAccount>>;
 
 const MIB = 1024 * 1024;
 /**
@@ -44,10 +37,6 @@ const HEAP_SHARE = 0.8;
  * The budgets share at least this much memory, however small the limit. Smaller budgets would throttle clients and save little.
  */
 const BUDGETS_BYTES_MIN = 64 * MIB;
-/** One connection gets a third of this, which must hold several of the largest responses. */
-const UNSENT_BYTES_MIN = 32 * MIB;
-/** One connection gets a third of this, which must hold all that it can send before flow control slows it down. */
-const OPEN_CALLS_BYTES_MIN = 96 * MIB;
 
 /**
  * Sizes the memory budgets. A budget that no flag sets gets a share of the memory that remains after `PROCESS_BYTES`, but at most
@@ -65,23 +54,27 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
   const budget = (name: FlagOf<number>, divisor: number, minBytes: number = 0): number =>
     flags.isSet(name) ? flags[name] : share(divisor, flags[name], minBytes);
   const requestBytes = flags["max-request-bytes"];
-  const responseBudgetBytes = budget("response-budget-bytes", 8);
-  const proposalBudgetBytes = budget("proposal-budget-bytes", 16, requestBytes);
   return {
-    proposalBudgetBytes,
-    // One client gets half of this, which is as much as the queue of proposals holds.
-    openCallsBytes: Math.max(8 * proposalBudgetBytes, OPEN_CALLS_BYTES_MIN),
+    proposalBudgetBytes: budget("proposal-budget-bytes", 16, requestBytes),
     storeBufferBytes: budget("store-buffer-bytes", 16),
     raftCacheBytes: budget("raft-cache-bytes", 64),
     valueCacheBytes: budget("value-cache-bytes", 64),
     blockCacheBytes: share(32, CACHE_BYTES),
-    responseBudgetBytes,
-    unsentBudgetBytes: Math.max(responseBudgetBytes, UNSENT_BYTES_MIN),
+    responseBudgetBytes: budget("response-budget-bytes", 8),
     watchStreamBytes: budget("watch-stream-bytes", 1024),
     connectionBacklogBytes: share(64, defaultLimits.backpressureBytes),
     // Clients are slowed down once a quarter of this budget is used, so that quarter has to hold the largest request.
     incompleteRequestBytes: share(2, defaultLimits.heldBytesMax, 4 * requestBytes),
   };
+}
+
+/** Opens an account for each row of `ACCOUNTS`. A client that holds up others gives way after `patienceMs`. */
+export function openAccounts(sizes: BudgetSizes, patienceMs: number): Accounts {
+  const accounts = Object.entries(ACCOUNTS).map(([name, { bytesOf, slowedAtShare = Infinity }]) => {
+    const bytes = bytesOf(sizes);
+    return [name, new MemoryAccount(bytes, patienceMs, bytes * slowedAtShare)];
+  });
+  return Object.fromEntries(accounts) as Accounts;
 }
 
 /** The most that one transaction can keep with `ignore_value` within `memoryBytes`. */

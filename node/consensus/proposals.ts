@@ -11,11 +11,9 @@
  *
  * All proposals stay held while there is no leader. Clients' proposals also stay held while the member is behind in applying or
  * storing entries, or while the `WriteWindow` is full. Clients then take turns, and a light client, which has only a few small
- * proposals held, passes the window. There is also a budget (--proposal-budget-bytes). With a budget of 64 MiB:
- *
- * - At most 8 MiB of clients' proposals are in flight, so that the member's own proposals never queue behind all of them.
- * - Once all proposals, held or in flight, take 32 MiB, the server accepts no more large requests.
- * - If a client's proposal would raise this total above 256 MiB, the newest proposals of the heaviest client are rejected.
+ * proposals held, passes the window. At most an eighth of --proposal-budget-bytes is in flight for clients, so that the member's
+ * own proposals never queue behind all of them. The held proposals need no limit here, because their calls count in the account
+ * `calls`.
  */
 import { type Caller, FairQueue, type Share, UPKEEP } from "../../src/base/fair-queue.ts";
 import { NumberMap } from "../../src/base/number-map.ts";
@@ -25,9 +23,8 @@ import type { Reply } from "../../src/state-machine/reply.ts";
 import { ENTRY_COST } from "./write-cost.ts";
 import { WriteWindow } from "./write-window.ts";
 
-/** Why a proposal failed. Only after `tooMany` and `membershipPending` is it certain that it was not applied. */
+/** Why a proposal failed. Only after `membershipPending` is it certain that it was not applied. */
 export type ProposalFailure =
-  | "tooMany"
   | "stopped"
   | "leaderChanged"
   | "linkLost"
@@ -79,11 +76,7 @@ interface Waiting {
 }
 
 /** Share of the budget that clients' proposals may use in flight. */
-export const IN_FLIGHT_SHARE: number = 1 / 8;
-/** Once this share of the budget is used, the server accepts no more large requests. */
-const ROOM_SHARE = 1 / 2;
-/** A client's proposal is rejected if all proposals together, including held ones, would exceed this multiple of the budget. */
-const BUDGETS_MAX = 4;
+const IN_FLIGHT_SHARE = 1 / 8;
 /** A client is light if its held proposals cost at most this together, as 25 small puts do. */
 const LIGHT_COST = 64 * 1024;
 /** The most that all light clients together may have in flight outside the window. */
@@ -113,8 +106,6 @@ export class Proposals {
   readonly #arrived: Waiting[] = [];
   /** Clients' proposals that could not be submitted at once. */
   readonly #turns = new FairQueue<Waiting>(TURN_COST_MAX);
-  /** Size of all proposals, held or in flight. */
-  #bytes = 0;
   #clientBytesInFlight = 0;
   /** The cost of clients' proposals in flight, within the window and outside it. */
   #windowCost = 0;
@@ -143,15 +134,6 @@ export class Proposals {
     return this.#waiting.size;
   }
 
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** Bytes of large requests that the server may still accept. Not positive once `ROOM_SHARE` of the budget is used. */
-  get roomBytes(): number {
-    return this.#budgetBytes * ROOM_SHARE - this.#bytes;
-  }
-
   /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a turn. */
   isDue(admitted: Admitted): boolean {
     if (admitted === "noClients" || this.#wasRejected) return false;
@@ -168,12 +150,12 @@ export class Proposals {
     return now - this.#clientsSubmittedAtMs < MOVING_MS ? this.#turns.heaviest() : null;
   }
 
-  /** Queues a proposal. Returns false if the proposal was rejected; its `onFailure` has been called then. */
+  /** Queues a proposal. Returns false if the member has stopped; its `onFailure` has been called then. */
   add(proposal: Proposal, now: number): boolean {
     const cost = ENTRY_COST + bytesInFlightOf(proposal) + (proposal.keysCost ?? 0);
-    if (this.#stopped || (proposal.mayWait === true && !this.#makeRoom(proposal, cost))) {
+    if (this.#stopped) {
       this.failedCount++;
-      proposal.onFailure(this.#stopped ? "stopped" : "tooMany");
+      proposal.onFailure("stopped");
       return false;
     }
     const deadline = now + this.#timeoutMs;
@@ -181,18 +163,6 @@ export class Proposals {
     this.#waiting.set(proposal.sequence, waiting);
     if (proposal.mayWait === true) this.#arrived.push(waiting);
     else this.#heldOwn.push(waiting);
-    this.#bytes += proposal.data.length;
-    return true;
-  }
-
-  /** Rejects held proposals of heavier clients until this one is within the bound. Returns false if that is not possible. */
-  #makeRoom({ caller = UPKEEP, data }: Proposal, cost: number): boolean {
-    while (this.#bytes + data.length > BUDGETS_MAX * this.#budgetBytes) {
-      this.#queueArrived(0);
-      const evicted = this.#turns.evictFor(caller, cost);
-      if (evicted === undefined) return false;
-      if (this.#isStillWaiting(evicted)) this.#fail(evicted, "tooMany");
-    }
     return true;
   }
 
@@ -446,7 +416,6 @@ export class Proposals {
 
   #forget(waiting: Waiting): void {
     this.#waiting.delete(waiting.proposal.sequence);
-    this.#bytes -= waiting.proposal.data.length;
     this.#countInFlight(waiting, -1);
   }
 }

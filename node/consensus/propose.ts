@@ -33,7 +33,6 @@ const STALLED: ApiError = {
 };
 
 export const PROPOSAL_ERRORS: Readonly<Record<ProposalFailure, ApiError>> = {
-  tooMany: API_ERRORS.tooManyRequests,
   stopped: API_ERRORS.stopped,
   leaderChanged: API_ERRORS.leaderChanged,
   linkLost: API_ERRORS.timeoutConnectionLost,
@@ -118,8 +117,9 @@ export class ProposalCall<Context> implements Proposal, Trace {
   }
 
   onReply(reply: Reply): void {
-    if (reply.kind === "error") fail(this.caller, reply.error);
-    else this.#answer(this.#context, this.caller, reply);
+    if (reply.kind === "error") return fail(this.caller, reply.error);
+    this.caller.isApplied = true;
+    this.#answer(this.#context, this.caller, reply);
   }
 
   onFailure(failure: ProposalFailure): void {
@@ -137,8 +137,7 @@ export class ProposalCall<Context> implements Proposal, Trace {
 
 /**
  * Proposes the encoded request `body`, and ends the call once the request is applied. The permissions of `user` are checked when
- * it is applied. `user` is null if authentication was off when the request arrived. For a write of keys, `write` is the decoded
- * request.
+ * it is applied. `user` is null if authentication was off when the request arrived.
  */
 export function proposeCall<Context extends Replica>(
   context: Context,
@@ -147,12 +146,11 @@ export function proposeCall<Context extends Replica>(
   body: Uint8Array,
   answer: Answer<Context>,
   user: Origin | null,
-  write: Write | null = null,
 ): void {
   const { following } = context.machine;
   const isAllowed = !following.isActive || following.errorFor(commandName(field)) === null;
   if (isAllowed) {
-    propose(context, call, field, body, answer, user, write);
+    proposeAdmitted(context, call, field, body, answer, user, null);
     return;
   }
   // A cluster that follows another one rejects this write. But this member may lag, and its cluster may have stopped following.
@@ -161,14 +159,15 @@ export function proposeCall<Context extends Replica>(
   linearize(context).then(
     () => {
       const error = context.machine.following.errorFor(commandName(field));
-      if (error === null) propose(context, call, field, copy, answer, user, null);
+      if (error === null) proposeAdmitted(context, call, field, copy, answer, user, null);
       else fail(call, error);
     },
     (error: unknown) => failWith(call, error),
   );
 }
 
-function propose<Context extends Replica>(
+/** Like `proposeCall`, for a request that may enter the log. For a write of keys, `write` is the decoded request. */
+export function proposeAdmitted<Context extends Replica>(
   context: Context,
   call: UnaryCall,
   field: CommandField,

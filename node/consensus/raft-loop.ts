@@ -154,11 +154,6 @@ export class RaftLoop {
     return this.#raft.reinstatementOf(member);
   }
 
-  /** Bytes of clients' writes that can be accepted now; not positive if they have to wait. */
-  get roomBytes(): number {
-    return this.#admitted() === "allClients" ? this.proposals.roomBytes : 0;
-  }
-
   /** Passes the reply to the proposal whose entry is being applied. */
   settle(sequence: number, reply: Reply): void {
     this.proposals.settle(sequence, reply, this.#applied + 1, this.#turnBeganMs);

@@ -64,7 +64,7 @@ import { authorOf } from "../recorder/change-author.ts";
 import type { Authors } from "../recorder/authors.ts";
 import type { LogTimes } from "../recorder/log-times.ts";
 import { DiskReads } from "../rpc/range/disk-reads.ts";
-import { ResponseBudget } from "../rpc/range/response-budget.ts";
+import { type Accounts, openAccounts } from "../config/memory.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
@@ -129,10 +129,9 @@ export class Member implements Replica {
   readonly authenticator: Authenticator;
   /** Unary calls to other members. Raft messages travel on `links` instead. */
   readonly peers: PeerCalls;
-  /** Limits the memory for the responses to large range requests. */
-  readonly responses: ResponseBudget;
+  readonly memory: Accounts;
   /** Limits how many bytes short range requests read from the disk at a time. */
-  readonly diskReads: DiskReads = new DiskReads();
+  readonly diskReads: DiskReads;
   readonly links: Links;
   readonly wal: Wal;
   /** Tracks the archives, standbys, and read replicas that read the log. */
@@ -207,7 +206,8 @@ export class Member implements Replica {
     this.#machine = opened.machine;
     this.#storePath = opened.dataDir.storePath();
     this.headerIds = new HeaderIds(this.identity.clusterId, this.identity.memberId);
-    this.responses = new ResponseBudget(config.responseBudgetBytes);
+    this.memory = openAccounts(config, config.keepaliveTimeoutMs);
+    this.diskReads = new DiskReads(this.memory.diskReads);
     this.#storage = new MemberRaftStorage(
       opened.wal,
       () => this.#machine,
@@ -233,8 +233,7 @@ export class Member implements Replica {
       progressIntervalMs: config.watchProgressMs,
       onFatal: options.onFatal,
       streamBytesMax: config.watchStreamBytes,
-      // The largest put must fit with its previous value, however small the budget is.
-      responseBytesMax: Math.max(config.responseBudgetBytes, 3 * config.maxRequestBytes),
+      readAhead: this.memory.readAhead,
     });
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs, systemTime);

@@ -9,6 +9,7 @@ import { IMPAIRMENTS } from "../../src/api/impairments.ts";
 import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../member/disk-watch.ts";
+import { exposeBudgets } from "./budgets.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../stats/slow-requests.ts";
 import { ownCommit } from "../../src/process/commit.ts";
@@ -21,8 +22,6 @@ export interface QuorateParts {
   readonly slow: SlowRequests;
 }
 
-type Read = () => number;
-
 export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
   exposeBudgets(registry, parts.member);
   exposeMemory(registry, parts.member);
@@ -33,34 +32,6 @@ export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
   exposeStore(registry, parts.member);
   exposeClients(registry, parts);
   exposePeers(registry, parts.member);
-}
-
-/** The memory budgets. Each has a flag that sets its size. */
-function exposeBudgets(registry: Registry, member: Member): void {
-  const { config } = member;
-  const budgets: readonly (readonly [budget: string, limit: number, used: Read])[] = [
-    ["proposals", config.proposalBudgetBytes, () => member.loop.proposals.bytes],
-    ["store-buffer", config.storeBufferBytes, () => member.machine.buffer.memoryBytes],
-    ["raft-cache", config.raftCacheBytes, () => member.raftStatus().cachedBytes],
-    ["value-cache", config.valueCacheBytes, () => member.machine.store.cacheBytes],
-    ["responses", config.responseBudgetBytes, () => member.responses.bytes],
-  ];
-  exposeLabeled(
-    registry,
-    "gauge",
-    "quorate_budget_used_bytes",
-    "Bytes in use of a memory budget. Caches fill theirs and stay full; when another budget is full, requests wait or fail.",
-    ["budget"],
-    () => budgets.map(([budget, , used]): Sample => [{ budget }, used()]),
-  );
-  exposeLabeled(
-    registry,
-    "gauge",
-    "quorate_budget_limit_bytes",
-    "Size of a memory budget.",
-    ["budget"],
-    () => budgets.map(([budget, limit]): Sample => [{ budget }, limit]),
-  );
 }
 
 function exposeHealth(registry: Registry, { detours, forwarder, health, states }: Member): void {
@@ -319,7 +290,7 @@ function exposeClients(registry: Registry, { clients }: QuorateParts): void {
     "Open client calls, including watches and lease keep-alives.",
     () => counters.streams,
   );
-  gauge("held_bytes", "Bytes buffered for incomplete requests.", () => counters.heldBytes);
+  gauge("held_bytes", "Bytes buffered for incomplete requests.", () => clients.heldBytes);
   counter(
     "connections_accepted_total",
     "Accepted client connections.",

@@ -11,6 +11,7 @@ import {
   forwardRequest,
   type ForwardResponse,
 } from "../../src/api/gen/peer.ts";
+import type { MemoryAccount } from "../../src/base/memory-account.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 export interface RelayListener {
@@ -23,24 +24,22 @@ export interface RelayListener {
   onDisconnected(): void;
 }
 
-/** What all relays of a member share. */
-export interface RelayPool {
-  /** The size of the requests that have not been written to a connection yet. */
-  unsentBytes: number;
-}
+/** The memory of a request in grpc-js, apart from its bytes. */
+const WRITE_BYTES = 128;
 
 export class Relay {
-  readonly #pool: RelayPool;
+  /** The memory of the requests that have not been written to a connection yet. It also counts in the account. */
+  unsentBytes = 0;
+  readonly #account: MemoryAccount;
   readonly #listener: RelayListener;
   readonly #stream: ClientDuplexStream<Buffer, ForwardResponse>;
-  #unsentBytes = 0;
   #isClosed = false;
   #isPaused = false;
   /** Delivers the response that arrived during a pause. grpc-js reads no further response until then. */
   #deliverHeld: (() => void) | null = null;
 
-  constructor(pool: RelayPool, client: Client, listener: RelayListener) {
-    this.#pool = pool;
+  constructor(account: MemoryAccount, client: Client, listener: RelayListener) {
+    this.#account = account;
     this.#listener = listener;
     this.#stream = client.makeBidiStreamRequest(
       Peer.forward.path,
@@ -64,9 +63,9 @@ export class Relay {
     // The messages are copied first, because a service's message is in the buffer that all encoders share.
     const messages = (fields.messages ?? []).map((message) => Buffer.from(message));
     const bytes = Buffer.from(encodeForwardRequest(forwardRequest({ ...fields, messages })));
-    this.#addUnsentBytes(bytes.length);
+    this.#addUnsentBytes(WRITE_BYTES + bytes.length);
     this.#stream.write(bytes, () => {
-      if (!this.#isClosed) this.#addUnsentBytes(-bytes.length);
+      if (!this.#isClosed) this.#addUnsentBytes(-WRITE_BYTES - bytes.length);
     });
   }
 
@@ -103,8 +102,8 @@ export class Relay {
   }
 
   /**
-   * Cancels in the next turn. grpc-js starts a call in a microtask, even if the call was canceled before that. The peer would then
-   * get no reset, and would keep a reply that nothing reads.
+   * Cancels in the next turn. grpc-js starts a call in a microtask, even if the call was canceled before that. The peer would
+   * then get no reset, and would keep a reply that nothing reads.
    */
   #cancel(): void {
     setImmediate(() => this.#stream.cancel());
@@ -132,14 +131,14 @@ export class Relay {
   #release(): boolean {
     if (this.#isClosed) return false;
     this.#isClosed = true;
-    this.#addUnsentBytes(-this.#unsentBytes);
+    this.#addUnsentBytes(-this.unsentBytes);
     this.resume();
     this.#listener.onClosed();
     return true;
   }
 
   #addUnsentBytes(bytes: number): void {
-    this.#unsentBytes += bytes;
-    this.#pool.unsentBytes += bytes;
+    this.unsentBytes += bytes;
+    this.#account.add(bytes);
   }
 }

@@ -1,4 +1,5 @@
 /** The parts of a member that the recorder observes, and the record to which it adds its events. */
+import type { Accounts } from "../config/memory.ts";
 import type { Share } from "../../src/base/fair-queue.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import type { Wal } from "../../src/wal/wal.ts";
@@ -21,8 +22,7 @@ export interface RecorderContext extends Replica {
   readonly integrity: { readonly scrub: { readonly hasDamage: boolean } };
   readonly links: Links;
   readonly logTimes: LogTimes;
-  readonly responses: { readonly bytes: number } & Queue;
-  readonly diskReads: Queue;
+  readonly memory: Accounts;
   readonly authenticator: { readonly passwords: Queue };
   readonly sourceReader: SourceReader;
   readonly successor: SuccessorWatch;

@@ -117,12 +117,12 @@ export class Recorder {
   }
 
   #heaviestShares(): Shares {
-    const { authenticator, diskReads, loop, responses } = this.#context;
+    const { authenticator, loop, memory } = this.#context;
     return {
       mainThread: systemScheduler.heaviest(),
       log: loop.proposals.heaviest(performance.now()),
-      disk: diskReads.heaviest(),
-      memory: responses.heaviest(),
+      disk: memory.diskReads.heaviest(),
+      memory: memory.responses.heaviest(),
       logins: authenticator.passwords.heaviest(),
       handshakes: this.#serving?.clients.heaviestInHandshakes() ?? null,
     };

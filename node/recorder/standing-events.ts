@@ -79,15 +79,15 @@ export class StandingEvents {
   }
 
   #noteBacklogs(): void {
-    const { config, loop, machine, responses, watch } = this.#context;
+    const { config, loop, machine, memory, watch } = this.#context;
     const { buffer } = machine;
     const noteBudget = (cause: EventCauses["backlog"], bytes: number, limitBytes: number): void => {
       const isFull = bytes > limitBytes * BUDGET_SHARE;
       this.#note(cause, isFull ? { kind: "backlog", cause, bytes, limitBytes } : null);
     };
-    noteBudget("proposals", loop.proposals.bytes, config.proposalBudgetBytes);
+    noteBudget("proposals", memory.calls.bytes, memory.calls.bytesMax);
     noteBudget("storeBuffer", buffer.memoryBytes, config.storeBufferBytes);
-    noteBudget("responses", responses.bytes, config.responseBudgetBytes);
+    noteBudget("responses", memory.responses.bytes, memory.responses.bytesMax);
 
     const noteQueue = (cause: EventCauses["backlog"], count: number, countMax: number): void =>
       this.#note(cause, count > countMax ? { kind: "backlog", cause, count } : null);

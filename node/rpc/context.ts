@@ -25,13 +25,14 @@ import type { Authors } from "../recorder/authors.ts";
 import type { LogTimes } from "../recorder/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { DiskReads } from "./range/disk-reads.ts";
-import type { ResponseBudget } from "./range/response-budget.ts";
+import type { Accounts } from "../config/memory.ts";
 import type { RestartGate } from "./routing/restart-gate.ts";
 import type { ReadFloor } from "./forward/read-floor.ts";
 import type { PathChecks } from "../peer/path-checks.ts";
 
 /** Enough to identify a caller and to respond. */
 export interface CallContext extends Replica {
+  readonly memory: Accounts;
   readonly authenticator: Authenticator;
   /** Returns the header of a response at this revision. */
   header(revision: number): HeaderFields;
@@ -46,7 +47,6 @@ export interface KvContext extends CallContext, Quota {
   readonly diskReads: DiskReads;
   readonly freshness: Freshness;
   readonly prefixLimits: PrefixLimits;
-  readonly responses: ResponseBudget;
   readonly writers: Writers;
 }
 
@@ -62,7 +62,6 @@ export interface LeaseContext extends CallContext, Quota {
   readonly leases: LeaseManager;
   readonly peers: PeerCalls;
   readonly recorder: Recorder;
-  readonly responses: ResponseBudget;
 }
 
 /** For membership and versions, which depend on the state of the peers. */

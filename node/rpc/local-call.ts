@@ -8,13 +8,14 @@ import { codeOfStatus } from "../../src/api/api-errors.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { type Account, StreamShare } from "../../src/grpc/send/unsent-budget.ts";
+import { readParts } from "../../src/grpc/send/long-message.ts";
+import { type UnsentShare, StreamShare } from "../../src/grpc/send/unsent-share.ts";
 import {
   Status,
   type CallObserver,
+  type LongMessage,
   type MessageCounts,
   type Method,
-  type PartsOptions,
   type Router,
   type ReplySource,
   type ServerCall,
@@ -22,22 +23,40 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
-import { systemScheduler } from "../runtime/scheduler.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
 export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect"> & {
   /** The client's own call, if this one is a step of it. A write that has not entered the log is dropped when that call ends. */
   readonly parent?: Pick<ServerCall, "ended"> | null;
-  /** Called before a reply in parts is joined in memory. Throws if there is no room for it. */
-  readonly holdReply?: (bytes: number) => void;
   /** Counts the messages of a stream until they are consumed. */
-  readonly account?: Account;
+  readonly unsent?: UnsentShare;
 };
+
+/** A reply that is produced while it is read. Its reader must take all parts, or call `source.onDropped`. */
+export interface PartedReply {
+  readonly size: number;
+  readonly source: ReplySource;
+}
+
+/** Yields the parts of a reply, each valid until the next. Throws the source's failure if it gives the reply up. */
+export async function* partsOf({ size, source }: PartedReply): AsyncGenerator<Uint8Array, void> {
+  for (let left = size; left > 0;) {
+    const part = await source.next();
+    if (part === null) throw toCallError(source.failure.status, source.failure.text);
+    left -= part.length;
+    yield part;
+    source.onSent(part);
+  }
+}
 
 /** Receives the responses of a local call. Nothing is called after `onEnd`. */
 export interface LocalListener {
   /** A whole message; the bytes belong to the listener. */
   onMessage(message: Uint8Array): void;
+  /** Takes the place of `onMessage` for a reply that comes in parts. Only a unary call needs it. */
+  onParts?(reply: PartedReply): void;
+  /** Takes the place of `onMessage` for `StreamCall.sendLong`, and settles like it. Without it, the parts are joined. */
+  onLongMessage?(message: LongMessage): Promise<void>;
   /** Called exactly once, unless the caller canceled. `openStream` may call it before it returns. */
   onEnd(status: Status, text: string): void;
 }
@@ -60,10 +79,6 @@ export interface LocalCallsOptions {
   readonly onError: (error: unknown, where: string) => void;
 }
 
-/** Larger replies end the call with RESOURCE_EXHAUSTED. */
-const REPLY_BYTES_MAX = 128 * 1024 * 1024;
-/** How many bytes are collected in one turn of the event loop, for a reply that comes in parts. */
-const TURN_BYTES = 1024 * 1024;
 const UNKNOWN_METHOD = { status: Status.unimplemented, text: "unknown method" } as const;
 
 export class LocalCalls {
@@ -81,7 +96,11 @@ export class LocalCalls {
     signal: AbortSignal,
   ): Promise<Response> {
     const body = copyBytes(method.encodeRequest(request));
-    return method.decodeResponse(await this.unaryBytes(caller, method.path, body, signal));
+    const reply = await this.unaryBytes(caller, method.path, body, signal);
+    if (reply instanceof Uint8Array) return method.decodeResponse(reply);
+    const parts: Uint8Array[] = [];
+    for await (const part of partsOf(reply)) parts.push(copyBytes(part));
+    return method.decodeResponse(Buffer.concat(parts));
   }
 
   /** Like `unary`, with encoded messages. The caller owns the reply, and may reuse the request once this returns. */
@@ -90,15 +109,16 @@ export class LocalCalls {
     path: string,
     request: Uint8Array,
     signal: AbortSignal,
-  ): Promise<Uint8Array> {
-    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
+  ): Promise<Uint8Array | PartedReply> {
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | PartedReply>();
     if (signal.aborted) {
       reject(signal.reason);
       return promise;
     }
-    let reply: Uint8Array | null = null;
+    let reply: Uint8Array | PartedReply | null = null;
     const call = this.#begin(caller, path, {
       onMessage: (message) => (reply = message),
+      onParts: (parted) => (reply = parted),
       onEnd: (status, text) => {
         signal.removeEventListener("abort", onAbort);
         if (status === Status.ok && reply !== null) resolve(reply);
@@ -144,7 +164,6 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   user = "";
   messages: MessageCounts | null = null;
   ended = false;
-  readonly copiesParts = true;
   readonly path: string;
   /** Asks the client to use a new connection. Present only if the `Caller` offers it. */
   readonly reconnect?: (ageMsMin: number) => boolean;
@@ -158,9 +177,10 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   #receiver: StreamReceiver | null = null;
   /** The bytes that the listener has received, but not yet reported as consumed. */
   #unconsumedBytes = 0;
-  /** Those bytes and the expected ones in the caller's account, if it has one. */
+  /** Those bytes and the expected ones in the caller's share, if it has one. */
   readonly #share: StreamShare | null;
   #expectedBytes = 0;
+  #isSendingLong = false;
   /** `#onDrained` is called once `#unconsumedBytes` has fallen to this. */
   #drainedBytesMax = 0;
   #onDrained: (() => void) | null = null;
@@ -168,7 +188,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   constructor(options: LocalCallsOptions, caller: Caller, path: string, listener: LocalListener) {
     this.#options = options;
     this.#caller = caller;
-    this.#share = caller.account === undefined ? null : new StreamShare(caller.account);
+    this.#share = caller.unsent === undefined ? null : new StreamShare(caller.unsent);
     this.path = path;
     if (caller.reconnect !== undefined) this.reconnect = caller.reconnect.bind(caller);
     this.#listener = listener;
@@ -204,11 +224,16 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   }
 
   get roomBytes(): number {
-    return this.#caller.account?.roomFor(this.#unconsumedBytes === 0 ? Infinity : 0) ?? Infinity;
+    return this.#caller.unsent?.roomFor(this.#unconsumedBytes === 0 ? Infinity : 0) ?? Infinity;
+  }
+
+  get awaitsClient(): boolean {
+    const isUnread = this.#isSendingLong || this.#unconsumedBytes > 0;
+    return isUnread || this.#caller.unsent?.isSocketFull === true;
   }
 
   onRoom(bytes: number, callback: () => void): void {
-    this.#caller.account?.budget.onRoom(this, bytes, () => this.#runGuarded(callback));
+    this.#caller.unsent?.onRoom(this, bytes, () => this.#runGuarded(callback));
   }
 
   expectReply(estimatedBytes: number): void {
@@ -249,66 +274,37 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
-    const size = parts.reduce((sum, { length }) => sum + length, 0);
-    if (this.ended || this.#endIfTooLarge(size)) return;
-    this.#replyWithoutCopy(Buffer.concat(parts));
+    if (!this.ended) this.#replyWithoutCopy(Buffer.concat(parts));
   }
 
   replyParts(size: number, source: ReplySource): void {
-    if (this.ended || this.#endIfTooLarge(size)) source.onDropped();
-    else {
-      this.#collect(size, source).catch((error: unknown) => {
-        source.onDropped();
-        const { code, message } = QuorateError.from(error);
-        if (code === "resourceExhausted") this.end(Status.resourceExhausted, message);
-        else this.end(Status.internal, "internal server error");
-      });
-    }
-  }
-
-  /** Ends the call if a reply of `size` bytes is too large, and returns whether it did. */
-  #endIfTooLarge(size: number): boolean {
-    if (size <= REPLY_BYTES_MAX) return false;
-    this.end(Status.resourceExhausted, `the reply of ${size} bytes is too large`);
-    return true;
-  }
-
-  /** Joins the parts of a reply, and yields to the event loop after each `TURN_BYTES`. */
-  async #collect(size: number, source: ReplySource): Promise<void> {
-    this.#caller.holdReply?.(size);
-    const whole = new Uint8Array(size);
-    for (let at = 0, yieldAt = TURN_BYTES; at < size;) {
-      if (at >= yieldAt) {
-        yieldAt = at + TURN_BYTES;
-        await systemScheduler.turn(this);
-      }
-      const next = this.ended ? null : source.next();
-      const part = next instanceof Promise ? await next : next;
-      // The call has ended meanwhile, or the source has given the reply up for lack of resources.
-      if (part === null) {
-        source.onDropped();
-        this.end(Status.resourceExhausted, "the reply was given up");
-        return;
-      }
-      whole.set(part, at);
-      at += part.length;
-      source.onSent(part);
-    }
-    if (!this.ended) this.#replyWithoutCopy(whole);
+    if (this.ended) return source.onDropped();
+    this.#listener.onParts?.({ size, source });
+    this.end(Status.ok, "");
   }
 
   send(message: Uint8Array): void {
     if (!this.ended) this.#sendWithoutCopy(copyBytes(message));
   }
 
-  sendParts(parts: readonly Uint8Array[], options?: PartsOptions): void {
-    if (!this.ended) this.#sendWithoutCopy(Buffer.concat(parts), options);
+  sendParts(parts: readonly Uint8Array[]): void {
+    if (!this.ended) this.#sendWithoutCopy(Buffer.concat(parts));
   }
 
-  #sendWithoutCopy(message: Uint8Array, options?: PartsOptions): void {
+  async sendLong(message: LongMessage): Promise<void> {
+    if (this.ended) return;
+    if (this.#listener.onLongMessage === undefined)
+      return this.sendParts(await readParts(this, message));
+    if (this.messages !== null) this.messages.sent++;
+    this.#isSendingLong = true;
+    await this.#listener.onLongMessage(message);
+    this.#isSendingLong = false;
+  }
+
+  #sendWithoutCopy(message: Uint8Array): void {
     if (this.messages !== null) this.messages.sent++;
     this.#unconsumedBytes += message.length;
-    if (options?.hasOwnBudget !== true) this.#share?.add(message.length);
+    this.#share?.add(message.length);
     this.#listener.onMessage(message);
   }
 

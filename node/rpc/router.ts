@@ -79,6 +79,7 @@ function buildMethod(
     kind: "unary",
     handle: (call, message) => guard.request(call, message, handler),
     onCancel,
+    awaitsOthers: row.awaitsOthers === true,
   });
   const stream = (open: (call: StreamCall) => StreamReceiver): Method => ({
     kind,

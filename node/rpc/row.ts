@@ -154,6 +154,8 @@ type UnaryRow<Request, Response> =
   // Calls other RPCs of this member on behalf of the client, through `local`.
   | (Guarded<Request> & {
       readonly compose: (local: LocalCalls, call: UnaryCall, message: Uint8Array) => void;
+      /** See `Method`. */
+      readonly awaitsOthers?: true;
     })
   // Served to anyone, in any state of the member.
   | { readonly always: (parts: ListenerParts, call: UnaryCall, message: Uint8Array) => void };

@@ -137,6 +137,7 @@ const RPCS: {
         "`readwrite` on the keys that begin with the election's name and `/`",
       ),
       compose: election.campaign,
+      awaitsOthers: true,
     },
     proclaim: { access: READWRITE_LEADER_KEY, compose: election.proclaim },
     leader: { access: READ_ELECTION, compose: election.leader },
@@ -272,6 +273,7 @@ const RPCS: {
     lock: {
       access: checkedByService("`readwrite` on the keys that begin with the lock's name and `/`"),
       compose: lock.lock,
+      awaitsOthers: true,
     },
     unlock: { access: checkedByService("`write` on the lock's key"), compose: lock.unlock },
   },

@@ -1,5 +1,10 @@
 /** Prometheus alerts about requests, leases, and watches. `MEMBERS` is a label matcher for the members of every cluster. */
+import { BUDGETS } from "../../src/api/memory-budgets.ts";
 import { type Alert, MEMBERS } from "./alert.ts";
+
+const OFTEN_FULL = BUDGETS.filter(({ isOftenFull }) => isOftenFull === true)
+  .map(({ label }) => label)
+  .join("|");
 
 export const REQUEST_ALERTS: readonly Alert[] = [
   {
@@ -65,10 +70,10 @@ export const REQUEST_ALERTS: readonly Alert[] = [
     alert: "QuorateBudgetNearlyFull",
     severity: "warning",
     for: "5m",
-    expr: `quorate_budget_used_bytes{${MEMBERS}, budget!~".*-cache"} / quorate_budget_limit_bytes{${MEMBERS}} > 0.9`,
+    expr: `quorate_budget_used_bytes{${MEMBERS}, budget!~"${OFTEN_FULL}"} / quorate_budget_limit_bytes{${MEMBERS}} > 0.9`,
     summary: "A memory budget is nearly full.",
     description:
-      "When it is full, requests wait. If much more arrives, writes fail with 'too many requests'. Slow down the clients, " +
+      "When it is full, calls wait for their turns. Slow down the clients, " +
       "read ranges in pages, or raise the budget.",
   },
   {

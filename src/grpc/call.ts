@@ -9,19 +9,23 @@
  */
 import type { PeerCertificate } from "node:tls";
 import { inflateGzip } from "./receive/compression.ts";
+import type { ConnectionIntake } from "./receive/connection-intake.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
 import type { TurnEndListener, Engine } from "./engine.ts";
 import { ErrorCode, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
-import { CALL_BYTES } from "./limits.ts";
+import { CALL_BYTES, UNBEGUN_CALL_BYTES } from "./limits.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
+import { writeParts } from "./send/long-message.ts";
+import { lostReply, UNFINISHED } from "./send/lost-reply.ts";
 import { headersBlockWith, statusBlock } from "./send/reply-blocks.ts";
-import type { Account } from "./send/unsent-budget.ts";
+import type { UnsentShare } from "./send/unsent-share.ts";
 import { Encoding, type RequestHead, valueIn } from "./receive/request-head.ts";
 import {
   Status,
+  type Failure,
+  type LongMessage,
   type MessageCounts,
   type Method,
-  type PartsOptions,
   type ReplySource,
   type StreamCall,
   type UnaryCall,
@@ -33,7 +37,7 @@ import { parseTimeout, timeoutFault } from "./timeout.ts";
 /** What a call needs from its connection. */
 export interface CallHost {
   readonly engine: Engine;
-  readonly account: Account;
+  readonly unsent: UnsentShare;
   readonly remoteAddress: string;
   readonly certificate: PeerCertificate | null;
   user: string;
@@ -41,10 +45,7 @@ export interface CallHost {
    * Counts `bytes` more memory for this stream, or fewer if negative. Returns false, and counts nothing, if that is too much.
    */
   hold(stream: Stream, bytes: number): boolean;
-  /** Whether the budget for open calls lets the connection begin another unary call. */
-  readonly hasRoomForCall: boolean;
-  /** Counts `bytes` in that budget until the stream is closed. */
-  countKept(stream: Stream, bytes: number): void;
+  readonly intake: Pick<ConnectionIntake, "awaitTurn" | "countKept">;
   /** Counts an abandoned call, or stops counting it. */
   onAbandoned(delta: 1 | -1): void;
   /** Asks the client to use a new connection: see `ServerCall.reconnect`. */
@@ -56,17 +57,16 @@ const DEADLINE_EXCEEDED = "context deadline exceeded";
 const TIMEOUT_MS_MIN = 1e-3;
 
 const TOO_MANY_UNFINISHED = "grpc: too many unfinished messages";
-const UNREAD =
-  "the client has stopped reading this call, and the member needs the memory of its responses";
 
 export class Call
   implements UnaryCall, StreamCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
 {
-  // `ServerCall` documents these four fields.
+  // `ServerCall` and `UnaryCall` document these five fields.
   context: unknown = null;
   trace: unknown = null;
   messages: MessageCounts | null = null;
   ended = false;
+  isApplied = false;
   // These three link the call into the server's list of deadlines (deadlines.ts). The slot is -1 while it is not in that list.
   deadlineSlot = -1;
   deadlineNext: DeadlineEntry | null = null;
@@ -81,7 +81,7 @@ export class Call
   #reader: MessageReader | null = null;
   /** For a streaming call: the service's side, from `open` until its `onClose` is called. */
   #receiver: StreamReceiver | null = null;
-  /** For a unary call: the complete request, kept until the client closes its half of the stream. */
+  /** For a unary call: the complete request, kept until the client has closed its half of the stream, and the call may begin. */
   #keptRequest: Buffer | null = null;
   /** Always false for a streaming call. */
   #wasHandlerCalled = false;
@@ -145,8 +145,12 @@ export class Call
     return this.#stream.roomBytes;
   }
 
+  get awaitsClient(): boolean {
+    return this.#stream.awaitsClient;
+  }
+
   onRoom(bytes: number, callback: () => void): void {
-    this.#host.account.budget.onRoom(this, bytes, () => this.#runCallback(callback));
+    this.#host.unsent.onRoom(this, bytes, () => this.#runCallback(callback));
   }
 
   expectReply(estimatedBytes: number): void {
@@ -154,13 +158,13 @@ export class Call
     const bytes = Math.trunc(estimatedBytes);
     this.#expectedBytes += bytes;
     this.#stream.backlog.expectedBytes += bytes;
-    this.#host.account.add(bytes);
+    this.#host.unsent.add(bytes);
     // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
     if (bytes < 0) this.#stream.host.onQueued(0);
   }
 
   countKept(bytes: number): void {
-    if (!this.ended) this.#host.countKept(this.#stream, bytes);
+    if (!this.ended) this.#host.intake.countKept(this.#stream, bytes);
   }
 
   header(name: string): string | undefined {
@@ -226,10 +230,17 @@ export class Call
     this.#stream.writeMessage(message);
   }
 
-  sendParts(parts: readonly Uint8Array[], options?: PartsOptions): void {
+  sendParts(parts: readonly Uint8Array[]): void {
     if (this.ended) return;
     if (this.messages !== null) this.messages.sent++;
-    this.#stream.writeMessageParts(parts, options);
+    this.#stream.writeMessageParts(parts);
+  }
+
+  async sendLong(message: LongMessage): Promise<void> {
+    if (this.ended) return;
+    if (this.messages !== null) this.messages.sent++;
+    this.#stream.writePrefix(message.bytes);
+    await writeParts(this, message, (part) => this.#stream.writeBody(part));
   }
 
   onSent(callback: () => void): void {
@@ -308,7 +319,7 @@ export class Call
       this.#finish(Status.internal, "unexpected EOF");
       return;
     }
-    if (this.#method.kind === "unary") this.#runKeptRequest();
+    if (this.#method.kind === "unary") this.#beginKeptRequest();
     else {
       try {
         this.#receiver?.onHalfClose();
@@ -338,18 +349,22 @@ export class Call
     return this.#reader?.missingBytes ?? 0;
   }
 
-  /** Fails the call, because its request arrives too slowly while other requests wait for memory. */
   onOverdue(): void {
-    this.end(Status.resourceExhausted, TOO_MANY_UNFINISHED);
+    this.end(UNFINISHED.status, UNFINISHED.text);
   }
 
-  /**
-   * The status may follow a part of a message. grpc-go reports INTERNAL in that case, after which etcd's client also resumes its
-   * watchers. It would give them up after RESOURCE_EXHAUSTED.
-   */
-  onUnread(): void {
-    if (!this.ended) this.#close(Status.unavailable, UNREAD);
-    this.#stream.finish(statusBlock(Status.unavailable, UNREAD, !this.#stream.headersSent));
+  onTurn(): void {
+    const request = this.#keptRequest;
+    if (request === null) return;
+    this.#keptRequest = null;
+    this.#host.hold(this.#stream, -UNBEGUN_CALL_BYTES - request.length);
+    this.#runHandler(request);
+  }
+
+  onCutOff(failure: Failure): void {
+    const { status, text } = lostReply(this, failure);
+    if (!this.ended) this.#close(status, text);
+    this.#stream.finish(statusBlock(status, text, !this.#stream.headersSent));
   }
 
   onQueueShrunk(): void {
@@ -404,7 +419,9 @@ export class Call
   /** Counts `bytes` more memory for the request, or fewer if negative. If that is too much, fails the call and returns false. */
   onMessageMemoryChange(bytes: number): boolean {
     if (this.#host.hold(this.#stream, bytes)) return true;
-    this.#finish(Status.resourceExhausted, TOO_MANY_UNFINISHED);
+    // etcd's Go client would give up its watchers after RESOURCE_EXHAUSTED.
+    const isUnary = this.#method.kind === "unary";
+    this.#finish(isUnary ? Status.resourceExhausted : Status.unavailable, TOO_MANY_UNFINISHED);
     return false;
   }
 
@@ -420,28 +437,31 @@ export class Call
       } catch (error) {
         this.#onThrown(error);
       }
-    } else if (this.#stream.remoteEnded) {
-      this.#runHandler(message);
+    } else if (this.#wasHandlerCalled) {
+      // A second message in the last frame is ignored.
     } else if (this.#keptRequest !== null) {
       this.#finish(Status.internal, "grpc: more than one message in a unary request");
-    } else if (this.onMessageMemoryChange(message.length)) {
+    } else if (this.#stream.remoteEnded && this.#stream.lane?.hasRoom !== false) {
+      this.#runHandler(message);
+    } else if (this.onMessageMemoryChange(UNBEGUN_CALL_BYTES + message.length)) {
       this.#keptRequest = Buffer.from(message);
     }
   }
 
-  #runKeptRequest(): void {
-    const request = this.#keptRequest;
-    this.#keptRequest = null;
-    if (request !== null) this.#runHandler(request);
-    else if (!this.#wasHandlerCalled)
+  /** Begins a unary call after the client has closed its half of the stream, or makes the call wait for its turn. */
+  #beginKeptRequest(): void {
+    const { lane } = this.#stream;
+    if (this.#wasHandlerCalled) return;
+    if (this.#keptRequest === null)
       this.#finish(Status.internal, "grpc: no message in a unary request");
+    else if (lane === null || lane.hasRoom) this.onTurn();
+    else if (lane.mayWait) this.#host.intake.awaitTurn(this.#stream);
+    else this.#host.engine.intake.limits.reject(this);
   }
 
   #runHandler(message: Buffer): void {
-    // Ignores a second message in the last frame.
-    if (this.#wasHandlerCalled || this.#method.kind !== "unary") return;
+    if (this.#method.kind !== "unary") return;
     this.#wasHandlerCalled = true;
-    if (!this.#host.hasRoomForCall) return this.#host.engine.options.openCalls?.reject(this);
     this.countKept(CALL_BYTES + message.length);
     try {
       this.#method.handle(this, message);

@@ -223,7 +223,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     if (isHeaderBlockLate || isHandshakeLate) this.destroy();
     else this.#checkKeepalive(nowMs);
     if (this.#lost) return;
-    this.#writer.sweep(nowMs);
+    this.#writer.sweep(nowMs, this.#streams.isNeeded);
     this.#streams.sweep(nowMs);
   }
 

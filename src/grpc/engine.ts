@@ -4,11 +4,10 @@
  * turn.
  */
 import type { Caller } from "../base/fair-queue.ts";
-import type { ClientBudget } from "./client-budget.ts";
+import { MemoryAccount } from "../base/memory-account.ts";
 import { TurnClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
-import { Intake } from "./receive/intake.ts";
-import { UnsentBudget } from "./send/unsent-budget.ts";
+import { Intake, type RequestLimits } from "./receive/intake.ts";
 import type {
   CallObserver,
   HttpHandler,
@@ -16,10 +15,9 @@ import type {
   Limits,
   OnTurnedAway,
   Router,
-  UnaryCall,
 } from "./service.ts";
 
-/** Read by the metrics. `connections`, `streams` and `heldBytes` are gauges, the rest are counters. */
+/** Read by the metrics. `connections` and `streams` are gauges, the rest are counters. */
 export interface Counters {
   bytesReceived: number;
   bytesSent: number;
@@ -27,8 +25,6 @@ export interface Counters {
   connectionsAccepted: number;
   connectionsRefused: number;
   streams: number;
-  /** Memory for unfinished messages and the headers of open calls. */
-  heldBytes: number;
   /** Connections that the server ended with an error, by a GOAWAY other than NO_ERROR. */
   connectionErrors: number;
   /** Connections and streams that the server ended because the client did not read its replies. */
@@ -45,15 +41,10 @@ export interface EngineOptions {
   readonly observer: CallObserver | null;
   /** Called for a call of an unknown method, and for a connection that the server closes because of what its client has sent. */
   readonly onTurnedAway?: OnTurnedAway;
-  /** Returns how many bytes of large requests the services can accept now. If it is absent, clients may send them at any time. */
-  readonly roomBytes?: () => number;
-  /** Limits the responses that clients have not read. Several servers may share it. If it is absent, there is no limit. */
-  readonly unsent?: UnsentBudget;
-  /**
-   * Limits the memory that unary calls keep until their replies are sent. `reject` must end a call for which its connection has
-   * no room. If it is absent, there is no limit.
-   */
-  readonly openCalls?: { readonly budget: ClientBudget; reject(call: UnaryCall): void };
+  /** If it is absent, clients may send requests at any time, and all calls begin at once. */
+  readonly requestLimits?: RequestLimits;
+  /** Limits the responses that clients have not read. Several servers may share it. If it is absent, the server has its own. */
+  readonly unsent?: MemoryAccount;
   /** Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every turn. */
   readonly onTurn?: (connection: Caller, step: () => void) => void;
   /**
@@ -85,7 +76,7 @@ const FLUSH_ROUNDS_MAX = 4;
 export class Engine {
   readonly options: EngineOptions;
   readonly limits: Limits;
-  readonly unsent: UnsentBudget;
+  readonly unsent: MemoryAccount;
   readonly clock: TurnClock = new TurnClock();
   readonly deadlines: DeadlineWheel = new DeadlineWheel(this.clock);
   readonly counters: Counters = {
@@ -95,12 +86,10 @@ export class Engine {
     connectionsAccepted: 0,
     connectionsRefused: 0,
     streams: 0,
-    heldBytes: 0,
     connectionErrors: 0,
     slowReaders: 0,
   };
-  /** Decides which connection may send a large request while memory is short. */
-  readonly intake: Intake = new Intake(this);
+  readonly intake: Intake;
   /** What the connections have sent of their blocked streams in the current flush. */
   pumpedBytes = 0;
   /** The connections that have output to flush. */
@@ -122,7 +111,8 @@ export class Engine {
   constructor(options: EngineOptions) {
     this.options = options;
     this.limits = options.limits;
-    this.unsent = options.unsent ?? new UnsentBudget(Infinity);
+    this.intake = new Intake(options.requestLimits, options.limits.heldBytesMax);
+    this.unsent = options.unsent ?? new MemoryAccount(options.limits.connectionQueueBytesMax / 2);
   }
 
   /** Flushes the connection at the end of the turn. A connection calls this once a turn. */
@@ -144,18 +134,11 @@ export class Engine {
       setTimeout(this.#runDelayedFlushes, FLUSH_DELAY_MS).unref();
   }
 
-  /** Makes sure that `flush` runs at the end of this turn, even without output. */
-  wake(): void {
-    this.#schedule();
-  }
-
   /** Sends all output, with one write for each connection. */
   flush(): void {
     // An immediate that finds nothing to do would still cost a round of the event loop.
     if (this.#immediate !== null) clearImmediate(this.#immediate);
     this.#immediate = null;
-    // Lets waiting large requests proceed first, so that their WINDOW_UPDATE frames are part of this flush.
-    this.intake.admitWaiting();
     this.pumpedBytes = 0;
     for (let round = 0; round < FLUSH_ROUNDS_MAX; round++) {
       if (this.#turnEndListeners.length > 0) this.#callTurnEndListeners();

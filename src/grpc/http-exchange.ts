@@ -6,7 +6,7 @@ import type { PeerCertificate } from "node:tls";
 import { CONNECTION_FIELDS, ErrorCode } from "./frame.ts";
 import { encodeFields } from "./hpack.ts";
 import type { RequestHead } from "./receive/request-head.ts";
-import type { Account } from "./send/unsent-budget.ts";
+import type { UnsentShare } from "./send/unsent-share.ts";
 import type {
   HttpHandler,
   HttpHead,
@@ -19,13 +19,14 @@ import type { Stream, StreamConsumer } from "./stream.ts";
 
 /** What an exchange needs from its connection. */
 export interface ExchangeHost {
-  readonly account: Account;
+  readonly unsent: UnsentShare;
   readonly remoteAddress: string;
   readonly certificate: PeerCertificate | null;
   readonly secure: boolean;
   readonly bodyBytesMax: number;
   /** Counts `bytes` more memory for this stream. Returns false, and counts nothing, if that is too much. */
   hold(stream: Stream, bytes: number): boolean;
+  readonly intake: { review(stream: Stream): void };
   onError(error: unknown, where: string): void;
   /** Asks the client to use a new connection, if this one is at least that old. See `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean;
@@ -89,12 +90,18 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     return this.#host.reconnect(ageMsLeast);
   }
 
-  get account(): Account {
-    return this.#host.account;
+  get unsent(): UnsentShare {
+    return this.#host.unsent;
   }
 
   get queuedBytes(): number {
     return this.#stream.queuedBytes;
+  }
+
+  pauseBody(isPaused: boolean): void {
+    const stream = this.#stream;
+    stream.isPaused = isPaused;
+    if (!stream.remoteEnded && !stream.gone) this.#host.intake.review(stream);
   }
 
   /** Offers the request to the streaming service, if there is one. */
@@ -150,13 +157,17 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     return contentLength === null ? 0 : Math.min(contentLength - bodyBytes, WINDOW_BYTES);
   }
 
-  /** Fails the request, because its body arrives too slowly while other requests wait for memory. */
+  /** Fails the request, because its body has stopped arriving while other requests wait for memory. */
   onOverdue(): void {
     this.respond(TOO_SLOW);
   }
 
-  onUnread(): void {
-    this.#stream.reset(ErrorCode.enhanceYourCalm);
+  onCutOff(): void {
+    this.abort();
+  }
+
+  abort(): void {
+    this.#stream.reset(ErrorCode.internalError);
     this.#finish();
   }
 

@@ -3,22 +3,25 @@
  * together, and a close that waits for pending replies.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { MemoryAccount } from "../base/memory-account.ts";
 import type { Crowding } from "./crowding.ts";
 import { addressOf, type ServerSocket } from "./peer.ts";
-import { Account, type UnsentBudget } from "./send/unsent-budget.ts";
+import { fitsLastLimit } from "./receive/intake.ts";
+import { UnsentShare } from "./send/unsent-share.ts";
 
 /** Each connection may hold this much even if the shared budget is used up, so that ordinary requests are always served. */
 const GUARANTEED_BYTES = 16_384;
 
-/** Memory that the connections of a server may still take for headers, and for bodies that are collected. */
-export interface Http1Budget {
-  bytesLeft: number;
+interface Accounts {
+  /** Counts headers, and the bodies that are collected. */
+  readonly requests: MemoryAccount;
+  readonly unsent: MemoryAccount;
 }
 
 export class Http1Connection {
-  readonly account: Account;
+  readonly unsent: UnsentShare;
   readonly #socket: ServerSocket;
-  readonly #budget: Http1Budget;
+  readonly #requests: MemoryAccount;
   readonly #openedAtMs: number = performance.now();
   #heldBytes = 0;
   /** The request whose body is arriving; null if the next bytes are headers. */
@@ -32,17 +35,17 @@ export class Http1Connection {
   #stall: { readonly sinceMs: number; readonly bytes: number } | null = null;
 
   /** Call this after node:http got the socket, so that its parser sees each chunk first. */
-  constructor(socket: ServerSocket, budget: Http1Budget, crowding: Crowding, unsent: UnsentBudget) {
-    this.account = new Account(unsent, { remoteAddress: addressOf(socket) }, socket);
+  constructor(socket: ServerSocket, { requests, unsent }: Accounts, crowding: Crowding) {
+    this.unsent = new UnsentShare(unsent, { remoteAddress: addressOf(socket) }, socket);
     this.#socket = socket;
-    this.#budget = budget;
+    this.#requests = requests;
     socket.on("data", (chunk: Buffer) => this.#onParsed(chunk.length));
     socket.on("drain", () => {
       this.#stall = null;
-      this.account.countSocket();
+      this.unsent.countSocket();
     });
     socket.on("close", () => {
-      this.account.close();
+      this.unsent.close();
       this.#release();
     });
     crowding.watch(socket, () => this.#wasUnused());
@@ -54,8 +57,10 @@ export class Http1Connection {
    */
   hold(bytes: number): boolean {
     this.#heldBytes += bytes;
-    this.#budget.bytesLeft -= bytes;
-    return this.#heldBytes <= GUARANTEED_BYTES || this.#budget.bytesLeft >= 0;
+    this.#requests.add(bytes);
+    return (
+      this.#heldBytes <= GUARANTEED_BYTES || fitsLastLimit(this.#requests, 0, /* isLight */ false)
+    );
   }
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
@@ -75,13 +80,13 @@ export class Http1Connection {
     this.#unansweredRequests++;
   }
 
-  /** Whether the connection has no room, and its client has read nothing for `stallMs`. Called about once a second. */
+  /** Whether the client has read nothing for `stallMs`, and its memory is needed. Called about once a second. */
   hasStalled(nowMs: number, stallMs: number): boolean {
     const { writableNeedDrain, writableLength: bytes } = this.#socket;
-    this.account.countSocket();
-    if (!writableNeedDrain || this.account.hasRoom) return false;
+    this.unsent.countSocket();
+    if (!writableNeedDrain) return false;
     if (this.#stall === null || bytes < this.#stall.bytes) this.#stall = { sinceMs: nowMs, bytes };
-    return nowMs - this.#stall.sinceMs >= stallMs;
+    return nowMs - this.#stall.sinceMs >= stallMs && this.unsent.isNeeded;
   }
 
   /** Closes the connection as soon as its requests are answered. */

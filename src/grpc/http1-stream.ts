@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { assert } from "../base/assert.ts";
 import type { Http1Connection } from "./http1-connection.ts";
-import type { Account } from "./send/unsent-budget.ts";
+import type { UnsentShare } from "./send/unsent-share.ts";
 import type { HttpReceiver, HttpResponse, HttpStream } from "./service.ts";
 
 export class Http1Stream implements HttpStream {
@@ -31,8 +31,8 @@ export class Http1Stream implements HttpStream {
     this.#onError = onError;
   }
 
-  get account(): Account {
-    return this.#connection.account;
+  get unsent(): UnsentShare {
+    return this.#connection.unsent;
   }
 
   get queuedBytes(): number {
@@ -42,6 +42,11 @@ export class Http1Stream implements HttpStream {
   /** Asks the client to use a new connection, if this one is at least `ageMsMin` old. Returns whether it has asked. */
   reconnect(ageMsMin: number): boolean {
     return this.#connection.reconnect(this.#response, ageMsMin);
+  }
+
+  pauseBody(isPaused: boolean): void {
+    if (isPaused) this.#request.pause();
+    else this.#request.resume();
   }
 
   /** Passes the body to `receiver`. */
@@ -82,7 +87,7 @@ export class Http1Stream implements HttpStream {
     if (this.#response.writableEnded || this.#response.destroyed || bytes.length === 0) return;
     this.#queuedBytes += bytes.length;
     this.#response.write(bytes, () => this.#onWritten(bytes.length));
-    this.account.countSocket();
+    this.unsent.countSocket();
     if (this.#chunkBytesLeft === 0) return;
     this.#chunkBytesLeft -= bytes.length;
     assert(this.#chunkBytesLeft >= 0, "a chunk has the size that was announced");
@@ -115,6 +120,10 @@ export class Http1Stream implements HttpStream {
 
   end(): void {
     if (!this.#response.destroyed) this.#response.end();
+  }
+
+  abort(): void {
+    this.#response.destroy();
   }
 
   #onWritten(count: number): void {

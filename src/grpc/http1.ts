@@ -3,13 +3,13 @@
  * HTTP/1.1 to `accept`. node:http then parses their requests.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { MemoryAccount } from "../base/memory-account.ts";
 import type { Crowding } from "./crowding.ts";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
 import { FAILED, NOT_FOUND, TOO_LARGE } from "./http-exchange.ts";
-import { type Http1Budget, Http1Connection } from "./http1-connection.ts";
+import { Http1Connection } from "./http1-connection.ts";
 import { Http1Stream } from "./http1-stream.ts";
 import { createHttpServer } from "./node-http.ts";
-import type { UnsentBudget } from "./send/unsent-budget.ts";
 import type { HttpHandler, HttpHead, HttpStreams, HttpUpgrade, Limits } from "./service.ts";
 
 export interface Http1Options {
@@ -18,7 +18,8 @@ export interface Http1Options {
   /** Is asked before `handler`. Takes WebSockets, and the requests whose body it reads as it arrives. */
   readonly streams: HttpStreams | null;
   readonly limits: Limits;
-  readonly unsent: UnsentBudget;
+  readonly requests: MemoryAccount;
+  readonly unsent: MemoryAccount;
   /** Closes idle connections when the server is near its connection limit. */
   readonly crowding: Crowding;
   readonly onError: (error: unknown, where: string) => void;
@@ -33,13 +34,10 @@ export class Http1 {
   readonly #options: Http1Options;
   readonly #server: Server;
   readonly #connections: Map<ServerSocket, Http1Connection> = new Map();
-  /** The memory for unanswered requests, which all connections share. */
-  readonly #budget: Http1Budget;
 
   constructor(options: Http1Options) {
     this.#options = options;
     const { limits } = options;
-    this.#budget = { bytesLeft: limits.heldBytesMax };
     this.#server = createHttpServer(
       {
         maxHeaderSize: Math.min(limits.headerListBytesMax, HEADER_BYTES_MAX),
@@ -61,7 +59,7 @@ export class Http1 {
       const connection = this.#connections.get(request.socket);
       if (connection === undefined) return; // The socket has closed.
       connection.onUpgrade();
-      this.#onUpgrade({ request, socket, first, account: connection.account });
+      this.#onUpgrade({ request, socket, first, unsent: connection.unsent });
     });
   }
 
@@ -72,7 +70,7 @@ export class Http1 {
     this.#server.emit("connection", socket);
     this.#connections.set(
       socket,
-      new Http1Connection(socket, this.#budget, this.#options.crowding, this.#options.unsent),
+      new Http1Connection(socket, this.#options, this.#options.crowding),
     );
     socket.on("close", () => this.#connections.delete(socket));
     socket.resume();

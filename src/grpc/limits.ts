@@ -15,7 +15,7 @@ export const defaultLimits: Limits = {
   messageBytesMax: 1_572_864 + 524_288,
   concurrentStreamsMax: 0xffff_ffff,
   abusiveFramesPerSecondMax: 10_000,
-  connectionQueueBytesMax: 67_108_864,
+  connectionQueueBytesMax: 536_870_912,
   backpressureBytes: BACKPRESSURE_BYTES,
   heldBytesMax: 268_435_456,
   handshakeTimeoutMs: 300_000,
@@ -33,25 +33,19 @@ export const STREAM_WINDOW_BYTES = 4_194_304;
 export const CONNECTION_WINDOW_BYTES = 8_388_608;
 /** A stream's window while memory is short (`connection-intake.ts`). Smaller requests still arrive at once. */
 export const SMALL_WINDOW_BYTES = 4_096;
-/** Bytes of larger messages that all clients together may send at a time while memory is short. */
-export const LARGE_MESSAGES_BYTES = 16_777_216;
 /**
- * The memory that one connection may use for unfinished messages and headers. A call that needs more fails with
- * RESOURCE_EXHAUSTED. This is rare, because flow control slows the client down long before.
+ * The last limit for the unfinished messages, headers, and waiting calls of one connection. Flow control slows a client down long
+ * before.
  */
 export const ASSEMBLY_BYTES_MAX = 67_108_864;
 /** Once the socket's queue exceeds this size, nothing more is written to it, and streams wait in their own queues. */
 export const SOCKET_QUEUE_BYTES = 1_048_576;
-/**
- * A connection with this many times `connectionQueueBytesMax` queued is closed at once, even if the client reads. The factor
- * leaves room for the replies to many requests that arrive together, before the client can read any.
- */
-export const QUEUE_LEEWAY = 8;
 /** A `ClientStream` sends its output before the end of the event-loop turn once the output is larger than this. */
 export const EARLY_FLUSH_BYTES = 262_144;
-/** The memory of a unary call that waits, apart from the bytes of its request. */
+/** The memory of a unary call apart from the bytes of its request: while it runs, and while it waits to begin. */
 export const CALL_BYTES = 3_072;
-/** The open calls of each connection may keep this much outside the server's budget, so that a light client is never rejected. */
+export const UNBEGUN_CALL_BYTES = 768;
+/** The calls of each lane (`lane.ts`) may have this much outside their account, so that a light client never waits. */
 export const ASSURED_CALLS_BYTES = 32_768;
 /** Maximum open streams of one connection. More are rejected with REFUSED_STREAM, which clients retry. */
 const CONNECTION_STREAMS_MAX = 65_536;

@@ -109,10 +109,16 @@ export class GrpcServer {
       handler: options.http,
       streams: options.streams ?? null,
       limits: options.limits,
+      requests: this.#engine.intake.limits.requests,
       unsent: this.#engine.unsent,
       crowding: this.#crowding,
       onError: options.onError,
     });
+  }
+
+  /** The memory of unfinished messages, of the headers of open calls, and of calls that wait to begin. */
+  get heldBytes(): number {
+    return this.#engine.intake.limits.requests.bytes;
   }
 
   /**

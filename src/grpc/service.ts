@@ -5,7 +5,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { PeerCertificate } from "node:tls";
-import type { Account } from "./send/unsent-budget.ts";
+import type { UnsentShare } from "./send/unsent-share.ts";
 
 /** gRPC status codes (grpc/grpc doc/statuscodes.md). */
 export const Status = {
@@ -28,6 +28,12 @@ export const Status = {
   unauthenticated: 16,
 } as const;
 export type Status = (typeof Status)[keyof typeof Status];
+
+/** How a call ends if it has no reply, or only a part of one. */
+export interface Failure {
+  readonly status: Status;
+  readonly text: string;
+}
 
 /** Counts the messages of streaming calls. Several calls may share one object. */
 export interface MessageCounts {
@@ -93,10 +99,11 @@ export interface ServerCall {
 /** Produces a large reply one part at a time, for `UnaryCall.replyParts`. It must limit the memory of its parts itself. */
 export interface ReplySource {
   /**
-   * Returns the next part. Called when the client has window for it. The part must not change until `onSent`. Return null to give
-   * the reply up for lack of resources, or throw if it has failed. Both reset the stream.
+   * Returns the next part. Called when the client has window for it. The part must not change until `onSent`. Returns null to end
+   * the call with `failure` instead.
    */
   next(): Uint8Array | null | Promise<Uint8Array | null>;
+  readonly failure: Failure;
   /** The memory of the part may be reused: see `ServerCall.onSent`. */
   onSent(part: Uint8Array): void;
   /** The client has gone before the last part. */
@@ -106,7 +113,9 @@ export interface ReplySource {
 export interface UnaryCall extends ServerCall {
   /** Set if the call is a step of another call that has ended. The step still gets its outcome, but should not begin any more. */
   readonly hasClientLeft?: boolean;
-  /** Counts what the service keeps besides the request's bytes toward `EngineOptions.openCalls`, until the reply is sent. */
+  /** The service sets this once the request has taken effect. It decides the status of a lost reply: see `lostReply`. */
+  isApplied?: boolean;
+  /** Counts what the service keeps besides the request's bytes in the call's lane, until the reply is sent. */
   countKept?(bytes: number): void;
   /** Sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */
   sendHeader(name: string, value: string): void;
@@ -121,27 +130,39 @@ export interface UnaryCall extends ServerCall {
   replyParts(size: number, source: ReplySource): void;
 }
 
-export interface PartsOptions {
-  /** Set if the service limits the memory of the parts, so that they do not count toward the server's `UnsentBudget`. */
-  readonly hasOwnBudget: true;
+/** A message of a stream that is read part by part while it is sent, so that it is never in memory as a whole. */
+export interface LongMessage {
+  readonly bytes: number;
+  readonly parts: readonly MessagePart[];
+}
+
+export interface MessagePart {
+  readonly bytes: number;
+  /** Resolves with bytes that never change. May be called more than once. */
+  read(): Promise<Uint8Array>;
 }
 
 export interface StreamCall extends ServerCall {
   /** Queues one message. The bytes are written or copied before this returns. Never blocks; see `queuedBytes`. */
   send(message: Uint8Array): void;
   /** Queues one message in parts, which must not change afterwards. */
-  sendParts(parts: readonly Uint8Array[], options?: PartsOptions): void;
-  /** Set if `sendParts` copies the parts, so that calls cannot share their memory. */
-  readonly copiesParts?: true;
+  sendParts(parts: readonly Uint8Array[]): void;
+  /**
+   * Sends one message as fast as the client reads it. Until this resolves, the service must neither send nor wait on the call. It
+   * rejects if a part does, and may never settle if the call ends.
+   */
+  sendLong(message: LongMessage): Promise<void>;
   /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
   readonly queuedBytes: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
   onDrained(limitBytes: number, callback: () => void): void;
   /**
-   * The largest message that the service should send now. There is no limit while the connection has room in the server's
-   * `UnsentBudget`. Otherwise it is what the client can receive at once.
+   * The largest message that the service should send now. There is no limit while the connection has room in the account for
+   * unsent bytes. Otherwise it is what the client can receive at once.
    */
   readonly roomBytes: number;
+  /** Whether nothing more can be sent until the client reads. */
+  readonly awaitsClient: boolean;
   /** Calls back once, in a later turn, when `roomBytes` has reached `bytes`. Other calls may take that room first. */
   onRoom(bytes: number, callback: () => void): void;
 }
@@ -163,6 +184,10 @@ export type Method =
       readonly handle: (call: UnaryCall, message: Uint8Array) => void;
       /** Called if the client cancels or the deadline passes before the reply; null if the service ignores that. */
       readonly onCancel: ((call: ServerCall) => void) | null;
+      /**
+       * Set if a call may wait for another client for any time. Such calls have their own account, and none waits behind them.
+       */
+      readonly awaitsOthers?: boolean;
     }
   | {
       readonly kind: "serverStream" | "bidiStream";
@@ -206,14 +231,11 @@ export interface Limits {
   readonly concurrentStreamsMax: number;
   /** Per connection, the limit for each kind of frame that costs the server work without asking for any (`abuse.ts`). */
   readonly abusiveFramesPerSecondMax: number;
-  /**
-   * A connection with more bytes queued than this is closed if its client reads nothing for `keepaliveTimeoutMs`. With eight
-   * times as many, it is closed even if the client reads.
-   */
+  /** The last limit for the bytes that are queued for one connection, which is closed beyond it. */
   readonly connectionQueueBytesMax: number;
   /** Once this much is queued for a connection, services should wait before producing more (`ServerCall.hasBackpressure`). */
   readonly backpressureBytes: number;
-  /** Memory for the unfinished messages and headers of all connections. A call that needs more fails with RESOURCE_EXHAUSTED. */
+  /** The last limit for unfinished messages and headers, in a server without `EngineOptions.requestLimits`. */
   readonly heldBytesMax: number;
   /** For the first bytes of a connection, for its HTTP/2 handshake, and for the headers of an HTTP/1 request. */
   readonly handshakeTimeoutMs: number;
@@ -264,19 +286,21 @@ export interface HttpStreams {
   /** Takes over an HTTP/1.1 connection whose client asks for a WebSocket. If this returns false, the connection is closed. */
   upgrade(head: HttpHead, upgrade: HttpUpgrade): boolean;
 }
-/** The arguments of node:http's event `upgrade`, and the account of the connection. */
+/** The arguments of node:http's event `upgrade`, and the share of the connection. */
 export interface HttpUpgrade {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
   /** Bytes that the client sent after the request. */
   readonly first: Buffer;
-  /** See `HttpStream.account`. */
-  readonly account: Account;
+  /** See `HttpStream.unsent`. */
+  readonly unsent: UnsentShare;
 }
 /** The reply to a request of `HttpStreams`. After its end, every method does nothing. */
 export interface HttpStream {
   /** Counts the unsent bytes of the connection. A service adds those that it has not written yet. */
-  readonly account: Account;
+  readonly unsent: UnsentShare;
+  /** While it is paused, the client can send only a little more of the body. */
+  pauseBody(isPaused: boolean): void;
   /** Sends a complete reply. */
   respond(response: HttpResponse): void;
   /** Begins a reply whose length is not known yet. */
@@ -295,6 +319,8 @@ export interface HttpStream {
   /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
   onDrained(limitBytes: number, callback: () => void): void;
   end(): void;
+  /** Cuts off a reply that has begun, so that the client knows that it is incomplete. */
+  abort(): void;
 }
 /** Receives the body of a request. Nothing is called after `onClose`. */
 export interface HttpReceiver {

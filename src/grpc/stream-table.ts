@@ -3,7 +3,7 @@
  * here. Each request becomes a `Call` if it is gRPC, and an `HttpExchange` otherwise.
  *
  * A request's "head" is its parsed headers, and `head.method` is the gRPC method that it calls. "Held" bytes are the memory of
- * requests that have not arrived completely, which is limited both for the connection and for the server.
+ * requests that have not begun, which is limited both for the connection and for the server.
  *
  * A client usually sends the same headers again and again. So the last head is kept, and requests that repeat it share it.
  */
@@ -12,7 +12,6 @@ import type { Caller } from "../base/fair-queue.ts";
 import { NumberMap } from "../base/number-map.ts";
 import { Abuse, type AbuseMeter } from "./abuse.ts";
 import { Call, type CallHost, rejectCall } from "./call.ts";
-import { ConnectionShare } from "./client-budget.ts";
 import { ClosedStreams, Closing } from "./closed-streams.ts";
 import { writeReset } from "./send/control-frames.ts";
 import type { Engine } from "./engine.ts";
@@ -28,14 +27,9 @@ import {
 import { HeaderBlockReader, type HeaderBlockSink } from "./receive/header-block.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
 import { type ExchangeHost, HttpExchange } from "./http-exchange.ts";
-import {
-  ASSEMBLY_BYTES_MAX,
-  ASSURED_CALLS_BYTES,
-  SERVER_STREAMS_MAX,
-  streamsMaxOf,
-} from "./limits.ts";
+import { ASSEMBLY_BYTES_MAX, SERVER_STREAMS_MAX, streamsMaxOf } from "./limits.ts";
 import type { ConnectionWriter } from "./send/connection-writer.ts";
-import type { Account } from "./send/unsent-budget.ts";
+import type { UnsentShare } from "./send/unsent-share.ts";
 import {
   buildHead,
   hasFaultyTrailers,
@@ -45,6 +39,7 @@ import {
   valueIn,
 } from "./receive/request-head.ts";
 import { Stream, type StreamConsumer } from "./stream.ts";
+import { fitsLastLimit } from "./receive/intake.ts";
 import { ConnectionIntake } from "./receive/connection-intake.ts";
 
 /** What the streams need from their connection. */
@@ -99,9 +94,6 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   /** The head that the next request may share. Null before the first request, and if the last head was too large to keep. */
   #lastHead: RequestHead | null = null;
   #heldBytes = 0;
-  /** The memory of the open unary calls. `#openCalls` counts the part above `ASSURED_CALLS_BYTES`. */
-  #keptBytes = 0;
-  readonly #openCalls: ConnectionShare | null;
   /** Number of handlers that still run although the client has canceled their call. */
   #abandonedHandlers = 0;
 
@@ -119,16 +111,14 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#writer = writer;
     this.intake = new ConnectionIntake(engine, writer, this.#streams, host);
     this.#abuse = abuse;
-    const { openCalls } = engine.options;
-    this.#openCalls = openCalls === undefined ? null : new ConnectionShare(openCalls.budget, this);
   }
 
   get size(): number {
     return this.#streams.size;
   }
 
-  get account(): Account {
-    return this.#writer.account;
+  get unsent(): UnsentShare {
+    return this.#writer.unsent;
   }
 
   get remoteAddress(): string {
@@ -164,14 +154,31 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     }
   }
 
-  /** Called about once a second, for the periodic work of flow control. Ends unread streams if the connection has no room. */
+  /** Called about once a second, for the periodic work of flow control. Ends unread streams for which other calls wait. */
   sweep(nowMs: number): void {
     this.intake.sweep(nowMs, this.#heldBytes);
-    const { account, engine } = this;
-    if (account.hasRoom) return;
-    const stallMs = account.holdsUpOthers ? URGENT_STALL_MS : engine.limits.keepaliveTimeoutMs;
-    for (const stream of this.#streams.values())
-      if (stream.endIfUnread(nowMs, stallMs)) engine.counters.slowReaders++;
+    const { unsent, engine, intake } = this;
+    const { replies, messages, isShut } = this.#writer;
+    // While the client reads nothing at all, its own calls wait for the client, and not for its other calls.
+    const hasOwnWaiters =
+      !isShut && (replies.hasWaiters || messages.hasWaiters || intake.isWaiting);
+    if (!hasOwnWaiters && !this.isNeeded) return;
+    const stallMs = Math.min(
+      unsent.holdsUpOthers ? URGENT_STALL_MS : Infinity,
+      engine.limits.keepaliveTimeoutMs,
+    );
+    for (const stream of this.#streams.values()) {
+      const { backlog, keptBytes, lane } = stream;
+      const isInLaneNeeded =
+        keptBytes > 0 && (lane?.isWaiting === true || intake.share.holdsUpOthers);
+      const isNeeded = unsent.isNeeded || backlog.hasWaiters || isInLaneNeeded;
+      if (isNeeded && stream.endIfUnread(nowMs, stallMs)) engine.counters.slowReaders++;
+    }
+  }
+
+  /** Whether other calls wait for the memory that this connection's unsent responses keep. */
+  get isNeeded(): boolean {
+    return this.unsent.isNeeded || this.intake.share.holdsUpOthers;
   }
 
   /** Ends all streams, because the connection is lost or will be. */
@@ -197,25 +204,14 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   /** Changes the totals of the connection and of the server. Returns false, and changes neither, if one would pass its limit. */
   #countHeldBytes(bytes: number): boolean {
-    const { counters } = this.engine;
-    const fits =
-      this.#heldBytes + bytes <= ASSEMBLY_BYTES_MAX &&
-      counters.heldBytes + bytes <= this.engine.limits.heldBytesMax;
-    if (bytes > 0 && !fits) return false;
-    this.#heldBytes += bytes;
-    counters.heldBytes += bytes;
+    const { requests } = this.engine.intake.limits;
+    const heldBytes = this.#heldBytes + bytes;
+    const isLight = heldBytes <= this.bodyBytesMax;
+    if (bytes > 0 && (heldBytes > ASSEMBLY_BYTES_MAX || !fitsLastLimit(requests, bytes, isLight)))
+      return false;
+    this.#heldBytes = heldBytes;
+    requests.add(bytes);
     return true;
-  }
-
-  get hasRoomForCall(): boolean {
-    return this.#keptBytes < ASSURED_CALLS_BYTES || this.#openCalls?.hasRoom !== false;
-  }
-
-  countKept(stream: Stream, bytes: number): void {
-    const countedBefore = Math.max(ASSURED_CALLS_BYTES, this.#keptBytes);
-    stream.keptBytes += bytes;
-    this.#keptBytes += bytes;
-    this.#openCalls?.add(Math.max(ASSURED_CALLS_BYTES, this.#keptBytes) - countedBefore);
   }
 
   /** Counts a handler that still runs after its call was canceled (1), or that has then ended (-1). */
@@ -335,6 +331,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   }
 
   #serve(stream: Stream, head: RequestHead, timeout: string | undefined): void {
+    stream.lane = this.intake.laneFor(head.isGrpc ? head.method : null);
     if (!head.isGrpc) {
       const exchange = new HttpExchange(this, stream, head, this.engine.options);
       stream.consumer = exchange;
@@ -353,7 +350,9 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       stream.consumer = call;
       call.begin();
     }
-    if (stream.remoteEnded && !stream.gone) stream.consumer.onRemoteEnd();
+    if (stream.gone) return;
+    if (stream.remoteEnded) stream.consumer.onRemoteEnd();
+    else this.intake.onOpened(stream);
   }
 
   /**
@@ -397,7 +396,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     stream.receivedBytes += end - from;
     stream.bodyBytes += bodyEnd - bodyFrom;
     if (stream.remoteEnded) this.failStream(stream, ErrorCode.streamClosed);
-    else if (stream.receivedBytes > this.intake.streamBytesMax)
+    else if (end > from && stream.receivedBytes > this.intake.streamBytesMax)
       this.failStream(stream, ErrorCode.flowControlError);
     else if (stream.contentLength !== null && stream.bodyBytes > stream.contentLength) {
       this.failStream(stream, ErrorCode.protocolError);
@@ -421,7 +420,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     if (data.end > data.from) consumer.onData(data.bytes, data.from, data.end);
     if (stream.gone) return;
     if (data.last) consumer.onRemoteEnd();
-    else this.intake.onDataHandled(stream);
+    else this.intake.review(stream);
   }
 
   /** Ends the client's half of the stream, after its trailers. */
@@ -486,7 +485,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.intake.onEnded(stream);
     this.engine.counters.streams--;
     if (stream.heldBytes !== 0) this.hold(stream, -stream.heldBytes);
-    this.countKept(stream, -stream.keptBytes);
+    if (stream.keptBytes !== 0) this.intake.countKept(stream, -stream.keptBytes);
     this.#closedStreams.add(stream.id, resetByUs);
     if (this.#streams.size === 0) this.#host.onAllClosed();
   }

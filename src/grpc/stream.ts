@@ -12,11 +12,13 @@
  * writeMessage        copied                      no
  * writeUnary          copied                      yes
  * writeMessageParts   a list of parts, uncopied   no
+ * writePrefix         what `writeBody` writes     no
  * writeUnaryParts     a list of parts, uncopied   yes
  * writeParts          produced by a ReplySource   yes
  * ```
  */
 import { assertDefined } from "../base/assert.ts";
+import type { Lane, Need } from "./receive/lane.ts";
 import type { Backlog } from "./send/backlog.ts";
 import { ByteCallbacks } from "./send/byte-callbacks.ts";
 import {
@@ -28,11 +30,12 @@ import {
   writeFrameHeader,
   writeUint32,
 } from "./frame.ts";
+import { UNREAD } from "./send/lost-reply.ts";
 import type { OutputBuffer } from "./send/output.ts";
 import { HEADERS_FRAME, TRAILERS_OK_BLOCK, TRAILERS_OK_FRAME } from "./send/reply-blocks.ts";
 import { SendQueue } from "./send/send-queue.ts";
-import { type Account, StreamShare } from "./send/unsent-budget.ts";
-import type { PartsOptions, ReplySource } from "./service.ts";
+import { type UnsentShare, StreamShare } from "./send/unsent-share.ts";
+import type { Failure, ReplySource } from "./service.ts";
 
 /** The user of a stream: a gRPC call or an HTTP request. */
 export interface StreamConsumer {
@@ -46,10 +49,12 @@ export interface StreamConsumer {
   onQueueShrunk(): void;
   /** Bytes that the client has still to send of the current message; 0 if there is none, or the size is not known. */
   readonly missingBytes: number;
-  /** The current message takes too long, and other clients wait to send theirs. */
+  /** The current message has stopped arriving, and other clients wait for its memory. */
   onOverdue(): void;
-  /** The client has stopped reading, and the queue was dropped to free its memory. Must end the stream. */
-  onUnread?(): void;
+  /** The call may begin, after `ConnectionIntake.awaitTurn`. */
+  onTurn?(): void;
+  /** The rest of the reply was dropped, for example because the client has stopped reading. Must end the stream. */
+  onCutOff?(failure: Failure): void;
 }
 
 /** What a stream needs from its connection. */
@@ -70,7 +75,7 @@ export interface StreamHost {
   /** Counts the queued bytes of all streaming calls on the connection. Unary replies have a separate `Backlog`. */
   readonly messages: Backlog;
   /** Absent on the client's side of a connection. */
-  readonly account?: Account;
+  readonly unsent?: UnsentShare;
   /** `bytes` more are queued, or fewer if negative. The stream's backlog counts them already. */
   onQueued(bytes: number): void;
   /** The stream is closed: after both halves have ended, or by RST_STREAM with the code `reset`. */
@@ -102,8 +107,13 @@ export class Stream {
   bodyBytes = 0;
   /** Memory that counts against the connection's limit for unfinished requests. */
   heldBytes = 0;
-  /** Memory that counts against the budget for open calls. */
+  /** The memory of the running call, which counts in `lane`. That is null unless a server serves the stream. */
   keptBytes = 0;
+  lane: Lane<Stream> | null = null;
+  /** What the stream waits for in its lane. */
+  need: Need | null = null;
+  /** Whether the consumer wants no more data for now, so that the stream gets no window back. */
+  isPaused = false;
   /** Whether the client has ended its half of the stream. */
   remoteEnded: boolean;
   /** Whether END_STREAM was written, or the stream was reset or lost. Then nothing may be written any more. */
@@ -145,7 +155,13 @@ export class Stream {
   get roomBytes(): number {
     const { host } = this;
     const windowBytes = this.#queue === null ? Math.min(this.sendWindow, host.sendWindow) : 0;
-    return host.account?.roomFor(windowBytes) ?? Infinity;
+    return host.unsent?.roomFor(windowBytes) ?? Infinity;
+  }
+
+  /** See `StreamCall.awaitsClient`. */
+  get awaitsClient(): boolean {
+    const { host } = this;
+    return Math.min(this.sendWindow, host.sendWindow) <= 0 || host.unsent?.isSocketFull === true;
   }
 
   /** Whether the `ReplySource` of a large reply has parts left to produce. */
@@ -207,20 +223,21 @@ export class Stream {
   }
 
   /** Like `writeMessage`, without a copy: the parts must not change afterwards. */
-  writeMessageParts(parts: readonly Uint8Array[], options?: PartsOptions): void {
+  writeMessageParts(parts: readonly Uint8Array[]): void {
     if (this.gone) return;
     this.#ensureHeaders();
-    const prefix = Buffer.alloc(MESSAGE_PREFIX_BYTES);
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
     const queue = (this.#queue ??= new SendQueue());
-    queue.push(prefix);
-    let size = 0;
-    for (const part of parts) {
-      if (part.length === 0) continue;
-      queue.push(part);
-      size += part.length;
-    }
-    writeUint32(prefix, 1, size);
-    this.#countAndPump(MESSAGE_PREFIX_BYTES + size, options);
+    queue.push(prefixOf(size));
+    for (const part of parts) if (part.length > 0) queue.push(part);
+    this.#countAndPump(MESSAGE_PREFIX_BYTES + size);
+  }
+
+  /** Begins a message of `size` bytes. */
+  writePrefix(size: number): void {
+    if (this.gone) return;
+    this.#ensureHeaders();
+    this.writeBody(prefixOf(size));
   }
 
   /** Writes one message in parts that must not change afterwards, and ends the stream with OK. */
@@ -236,14 +253,11 @@ export class Stream {
       return;
     }
     this.#ensureHeaders();
-    const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
-    prefix[0] = 0;
-    writeUint32(prefix, 1, size);
     this.#source = size > 0 ? source : null;
     this.#sourceBytesLeft = size;
     this.#ending = TRAILERS_OK_BLOCK;
-    (this.#queue ??= new SendQueue()).push(prefix);
-    this.#countQueued(MESSAGE_PREFIX_BYTES, { hasOwnBudget: true });
+    (this.#queue ??= new SendQueue()).push(prefixOf(size));
+    this.#countQueued(MESSAGE_PREFIX_BYTES);
     // The connection decides when the reply begins. If it began at once, new replies could keep an older one waiting forever.
     this.host.onBlocked(this);
   }
@@ -296,18 +310,22 @@ export class Stream {
   }
 
   /**
-   * Ends the stream if it has bytes in the server's budget, and its client has given it no window for `stallMs`. The time counts
+   * Ends the stream if it has queued bytes, and its client has given it no window for `stallMs`. The time counts
    * from the first call that finds it so. Returns whether it has ended the stream.
    */
   endIfUnread(nowMs: number, stallMs: number): boolean {
-    if (this.sendWindow > 0 || (this.#share?.bytes ?? 0) === 0) return false;
+    if (this.sendWindow > 0 || this.queuedBytes === 0) return false;
     const dequeuedBytes = this.#dequeuedBytes;
     if (this.#stall?.dequeuedBytes !== dequeuedBytes)
       this.#stall = { sinceMs: nowMs, dequeuedBytes };
     if (nowMs - this.#stall.sinceMs < stallMs) return false;
-    this.#dropQueue();
-    this.consumer?.onUnread?.();
+    this.#cutOff(UNREAD);
     return true;
+  }
+
+  #cutOff(failure: Failure): void {
+    this.#dropQueue();
+    this.consumer?.onCutOff?.(failure);
   }
 
   #dropQueue(): void {
@@ -355,16 +373,15 @@ export class Stream {
     return true;
   }
 
-  #countQueued(bytes: number, options?: PartsOptions): void {
-    const { account } = this.host;
-    if (account !== undefined && options?.hasOwnBudget !== true)
-      (this.#share ??= new StreamShare(account)).add(bytes);
+  #countQueued(bytes: number): void {
+    const { unsent } = this.host;
+    if (unsent !== undefined) (this.#share ??= new StreamShare(unsent)).add(bytes);
     this.backlog.bytes += bytes;
     this.host.onQueued(bytes);
   }
 
-  #countAndPump(bytes: number, options?: PartsOptions): void {
-    this.#countQueued(bytes, options);
+  #countAndPump(bytes: number): void {
+    this.#countQueued(bytes);
     if (!this.pump(Number.POSITIVE_INFINITY)) this.host.onBlocked(this);
   }
 
@@ -404,10 +421,9 @@ export class Stream {
   #queuePart(part: Uint8Array | null): number {
     const source = this.#source;
     if (source === null) return 0;
-    // The source has given the reply up for lack of resources.
     if (part === null) {
       this.#source = null;
-      this.reset(ErrorCode.enhanceYourCalm);
+      this.#cutOff(source.failure);
       return 0;
     }
     const { length } = part;
@@ -415,7 +431,7 @@ export class Stream {
     this.#sourceBytesLeft -= length;
     if (this.#sourceBytesLeft <= 0) this.#source = null;
     (this.#queue ??= new SendQueue()).push(part);
-    this.#countQueued(length, { hasOwnBudget: true });
+    this.#countQueued(length);
     this.onSent(() => source.onSent(part));
     return length;
   }
@@ -527,4 +543,12 @@ export class Stream {
     this.host.onWrote();
     this.host.onFinished(this, this.remoteEnded ? null : ErrorCode.noError);
   }
+}
+
+/** The gRPC prefix is a 0 for "not compressed", and the message's length in 4 bytes. */
+function prefixOf(size: number): Buffer {
+  const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
+  prefix[0] = 0;
+  writeUint32(prefix, 1, size);
+  return prefix;
 }

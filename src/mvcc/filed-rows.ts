@@ -34,11 +34,6 @@ export class FiledRows {
     return this.#pin.oldestNeededRevision < this.#core.compactRevision;
   }
 
-  /** Whether the store was closed, for example because a snapshot has replaced it. The remaining rows cannot be read then. */
-  get isStoreClosed(): boolean {
-    return this.#core.closed;
-  }
-
   /** Returns the number by which `read` finds the record. */
   push(main: number, sub: number): number {
     this.#mains.push(main);

@@ -14,6 +14,13 @@ export interface Position {
   readonly sub: number;
 }
 
+/** Returns the oldest main revision whose final state a reader at this position needs. */
+export function oldestNeededAt({ main, sub }: Position): number {
+  // For example, a reader at (7, 0) does not see the later changes of revision 7. It still needs the versions that those changes
+  // replace, which belong to the final state of revision 6.
+  return sub === SUB_MAX ? main : main - 1;
+}
+
 /** Keeps a position readable until it is released, which must happen exactly once. */
 export class Pin implements Position {
   readonly main: number;
@@ -30,11 +37,8 @@ export class Pin implements Position {
     this.sub = sub;
   }
 
-  /** The oldest main revision whose final state this pin needs. */
   get oldestNeededRevision(): number {
-    // For example, a reader at (7, 0) does not see the later changes of revision 7. It still needs the versions that those
-    // changes replace, which belong to the final state of revision 6.
-    return this.sub === SUB_MAX ? this.main : this.main - 1;
+    return oldestNeededAt(this);
   }
 
   release(): void {

@@ -217,6 +217,16 @@ export class RowFields {
     return loading === null ? part : loading.then(() => part);
   }
 
+  /** Passes over the first rows, whose fields have `bytes` in all. */
+  skip(bytes: number): void {
+    this.throwIfReleased();
+    for (; this.takenBytes < bytes; this.taken++) {
+      const block = this.#places[NUMBERS_PER_ROW * this.taken + BLOCK] as number;
+      this.takenBytes += this.#places[NUMBERS_PER_ROW * this.taken + SIZE] as number;
+      if (block !== FILED) this.#onTaken(block, 1);
+    }
+  }
+
   /**
    * Frees the memory, and lets compactions remove the records of filed rows. The caller must call this unless `take` has returned
    * the last row.
@@ -261,13 +271,18 @@ export class RowFields {
     this.taken = row;
     const block = this.#blocks[blockNumber] as Block;
     block.bytes.copy(part, partOffset, blockOffset, blockOffset + size);
-    block.rowsLeft -= row - firstRow;
-    if (block.rowsLeft === 0) {
-      this.#blocks[blockNumber] = null;
-      this.#addHeldBytes(-block.bytes.buffer.byteLength);
-      giveBuffer(block.bytes);
-    }
+    this.#onTaken(blockNumber, row - firstRow);
     return partOffset + size;
+  }
+
+  /** Frees the block if these were its last rows. */
+  #onTaken(blockNumber: number, rowCount: number): void {
+    const block = this.#blocks[blockNumber] as Block;
+    block.rowsLeft -= rowCount;
+    if (block.rowsLeft > 0) return;
+    this.#blocks[blockNumber] = null;
+    this.#addHeldBytes(-block.bytes.buffer.byteLength);
+    giveBuffer(block.bytes);
   }
 
   /** Writes the tags of the rows that were just taken into `part`, from `firstRow` on. */

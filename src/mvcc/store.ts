@@ -37,7 +37,7 @@ import { SUB_MAX } from "./key-index.ts";
 import { measureKeys, type SizeQuery } from "./key-sizes.ts";
 import { slotNumberAt, slotVersionAt } from "./leaf-slot.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { Pin, Position } from "./pins.ts";
+import { oldestNeededAt, type Pin, type Position } from "./pins.ts";
 import { PrefixSize } from "./prefix-size.ts";
 import type { RangeOutcome, RangeQuery, RevisionError, RangeSummary } from "./range.ts";
 import { type FewRows, Reader } from "./reader.ts";
@@ -296,14 +296,17 @@ export class Store implements History {
     return await this.#reader.records(versions);
   }
 
+  /** Whether the store was closed, for example because a snapshot has replaced it. */
+  get isClosed(): boolean {
+    return this.#core.closed;
+  }
+
   /** Keeps `position` readable until the pin is released, even if it is compacted meanwhile. */
   pin(position: Position): Pin {
-    // The oldest revision whose final state the reader needs. At the end of revision 7 (`SUB_MAX`), that is 7. Partway through 7
-    // it is 6, because the reader still sees the versions that the rest of 7 replaces.
-    const oldestNeeded = position.sub === SUB_MAX ? position.main : position.main - 1;
     // A position in the newest revision is always allowed, for example the head (7, 0) after a compaction at 7.
     assert(
-      oldestNeeded >= this.#core.compactRevision || position.main >= this.#core.revision,
+      oldestNeededAt(position) >= this.#core.compactRevision ||
+        position.main >= this.#core.revision,
       "a pinned position is not compacted yet",
     );
     return this.#core.pins.pin(position.main, position.sub);

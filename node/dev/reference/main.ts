@@ -7,6 +7,7 @@ import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { commandsPage } from "./commands.ts";
 import { flagsPage, ownedFlagsModule } from "./flags.ts";
+import { memoryPage } from "./memory.ts";
 import { metricsPage } from "./metrics.ts";
 import { permissionsPage } from "./permissions.ts";
 import { routesPage } from "./routes.ts";
@@ -21,6 +22,7 @@ interface Page {
 export const PAGES: readonly Page[] = [
   { path: "docs/reference/commands.md", text: commandsPage },
   { path: "docs/reference/flags.md", text: flagsPage },
+  { path: "docs/reference/memory.md", text: memoryPage },
   { path: "docs/reference/metrics.md", text: metricsPage },
   { path: "docs/reference/permissions.md", text: permissionsPage },
   { path: "docs/reference/routes.md", text: routesPage },

@@ -1,14 +1,13 @@
 import type { HttpStream, OnTurnedAway } from "../../../src/grpc/service.ts";
+import type { Accounts } from "../../config/memory.ts";
 import type { Caller, LocalCalls } from "../../rpc/local-call.ts";
-import type { BodyShare } from "./body-budget.ts";
 
 export interface GatewayOptions {
   readonly local: LocalCalls;
   readonly onTurnedAway: OnTurnedAway;
   /** The size limit of one encoded message. */
   readonly messageBytesMax: number;
-  /** The size limit of all incomplete requests together, and that of all large replies. */
-  readonly heldBytesMax: number;
+  readonly memory: Accounts;
 }
 
 /** One request to the gateway, with what is needed to answer it. */
@@ -16,9 +15,8 @@ export interface Exchange {
   readonly options: GatewayOptions;
   readonly caller: Caller;
   readonly stream: HttpStream;
-  readonly body: BodyShare;
-  /** Holds a large reply until the client has read it. */
-  readonly reply: BodyShare;
+  /** The header Content-Length, or null if the body's size is unknown. */
+  readonly bodyBytes: number | null;
   /** The CORS headers, which are added to each response. */
   readonly headers: Readonly<Record<string, string>>;
   /** Null if there is no deadline. */

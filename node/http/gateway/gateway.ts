@@ -7,7 +7,6 @@ import { METHOD_BY_REST } from "../../../src/api/services.ts";
 import type { HttpHead, HttpReceiver, HttpStream } from "../../../src/grpc/service.ts";
 import type { Caller } from "../../rpc/local-call.ts";
 import { splitTarget } from "./access.ts";
-import { BodyBudget } from "./body-budget.ts";
 import { parseTimeout } from "./deadline.ts";
 import type { GatewayOptions } from "./exchange.ts";
 import { httpStatus, respondWith, type Failure } from "./reply.ts";
@@ -20,18 +19,12 @@ const DEADLINE_EXCEEDED: Failure = {
   text: API_ERRORS.deadlineExceeded.text,
 };
 const NOT_POST: Failure = { code: GRPC_STATUS.unimplemented, text: "Method Not Allowed" };
-const TOO_MANY_REPLIES =
-  "too many large JSON replies are being sent: read in pages with a limit, or use gRPC";
 
 export class Gateway {
   readonly #options: GatewayOptions;
-  readonly #bodies: BodyBudget;
-  readonly #replies: BodyBudget;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
-    this.#bodies = new BodyBudget(options.heldBytesMax);
-    this.#replies = new BodyBudget(options.heldBytesMax, TOO_MANY_REPLIES);
   }
 
   /** Serves a request for a path under `/v3/`, or under its alias `/v3beta/`. `headers` are added to the response. */
@@ -61,13 +54,11 @@ export class Gateway {
     }
     // Less than a millisecond is too short for any call.
     if (timeoutMs !== null && timeoutMs < 1) return reject(stream, DEADLINE_EXCEEDED, headers);
-    const reply = this.#replies.open();
     const exchange = {
       options: this.#options,
-      caller: { ...caller, holdReply: (bytes: number) => reply.hold(bytes) },
+      caller,
       stream,
-      body: this.#bodies.open(),
-      reply,
+      bodyBytes: Number(head.headers.get("content-length")) || null,
       headers,
       timeoutMs,
     };
@@ -110,7 +101,7 @@ function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Cal
     },
     remoteAddress,
     certificate: null,
-    account: stream.account,
+    unsent: stream.unsent,
     reconnect: (ageMsMin) => stream.reconnect(ageMsMin),
   };
 }

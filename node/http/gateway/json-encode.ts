@@ -16,18 +16,34 @@ const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
 /**
- * Returns the JSON in parts of limited size. The fields of the message must be in the order of their numbers, with the elements
- * of a list together, as Quorate's encoders write them. `escapeHtml` escapes like Go's encoding/json, which writes the lines of
- * a stream in etcd.
+ * Returns the JSON of a message. The fields of the message must be in the order of their numbers, with the elements of a list
+ * together, as Quorate's encoders write them. `escapeHtml` escapes like Go's encoding/json, which writes the lines of a stream in
+ * etcd.
  */
-export function* encodeJson(
+export function encodeJson(type: AnyMessage, message: Uint8Array, escapeHtml: boolean): string {
+  const writer = new MessageWriter(escapeHtml);
+  writer.feed(message);
+  return [...writer.message(type, message.length), writer.text].join("");
+}
+
+/**
+ * Like `encodeJson`, for a message of `size` bytes that comes in `parts`. Yields the JSON in parts of limited size. A part of the
+ * message may end within a nested message, but not within another field.
+ */
+export async function* encodeJsonParts(
   type: AnyMessage,
-  message: Uint8Array,
+  size: number,
+  parts: AsyncIterator<Uint8Array, void>,
   escapeHtml: boolean,
-): Generator<string, void> {
-  const writer = new MessageWriter(message, escapeHtml);
-  yield* writer.message(type, message.length);
-  if (writer.text !== "") yield writer.text;
+): AsyncGenerator<string, void> {
+  const writer = new MessageWriter(escapeHtml);
+  for (const text of writer.message(type, size)) {
+    if (text !== null) yield text;
+    else writer.feed(assertDefined((await parts.next()).value ?? null, "the message has its size"));
+  }
+  // This lets the last part be reused.
+  await parts.next();
+  yield writer.text;
 }
 
 export function quoteJson(text: string, escapeHtml: boolean): string {
@@ -42,23 +58,32 @@ function toEscape(letter: string): string {
 class MessageWriter {
   /** The JSON that was not yielded yet. */
   text = "";
-  readonly #bytes: Buffer;
   readonly #escapeHtml: boolean;
+  /** The current part of the message, the offset in it, and the size of the earlier parts. */
+  #bytes: Buffer = Buffer.alloc(0);
   #offset = 0;
+  #earlierBytes = 0;
 
-  constructor(bytes: Uint8Array, escapeHtml: boolean) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  constructor(escapeHtml: boolean) {
     this.#escapeHtml = escapeHtml;
   }
 
-  /** Converts the message that ends at `end`. */
-  *message(type: AnyMessage, end: number): Generator<string, void> {
+  feed(part: Uint8Array): void {
+    this.#earlierBytes += this.#bytes.length;
+    this.#bytes = Buffer.from(part.buffer, part.byteOffset, part.length);
+    this.#offset = 0;
+  }
+
+  /** Converts the next `messageBytes`, which are one message. Yields null when it needs `feed`. */
+  *message(type: AnyMessage, messageBytes: number): Generator<string | null, void> {
+    const end = this.#earlierBytes + this.#offset + messageBytes;
     const fields = fieldsOf(type);
     this.text += "{";
     // The repeated field whose JSON array is still open.
     let openList: FieldSpec | null = null;
     let separator = "";
-    while (this.#offset < end) {
+    while (this.#earlierBytes + this.#offset < end) {
+      while (this.#offset === this.#bytes.length) yield null;
       // A tag has the wire type in its lowest three bits, and the field's number above them.
       const tag = Number(this.#varint());
       const field = fields.get(tag >>> 3);
@@ -79,7 +104,7 @@ class MessageWriter {
       separator = ",";
       if (field.type === "message") {
         const inner = assertDefined(MESSAGES[field.typeName ?? ""], "a message");
-        yield* this.message(inner, this.#offset + (size ?? 0));
+        yield* this.message(inner, size ?? 0);
       } else this.#scalar(field, size);
       if (this.text.length < PART_CHARACTERS) continue;
       const part = this.text;

@@ -10,24 +10,33 @@ import type { AnyMethod } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { Timer } from "../../../src/base/timer.ts";
-import { Status, type HttpReceiver } from "../../../src/grpc/service.ts";
+import { Status, type HttpReceiver, type LongMessage } from "../../../src/grpc/service.ts";
+import { UNFINISHED } from "../../../src/grpc/send/lost-reply.ts";
 import type { LocalStream } from "../../rpc/local-call.ts";
 import { startDeadline } from "./deadline.ts";
 import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
 import { failureJson, OK_HEADERS, QUEUED_BYTES_MAX, respondWith, toFailure } from "./reply.ts";
 import type { Failure } from "./reply.ts";
-import { Rendering } from "./rendering.ts";
+import { SHORT_BYTES_MAX, shortLine, toLongJson, writeLongLine } from "./rendering.ts";
+import { RequestMemory } from "./request-memory.ts";
 import { encodeRequest, textSizeMax } from "./request-message.ts";
+
+/** A reply that is read while it is written. `resolve` tells the call that it may send again. */
+interface LongReply {
+  readonly message: LongMessage;
+  resolve(): void;
+}
 
 export class StreamRequest implements HttpReceiver {
   readonly #exchange: Exchange;
   readonly #method: AnyMethod;
   readonly #body: JsonSplitter;
+  readonly #memory: RequestMemory;
   readonly #timer: Timer | null;
   #call: LocalStream | null = null;
   /** A queue of replies. Those from the index `#nextReply` on are not written yet. */
-  #replies: Uint8Array[] = [];
+  #replies: (Uint8Array | LongReply)[] = [];
   #nextReply = 0;
   /** Whether `#pump` is running, or is waiting for the client to read. */
   #writing = false;
@@ -46,6 +55,9 @@ export class StreamRequest implements HttpReceiver {
       const { code, text } = API_ERRORS.deadlineExceeded;
       this.#fail({ code: GRPC_STATUS[code], text });
     });
+    this.#memory = new RequestMemory(exchange.options.memory, exchange.caller, exchange.stream, {
+      onOverdue: () => this.#fail({ code: UNFINISHED.status, text: UNFINISHED.text }),
+    });
     if (method.kind === "bidiStream") this.#openCall();
   }
 
@@ -63,7 +75,7 @@ export class StreamRequest implements HttpReceiver {
   }
 
   onClose(): void {
-    this.#exchange.body.hold(0);
+    this.#memory.close();
     this.#closed = true;
     this.#ignoresBody = true;
     this.#replies = [];
@@ -84,6 +96,11 @@ export class StreamRequest implements HttpReceiver {
         this.#replies.push(message);
         this.#pump();
       },
+      onLongMessage: (message) =>
+        new Promise((resolve) => {
+          this.#replies.push({ message, resolve });
+          this.#pump();
+        }),
       onEnd: (status, text) => {
         this.#finalStatus ??= { code: status, text };
         this.#pump();
@@ -104,12 +121,12 @@ export class StreamRequest implements HttpReceiver {
         if (text === null) break;
         call.write(encodeRequest(this.#method, text, messageBytesMax));
       }
-      // An incomplete message counts against the memory budget that all request bodies share.
-      this.#exchange.body.hold(this.#body.size);
+      this.#holdIncomplete(this.#body.size);
       if (hasBodyEnded) call.halfClose();
     } catch (error) {
       reportUnreadable(this.#exchange, this.#method.path);
       this.#ignoresBody = true;
+      this.#memory.close();
       const failure = QuorateError.from(error);
       if (failure.code === "invalidArgument") call.halfClose();
       else this.#fail(toFailure(failure));
@@ -120,7 +137,7 @@ export class StreamRequest implements HttpReceiver {
   #callWithOnlyMessage(hasBodyEnded: boolean): void {
     try {
       const text = this.#body.next(hasBodyEnded);
-      this.#exchange.body.hold(text === null ? this.#body.size : 0);
+      this.#holdIncomplete(text === null ? this.#body.size : 0);
       if (text === null && !hasBodyEnded) return;
       this.#ignoresBody = true;
       const { messageBytesMax } = this.#exchange.options;
@@ -132,6 +149,10 @@ export class StreamRequest implements HttpReceiver {
       reportUnreadable(this.#exchange, this.#method.path);
       this.#fail(toFailure(error));
     }
+  }
+
+  #holdIncomplete(bytes: number): void {
+    this.#memory.hold(bytes, /* isUnfinished */ bytes > 0);
   }
 
   /** Ends the stream with an error, after the replies that are waiting. */
@@ -162,28 +183,29 @@ export class StreamRequest implements HttpReceiver {
   }
 
   /** Writes one reply. Returns false if the client must read first. In that case, `#pump` is called once the client has read. */
-  #write(message: Uint8Array): boolean {
+  #write(reply: Uint8Array | LongReply): boolean {
     const { stream } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
-    // `consumed` is the call's flow control: it lets the method send further replies.
+    const isWhole = reply instanceof Uint8Array;
+    // This is the call's flow control: it lets the method send further replies.
+    const consume = (): void => (isWhole ? this.#call?.consumed(reply.length) : reply.resolve());
     const onDrained = (): void => {
-      this.#call?.consumed(message.length);
+      consume();
       this.#writing = false;
       this.#pump();
     };
-    const rendering = new Rendering(this.#exchange, { type, bytes: message, line: true });
     this.#sendHead(OK_HEADERS);
-    // `whole` is null for a large reply, whose JSON is written in parts.
-    if (rendering.whole === null) {
-      rendering.writeParts(() => stream.onDrained(QUEUED_BYTES_MAX, onDrained));
+    if (!isWhole || reply.length > SHORT_BYTES_MAX) {
+      const json = toLongJson(type, isWhole ? reply : reply.message);
+      writeLongLine(this.#exchange, json).then(onDrained, () => stream.abort());
       return false;
     }
-    stream.write(Buffer.from(rendering.whole));
+    stream.write(Buffer.from(shortLine(type, reply)));
     if (stream.queuedBytes > QUEUED_BYTES_MAX) {
       stream.onDrained(QUEUED_BYTES_MAX, onDrained);
       return false;
     }
-    this.#call?.consumed(message.length);
+    consume();
     return true;
   }
 

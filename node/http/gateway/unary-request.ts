@@ -8,22 +8,31 @@ import type { AnyMethod } from "../../../src/api/method.ts";
 import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
 import type { Timer } from "../../../src/base/timer.ts";
 import type { HttpReceiver } from "../../../src/grpc/service.ts";
+import { ASSURED_CALLS_BYTES } from "../../../src/grpc/limits.ts";
+import { UNFINISHED } from "../../../src/grpc/send/lost-reply.ts";
+import { type PartedReply, partsOf, toCallError } from "../../rpc/local-call.ts";
 import { startDeadline } from "./deadline.ts";
 import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
+import { type RequestListener, RequestMemory } from "./request-memory.ts";
 import { encodeRequest, textSizeMax } from "./request-message.ts";
-import { Rendering } from "./rendering.ts";
+import { encodeJson } from "./json-encode.ts";
+import { SHORT_BYTES_MAX, toLongJson, writeLongBody } from "./rendering.ts";
 import { OK_HEADERS, respondWith, toFailure } from "./reply.ts";
 
-export class UnaryRequest implements HttpReceiver {
+export class UnaryRequest implements HttpReceiver, RequestListener {
   readonly #exchange: Exchange;
   readonly #method: AnyMethod;
   readonly #splitter: JsonSplitter;
+  readonly #memory: RequestMemory;
+  /** The complete JSON value, while the request waits for its turn. */
+  #waitingText: { readonly text: string | null } | null = null;
   readonly #abort = new AbortController();
   readonly #timer: Timer | null;
   /** The message is complete, and the rest of the body is ignored. */
   #ignoresBody = false;
   #answered = false;
+  #parted: PartedReply | null = null;
 
   constructor(exchange: Exchange, method: AnyMethod) {
     this.#exchange = exchange;
@@ -33,6 +42,22 @@ export class UnaryRequest implements HttpReceiver {
       this.#fail(toError(API_ERRORS.deadlineExceeded));
       this.#abort.abort();
     });
+    this.#memory = new RequestMemory(
+      exchange.options.memory,
+      exchange.caller,
+      exchange.stream,
+      this,
+    );
+  }
+
+  onTurn(): void {
+    const waiting = this.#waitingText;
+    this.#waitingText = null;
+    if (waiting !== null) this.#guard(() => this.#call(waiting.text));
+  }
+
+  onOverdue(): void {
+    this.#fail(toCallError(UNFINISHED.status, UNFINISHED.text));
   }
 
   /** Calls the method as soon as the JSON value is complete, because the body of a WebSocket has no end. */
@@ -49,8 +74,8 @@ export class UnaryRequest implements HttpReceiver {
   }
 
   onClose(): void {
-    this.#exchange.body.hold(0);
-    this.#exchange.reply.hold(0);
+    this.#memory.close();
+    this.#parted?.source.onDropped();
     this.#ignoresBody = true;
     this.#timer?.cancel();
     // Abort only an unanswered call: an abort creates an error with a stack trace, which is too slow to do for every request.
@@ -60,42 +85,70 @@ export class UnaryRequest implements HttpReceiver {
 
   /** Calls the method if the JSON value is complete. An empty body is an empty message. */
   #maybeCall(hasBodyEnded: boolean): void {
-    const { options, caller } = this.#exchange;
-    try {
+    this.#guard(() => {
       const text = this.#splitter.next(hasBodyEnded);
-      // Only an incomplete body counts against the memory budget that all requests share. `hold` throws if that is exceeded.
-      this.#exchange.body.hold(text === null ? this.#splitter.size : 0);
-      if (text === null && !hasBodyEnded) return;
+      const isComplete = text !== null || hasBodyEnded;
+      const bytes = text?.length ?? this.#splitter.size;
+      this.#memory.hold(bytes, !isComplete);
+      this.#memory.reserve(isComplete ? bytes : this.#expectedBytes(bytes));
+      if (!isComplete) return;
       this.#ignoresBody = true;
-      const request = encodeRequest(this.#method, text, options.messageBytesMax);
-      options.local.unaryBytes(caller, this.#method.path, request, this.#abort.signal).then(
-        (reply) => this.#reply(reply),
-        (error: unknown) => this.#fail(error),
-      );
+      if (this.#memory.isWaiting) this.#waitingText = { text };
+      else this.#call(text);
+    });
+  }
+
+  /** A body of unknown size counts as the largest one once it is known not to be small. */
+  #expectedBytes(receivedBytes: number): number {
+    const { bodyBytes, options } = this.#exchange;
+    const bytes = bodyBytes ?? (receivedBytes < ASSURED_CALLS_BYTES ? 0 : Infinity);
+    return Math.min(bytes, options.messageBytesMax);
+  }
+
+  #call(text: string | null): void {
+    const { options, caller } = this.#exchange;
+    const request = encodeRequest(this.#method, text, options.messageBytesMax);
+    options.local.unaryBytes(caller, this.#method.path, request, this.#abort.signal).then(
+      (reply) => this.#reply(reply),
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  #guard(run: () => void): void {
+    try {
+      run();
     } catch (error) {
       reportUnreadable(this.#exchange, this.#method.path);
       this.#fail(error);
     }
   }
 
-  #reply(bytes: Uint8Array): void {
-    if (this.#answered) return;
+  #reply(reply: Uint8Array | PartedReply): void {
+    const isWhole = reply instanceof Uint8Array;
+    if (this.#answered) return isWhole ? undefined : reply.source.onDropped();
     this.#answered = true;
-    const { stream, headers } = this.#exchange;
+    this.#memory.close();
+    const { stream } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
-    const rendering = new Rendering(this.#exchange, { type, bytes, line: false });
-    const allHeaders = { ...headers, ...OK_HEADERS };
-    // A small reply is sent at once, and a large one in parts.
-    if (rendering.whole !== null) {
-      stream.respond({ status: 200, headers: allHeaders, body: rendering.whole });
-      return;
+    const headers = { ...this.#exchange.headers, ...OK_HEADERS };
+    if (isWhole && reply.length <= SHORT_BYTES_MAX) {
+      const body = encodeJson(type, reply, /* escapeHtml */ false);
+      return stream.respond({ status: 200, headers, body });
     }
-    stream.writeHead(200, allHeaders);
-    rendering.writeParts(() => stream.end());
+    if (!isWhole) this.#parted = reply;
+    const message = isWhole
+      ? toLongJson(type, reply)
+      : { type, size: reply.size, parts: () => partsOf(reply) };
+    stream.writeHead(200, headers);
+    writeLongBody(this.#exchange, message).then(
+      () => stream.end(),
+      () => stream.abort(),
+    );
   }
 
   #fail(error: unknown): void {
     this.#ignoresBody = true;
+    this.#memory.close();
     if (this.#answered) return;
     this.#answered = true;
     respondWith(this.#exchange.stream, toFailure(error), this.#exchange.headers);

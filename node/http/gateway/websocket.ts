@@ -6,7 +6,7 @@ import type { IncomingMessage } from "node:http";
 import { createRequire } from "node:module";
 import type { Duplex } from "node:stream";
 import { HTTP_STATUS_CODES } from "../../../src/grpc/node-http.ts";
-import type { Account } from "../../../src/grpc/send/unsent-budget.ts";
+import type { UnsentShare } from "../../../src/grpc/send/unsent-share.ts";
 import type {
   HttpHead,
   HttpReceiver,
@@ -53,6 +53,9 @@ interface WebSocket {
   ): void;
   pong(payload: Buffer): void;
   close(code: number): void;
+  terminate(): void;
+  pause(): void;
+  resume(): void;
 }
 
 export interface WebSocketOptions {
@@ -64,7 +67,7 @@ export interface WebSocketOptions {
 /** Completes the handshake, or rejects it with an HTTP status. */
 export function acceptWebSocket(
   head: HttpHead,
-  { request, socket, first, account }: HttpUpgrade,
+  { request, socket, first, unsent }: HttpUpgrade,
   { messageBytesMax, open }: WebSocketOptions,
 ): void {
   // Loaded by the first WebSocket: most members never serve one.
@@ -78,7 +81,7 @@ export function acceptWebSocket(
     handleProtocols: ([protocol]) => (protocol === "Bearer" ? protocol : false),
   });
   server.handleUpgrade(request, socket, first, (webSocket) => {
-    new WebSocketStream(webSocket, account).serve(toPost(head), open);
+    new WebSocketStream(webSocket, unsent).serve(toPost(head), open);
   });
 }
 
@@ -113,7 +116,7 @@ function toPost(head: HttpHead): HttpHead {
 }
 
 class WebSocketStream implements HttpStream {
-  readonly account: Account;
+  readonly unsent: UnsentShare;
   readonly #webSocket: WebSocket;
   #receiver: HttpReceiver | null = null;
   /** `#onDrained` is called once at most this many bytes are queued. */
@@ -122,8 +125,8 @@ class WebSocketStream implements HttpStream {
   /** The last fragment of the current text message has not been sent yet. */
   #inMessage = false;
 
-  constructor(webSocket: WebSocket, account: Account) {
-    this.account = account;
+  constructor(webSocket: WebSocket, unsent: UnsentShare) {
+    this.unsent = unsent;
     this.#webSocket = webSocket;
   }
 
@@ -138,6 +141,11 @@ class WebSocketStream implements HttpStream {
   /** Does nothing, because a WebSocket's connection ends anyway when its only stream ends. */
   reconnect(): boolean {
     return false;
+  }
+
+  pauseBody(isPaused: boolean): void {
+    if (isPaused) this.#webSocket.pause();
+    else this.#webSocket.resume();
   }
 
   serve(head: HttpHead, open: WebSocketOptions["open"]): void {
@@ -187,10 +195,14 @@ class WebSocketStream implements HttpStream {
     this.#detach();
   }
 
+  abort(): void {
+    this.#webSocket.terminate();
+  }
+
   #send(payload: Uint8Array, isLastFragment: boolean): void {
     this.#inMessage = !isLastFragment;
     this.#webSocket.send(payload, { binary: false, fin: isLastFragment }, () => this.#onSent());
-    this.account.countSocket();
+    this.unsent.countSocket();
   }
 
   #onSent(): void {

@@ -22,7 +22,7 @@ import type { ServerCall, StreamReceiver } from "../../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { linearize } from "../../consensus/propose.ts";
-import { WaitingMessages } from "../waiting-messages.ts";
+import { DeferredStream } from "../waiting-messages.ts";
 import {
   identify,
   identityOf,
@@ -85,7 +85,7 @@ export class Guard<Request> {
   /** Opens the stream if the caller has the permission. Otherwise ends the call and returns `IGNORE_ALL`. */
   stream(call: ServerCall, open: () => StreamReceiver): StreamReceiver {
     if (!isTokenAhead(this.#context, call)) return this.#openNow(call, open);
-    return new WaitingStream(this.#context, call, () => this.#openNow(call, open));
+    return openAfterCatchUp(this.#context, call, () => this.#openNow(call, open));
   }
 
   /**
@@ -242,47 +242,16 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
   }
 }
 
-/** A stream with a token that is newer than the entries applied here. Its messages wait until the token can be checked. */
-class WaitingStream implements StreamReceiver {
-  readonly #call: ServerCall;
-  readonly #waiting: WaitingMessages;
-  #receiver: StreamReceiver | null = null;
-  #halfClosed = false;
-  #closed = false;
-
-  constructor(context: RpcContext, call: ServerCall, open: () => StreamReceiver) {
-    this.#call = call;
-    this.#waiting = new WaitingMessages(call);
-    linearize(context).then(
-      () => this.#open(open),
-      (error: unknown) => failWith(call, error),
-    );
-  }
-
-  onMessage(message: Uint8Array): void {
-    if (this.#receiver === null) this.#waiting.add(message);
-    else this.#receiver.onMessage(message);
-  }
-
-  onHalfClose(): void {
-    this.#halfClosed = true;
-    this.#receiver?.onHalfClose();
-  }
-
-  onClose(): void {
-    this.#closed = true;
-    this.#receiver?.onClose();
-  }
-
-  #open(open: () => StreamReceiver): void {
-    if (this.#closed) return;
-    try {
-      const receiver = open();
-      this.#receiver = receiver;
-      this.#waiting.handOver((message) => receiver.onMessage(message));
-      if (this.#halfClosed && !this.#closed) receiver.onHalfClose();
-    } catch (error) {
-      failWith(this.#call, error);
-    }
-  }
+/** Opens a stream whose token is newer than the entries applied here. Its messages wait until the token can be checked. */
+function openAfterCatchUp(
+  context: RpcContext,
+  call: ServerCall,
+  open: () => StreamReceiver,
+): StreamReceiver {
+  const stream = new DeferredStream(call, context.memory.requests);
+  linearize(context).then(
+    () => stream.open(open),
+    (error: unknown) => failWith(call, error),
+  );
+  return stream;
 }

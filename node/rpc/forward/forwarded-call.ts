@@ -15,7 +15,10 @@ import {
 } from "../../../src/api/gen/peer.ts";
 import { KV } from "../../../src/api/gen/methods.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
+import { readParts } from "../../../src/grpc/send/long-message.ts";
+import { lostReply } from "../../../src/grpc/send/lost-reply.ts";
 import {
+  type LongMessage,
   type ReplySource,
   Status,
   type StreamCall,
@@ -27,25 +30,16 @@ import type { Replica } from "../../consensus/replica.ts";
 const QUEUED_BYTES_MAX = 64 * 1024;
 /** The messages of one turn share a response up to this size, because each response costs the peer more than its bytes do. */
 const BATCH_BYTES_MAX = 32 * 1024;
-/** The peer of a forwarded watch holds a whole copy of a revision for each stream. This is gRPC's default limit for a message. */
-const REVISION_LIMIT: RevisionLimit = {
-  bytesMax: 4 * 1024 * 1024,
-  reason:
-    "the member is impaired, and the events of one revision are too large to be forwarded: list the keys again, and watch from there",
-};
-
-/** The most bytes of events that a watcher may get for one revision, and the reason with which it is canceled beyond that. */
-export interface RevisionLimit {
-  readonly bytesMax: number;
-  readonly reason: string;
-}
+/** The peer of a forwarded watch holds a whole copy of a revision for each stream. It serves a larger revision itself. */
+export const REVISION_BYTES_MAX: number = 4 * 1024 * 1024;
+/** Tells the peer that a watcher has ended at such a revision. Only a peer before 0.5.0 passes that on to its client. */
+export const REVISION_TOO_LARGE =
+  "the member is impaired, and the events of one revision are too large to be forwarded: list the keys again, and watch from there";
 
 export class ForwardedCall implements UnaryCall, StreamCall {
   /** What the peer has sent about the call: its method, its client, and where a moved stream continues. */
   readonly head: ForwardHead;
   context: unknown = null;
-  readonly copiesParts = true;
-  readonly revisionLimit: RevisionLimit = REVISION_LIMIT;
   /**
    * Called when the peer wants its stream back. Stops serving the stream, and returns the position from which it continues, or
    * null if it has none. A stream that can move replaces this default.
@@ -53,6 +47,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   handOver: () => StreamPosition | null = () => null;
   /** Whether the service has replied, or has begun to. */
   isAnswered = false;
+  isApplied = false;
   /** The peer's stream of `Peer.Forward`, which carries the requests and responses of this one call. */
   readonly #carrier: StreamCall;
   readonly #member: Pick<Replica, "machine">;
@@ -110,6 +105,10 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return this.head.hasLanes && this.hasBackpressure ? 0 : Infinity;
   }
 
+  get awaitsClient(): boolean {
+    return this.#carrier.awaitsClient;
+  }
+
   onRoom(_bytes: number, callback: () => void): void {
     this.#carrier.onConnectionDrained(callback);
   }
@@ -154,6 +153,10 @@ export class ForwardedCall implements UnaryCall, StreamCall {
 
   sendParts(parts: readonly Uint8Array[]): void {
     this.#addToBatch(Buffer.concat(parts));
+  }
+
+  async sendLong(message: LongMessage): Promise<void> {
+    this.sendParts(await readParts(this, message));
   }
 
   reply(message: Uint8Array): void {
@@ -224,11 +227,12 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   async #sendParts(totalBytes: number, source: ReplySource): Promise<void> {
     for (let sentBytes = 0; sentBytes < totalBytes;) {
       if (this.queuedBytes > QUEUED_BYTES_MAX) await this.#drained();
-      // There is no part if the call has ended, or if the source gives the reply up for lack of resources.
+      // There is no part if the call has ended, or if the source gives the reply up.
       const part = this.ended ? null : await source.next();
       if (part === null) {
         source.onDropped();
-        return this.end(Status.resourceExhausted, "the reply was given up");
+        const { status, text } = lostReply(this, source.failure);
+        return this.end(status, text);
       }
       sentBytes += part.length;
       this.#respond({ part });

@@ -5,11 +5,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
-import type { ServerCall, StreamCall, UnaryCall } from "../../../src/grpc/service.ts";
+import type {
+  ServerCall,
+  StreamCall,
+  StreamReceiver,
+  UnaryCall,
+} from "../../../src/grpc/service.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
-import { IN_FLIGHT_SHARE } from "../../consensus/proposals.ts";
 import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
+import { DeferredStream } from "../waiting-messages.ts";
 import type { Outbound } from "./relayed-call.ts";
 import { type Move, RelayedStream } from "./relayed-stream.ts";
 import { RelayedUnary } from "./relayed-unary.ts";
@@ -27,22 +32,10 @@ export class Forwarder {
   readonly #outbound: Outbound = {
     calls: new Map(),
     paused: new Map(),
-    unsentBytes: 0,
-    unansweredBytes: 0,
   };
 
   constructor(context: RpcContext) {
     this.#context = context;
-  }
-
-  /**
-   * Bytes of large requests that clients may send now. The stand-in gets as much at a time as this member would propose itself,
-   * which leaves most of the stand-in's budget to its own clients.
-   */
-  get roomBytes(): number {
-    return (
-      this.#context.config.proposalBudgetBytes * IN_FLIGHT_SHARE - this.#outbound.unansweredBytes
-    );
   }
 
   /**
@@ -56,7 +49,7 @@ export class Forwarder {
   ): void {
     if (!facts.isRead && !facts.isBulky) return this.#send(facts, request, null);
     const { call } = facts;
-    const { responses } = this.#context;
+    const { responses } = this.#context.memory;
     const kept = copyBytes(request);
     const reroute = (): void => {
       try {
@@ -68,11 +61,20 @@ export class Forwarder {
       }
     };
     if (call.hasBackpressure) call.onConnectionDrained(reroute);
-    else if (facts.isBulky && responses.freeBytes <= 0) responses.onRoom(call, reroute);
+    else if (facts.isBulky && responses.freeBytes <= 0)
+      responses.wait({ caller: call, resume: reroute });
     else this.#send(facts, kept, facts.isRead ? reroute : null);
   }
 
-  /** Forwards a stream. Without `move`, the stream fails if the stand-in does. */
+  /** Forwards a stream that cannot move, and so fails if the stand-in does. One that has had to wait goes back to `dispatch`. */
+  fixedStream(facts: ArrivedCall<StreamCall>, dispatch: () => StreamReceiver): StreamReceiver {
+    const { requests, responses } = this.#context.memory;
+    if (!facts.isBulky || responses.freeBytes > 0) return this.stream(facts, null);
+    const stream = new DeferredStream(facts.call, requests);
+    responses.wait({ caller: facts.call, resume: () => stream.open(dispatch) });
+    return stream;
+  }
+
   stream(facts: ArrivedCall<StreamCall>, move: Move | null): RelayedStream {
     this.forwardedCount++;
     return new RelayedStream(this.#context, this.#outbound, facts, move);
@@ -119,8 +121,6 @@ export class Forwarder {
   }
 
   #send(facts: ArrivedCall<UnaryCall>, request: Uint8Array, reroute: (() => void) | null): void {
-    if (this.#outbound.unansweredBytes > this.#context.config.proposalBudgetBytes)
-      return fail(facts.call, API_ERRORS.tooManyRequests);
     this.forwardedCount++;
     void new RelayedUnary(this.#context, this.#outbound, facts, request, reroute);
   }

@@ -62,7 +62,8 @@ export class HostedCall implements StreamReceiver {
       // which has all that a member needs to continue the stream, such as the next revision of each watcher.
       if (!recall || call.ended) return;
       const position = call.handOver();
-      // A stream that still waits for this member to catch up has no position. It fails, and the peer continues it.
+      // A stream that waits for this member to catch up, or is within a response, has no position. It fails, and the peer
+      // continues it.
       if (position === null) fail(call, API_ERRORS.timeout);
       else call.finish({ position });
     } catch (error) {

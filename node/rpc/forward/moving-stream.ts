@@ -12,7 +12,6 @@
  *
  * The peer also wraps the stream in a `MovingStream`. There, `call` is a `ForwardedCall`, and the stream never moves on.
  */
-import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { Watch } from "../../../src/api/gen/methods.ts";
 import { type StreamPosition, streamPosition } from "../../../src/api/gen/peer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/service.ts";
@@ -89,7 +88,8 @@ export class MovingStream implements StreamReceiver {
     const peer = this.#wantedPeer();
     if (place.kind === "here") {
       // A client that has stopped reading gains nothing from a move.
-      if (peer === null || this.call.queuedBytes > 0) return;
+      if (peer === null || this.call.queuedBytes > 0 || place.stream.isSendingPacked === true)
+        return;
       if (place.stream.lacks?.(this.#staysUntilRevision) !== true)
         this.#continueSafely(this.#leave(place.stream), peer);
     } else if (place.kind === "peer" && place.stream.peer !== peer) {
@@ -111,7 +111,10 @@ export class MovingStream implements StreamReceiver {
   onMessage(message: Uint8Array): void {
     const place = this.#place;
     if (place.kind === "here" || place.kind === "peer") place.stream.onMessage(message);
-    else (this.#heldMessages ??= new WaitingMessages(this.call, API_ERRORS.timeout)).add(message);
+    else
+      (this.#heldMessages ??= new WaitingMessages(this.call, this.#context.memory.requests)).add(
+        message,
+      );
   }
 
   onHalfClose(): void {
@@ -123,6 +126,7 @@ export class MovingStream implements StreamReceiver {
   onClose(): void {
     const place = this.#place;
     this.#place = { kind: "closed" };
+    this.#heldMessages?.drop();
     if ("stream" in place) place.stream.onClose();
     this.#onClosed(this);
   }
@@ -144,7 +148,9 @@ export class MovingStream implements StreamReceiver {
 
   /** Runs on the member that serves a forwarded stream, when the client's own member recalls it. */
   #giveBack(): StreamPosition | null {
-    return this.#place.kind === "here" ? this.#leave(this.#place.stream) : null;
+    const place = this.#place;
+    const hasPosition = place.kind === "here" && place.stream.isSendingPacked !== true;
+    return hasPosition ? this.#leave(place.stream) : null;
   }
 
   /**

@@ -5,7 +5,7 @@ import type { ServerCall } from "../../../src/grpc/service.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import type { Lane } from "../../peer/calls.ts";
 import { makeHandshake } from "../../peer/handshake.ts";
-import { Relay, type RelayListener, type RelayPool } from "../../peer/relay.ts";
+import { Relay, type RelayListener } from "../../peer/relay.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
 import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
@@ -13,10 +13,8 @@ import { loginFor, tokenFactsOf, tokenOf } from "../access/principal.ts";
 import { headerRevisionOf } from "./read-floor.ts";
 
 /** What all forwarded calls of a member hold. */
-export interface Outbound extends RelayPool {
+export interface Outbound {
   readonly calls: Map<ServerCall, RelayedCall>;
-  /** The size of the unary requests that have no response yet. */
-  unansweredBytes: number;
   /** The streams whose clients do not read, and since when. Each may hold a whole window of responses. */
   readonly paused: Map<RelayedCall, number>;
 }
@@ -35,7 +33,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
     this.outbound = outbound;
     this.facts = facts;
     this.#lane = lane;
-    this.relay = new Relay(outbound, context.peers.clientOf(this.peer, lane), this);
+    this.relay = new Relay(context.memory.requests, context.peers.clientOf(this.peer, lane), this);
     outbound.calls.set(facts.call, this);
   }
 

@@ -2,14 +2,19 @@
  * Passes a peer's large reply to a forwarded call on to the client part by part, so that it is never in memory as a whole.
  *
  * relayed-unary.ts calls `add` with each part that arrives on the relay. The gRPC server calls `next` whenever the client can
- * take a part, and resets the client's stream if it gets null. The relay is paused while parts wait for the client.
+ * take a part, and ends the client's call with `failure` if it gets null. The relay is paused while parts wait for the client.
  */
-import type { ReplySource } from "../../../src/grpc/service.ts";
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import type { Holder } from "../../../src/base/memory-account.ts";
+import { UNREAD } from "../../../src/grpc/send/lost-reply.ts";
+import { type Failure, type ReplySource, Status } from "../../../src/grpc/service.ts";
 import type { Relay } from "../../peer/relay.ts";
-import type { OutgoingReply } from "../range/response-budget.ts";
 
-export class RelayedParts implements OutgoingReply, ReplySource {
-  takenAtMs: number = performance.now();
+const LOST: Failure = { status: Status.unavailable, text: API_ERRORS.timeoutConnectionLost.text };
+
+export class RelayedParts implements Holder, ReplySource {
+  failure: Failure = LOST;
+  readonly heldBytes: number;
   readonly #relay: Relay;
   readonly #queuedParts: Uint8Array[] = [];
   #missingBytes: number;
@@ -17,9 +22,14 @@ export class RelayedParts implements OutgoingReply, ReplySource {
   #resolveNext: ((part: Uint8Array | null) => void) | null = null;
   #isGivenUp = false;
 
-  constructor(relay: Relay, size: number) {
+  constructor(relay: Relay, size: number, heldBytes: number) {
+    this.heldBytes = heldBytes;
     this.#relay = relay;
     this.#missingBytes = size;
+  }
+
+  get progress(): number | null {
+    return this.#resolveNext === null ? this.#missingBytes : null;
   }
 
   add(part: Uint8Array): void {
@@ -32,15 +42,20 @@ export class RelayedParts implements OutgoingReply, ReplySource {
   }
 
   /** Ends the reply early, when the peer will not send the rest or the client no longer needs it. */
-  abort(): void {
+  abort(failure: Failure = LOST): void {
+    if (!this.#isGivenUp) this.failure = failure;
     this.#isGivenUp = true;
+    this.#queuedParts.length = 0;
     this.#relay.reset();
     this.#passToWaitingClient(null);
   }
 
+  giveWay(): void {
+    this.abort(UNREAD);
+  }
+
   next(): Uint8Array | null | Promise<Uint8Array | null> {
     if (this.#isGivenUp) return null;
-    this.takenAtMs = performance.now();
     const part = this.#queuedParts.shift();
     if (part !== undefined) return part;
     const arriving = new Promise<Uint8Array | null>((resolve) => (this.#resolveNext = resolve));

@@ -7,11 +7,14 @@ import type {
   ForwardResponse,
   StreamPosition,
 } from "../../../src/api/gen/peer.ts";
+import type { Holder } from "../../../src/base/memory-account.ts";
+import { UNREAD } from "../../../src/grpc/send/lost-reply.ts";
 import type { Status, StreamCall, StreamReceiver } from "../../../src/grpc/service.ts";
 import { fail } from "../../consensus/fail.ts";
 import { WINDOW_BYTES } from "../../peer/dialer.ts";
 import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
+import { isOverflowing, STREAM_OVERFLOW } from "../waiting-messages.ts";
 import { BELOW_FLOOR } from "./read-floor.ts";
 import { type Outbound, RelayedCall } from "./relayed-call.ts";
 import type { Trail } from "./trail.ts";
@@ -33,8 +36,11 @@ export interface Move {
   onReturned(position: StreamPosition): void;
 }
 
-export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver {
+export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver, Holder {
+  /** A large stream that cannot come back reserves its window in the account `responses`, so that it can always pause. */
+  readonly heldBytes: number;
   readonly #move: Move | null;
+  #responseCount = 0;
 
   constructor(
     context: RpcContext,
@@ -49,7 +55,18 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
       facts.call.path === Lease.leaseKeepAlive.path ? "short" : "streams",
     );
     this.#move = move;
+    this.heldBytes = move === null && facts.isBulky ? WINDOW_BYTES : 0;
+    context.memory.responses.add(this.heldBytes);
+    if (this.heldBytes > 0) context.memory.responses.addHolder(this);
     this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
+  }
+
+  get progress(): number | null {
+    return this.outbound.paused.has(this) ? this.#responseCount : null;
+  }
+
+  giveWay(): void {
+    this.facts.call.end(UNREAD.status, UNREAD.text);
   }
 
   onMessage(message: Uint8Array): void {
@@ -87,6 +104,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
     const { call } = this.facts;
     const trail = this.#move?.trail;
+    this.#responseCount++;
     if (authorized !== null) trail?.onAuthorized(authorized);
     for (const message of messages) {
       const passed = trail === undefined ? [message] : trail.onResponse(message);
@@ -102,7 +120,9 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
 
   override onClosed(): void {
     super.onClosed();
-    this.outbound.paused.delete(this);
+    this.#endPause();
+    this.context.memory.responses.add(-this.heldBytes);
+    this.context.memory.responses.removeHolder(this);
   }
 
   override onLost(): void {
@@ -130,27 +150,33 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
 
   /**
    * Pauses the peer while the client reads too slowly. If the client's whole connection is congested, that is as soon as anything
-   * is queued for this stream. If the paused streams would hold too much memory, the stream is dropped instead.
+   * is queued for this stream. If there is no memory for the window of another watch, the watch comes back instead.
    */
   #maybePause(): void {
     const { call } = this.facts;
     const { paused } = this.outbound;
     const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
     if (call.queuedBytes <= bytesMax || paused.has(this)) return;
-    if (paused.size * WINDOW_BYTES >= this.context.config.responseBudgetBytes) return this.#drop();
+    const { readAhead } = this.context.memory;
+    if (this.#move !== null && readAhead.freeBytes <= 0) return this.#drop();
+    readAhead.add(WINDOW_BYTES - this.heldBytes);
     paused.set(this, performance.now());
     this.relay.pause();
     call.onDrained(bytesMax, () => {
-      paused.delete(this);
+      this.#endPause();
       this.relay.resume();
     });
   }
 
+  #endPause(): void {
+    if (this.outbound.paused.delete(this))
+      this.context.memory.readAhead.add(this.heldBytes - WINDOW_BYTES);
+  }
+
   #send(request: Partial<ForwardRequest>): void {
-    if (this.outbound.unsentBytes <= this.context.config.proposalBudgetBytes)
+    if (!isOverflowing(this.context.memory.requests, this.relay.unsentBytes))
       return this.relay.send(request);
     this.cancel();
-    // etcd's Go client would give up its watchers after "too many requests". After a lost connection, it opens them again.
-    fail(this.facts.call, API_ERRORS.timeoutConnectionLost);
+    fail(this.facts.call, STREAM_OVERFLOW);
   }
 }

@@ -3,12 +3,13 @@
  * size of a large reply, which follows in parts.
  *
  * A read reserves room for its reply, as it would if this member served it: in its client's connection and, if it is large, in
- * the response budget. The size is only estimated, so the stand-in declines a large reply to a read that was taken for short.
+ * the account `responses`. The size is only estimated, so the stand-in declines a large reply to a read that was taken for short.
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import type { ForwardResponse } from "../../../src/api/gen/peer.ts";
-import type { Status, UnaryCall } from "../../../src/grpc/service.ts";
+import type { Failure, Status, UnaryCall } from "../../../src/grpc/service.ts";
 import { fail } from "../../consensus/fail.ts";
+import { WINDOW_BYTES } from "../../peer/dialer.ts";
 import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { SHORT_REPLY_BYTES } from "../range/read-size.ts";
@@ -16,8 +17,14 @@ import { BELOW_FLOOR } from "./read-floor.ts";
 import { type Outbound, RelayedCall } from "./relayed-call.ts";
 import { RelayedParts } from "./relayed-parts.ts";
 
-/** What a call counts for besides its request, so that the number of small calls is limited too. */
-const CALL_BYTES = 1024;
+/** The memory of a relay in grpc-js. It also has copies of the request. */
+const RELAY_BYTES = 8 * 1024;
+const REQUEST_COPIES = 2;
+
+/** A relay holds at most its window and one part, however large the reply is. */
+function heldBytesOf(replyBytes: number): number {
+  return Math.min(replyBytes, 2 * WINDOW_BYTES);
+}
 
 export class RelayedUnary extends RelayedCall<UnaryCall> {
   /** Routes a read again. Null for any other call. */
@@ -40,13 +47,13 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     const { call, isBulky, isRead, replyBytes } = facts;
     const reservedBytes = isRead ? Math.max(replyBytes, SHORT_REPLY_BYTES) : replyBytes;
     this.#reroute = reroute;
-    this.#requestBytes = CALL_BYTES + request.length;
+    this.#requestBytes = RELAY_BYTES + REQUEST_COPIES * request.length;
     // A reply with more than one value comes in parts, which do not queue in the connection.
     this.#connectionBytes = Math.min(reservedBytes, context.config.maxRequestBytes);
-    this.#budgetBytes = isBulky ? reservedBytes : 0;
-    outbound.unansweredBytes += this.#requestBytes;
+    this.#budgetBytes = isBulky ? heldBytesOf(reservedBytes) : 0;
+    call.countKept?.(this.#requestBytes);
     call.expectReply(this.#connectionBytes);
-    context.responses.take(this.#budgetBytes);
+    context.memory.responses.add(this.#budgetBytes);
     const replyBytesMax = isRead && !isBulky ? reservedBytes : 0;
     this.relay.send({
       head: this.buildHead({ position: null, replyBytesMax }),
@@ -66,10 +73,11 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
   }
 
   onResponse(response: ForwardResponse): void {
-    const { headerName, headerValue, size, part, end } = response;
+    const { headerName, headerValue, size, part, end, messages } = response;
+    if (size > 0 || messages.length > 0) this.facts.call.isApplied = this.#reroute === null;
     if (headerName !== "") this.facts.call.sendHeader(headerName, headerValue);
     else if (size > 0) this.#size = size;
-    else if (this.#parts !== null && end !== null) this.#parts.abort();
+    else if (this.#parts !== null && end !== null) this.#parts.abort(end as Failure);
     else if (this.#parts !== null) this.#parts.add(part);
     else if (part.length > 0) this.#beginParts(response);
     else this.#finish(response);
@@ -77,11 +85,11 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
 
   override onClosed(): void {
     super.onClosed();
-    const { responses } = this.context;
-    this.outbound.unansweredBytes -= this.#requestBytes;
+    const { responses } = this.context.memory;
+    this.facts.call.countKept?.(-this.#requestBytes);
     this.facts.call.expectReply(-this.#connectionBytes);
-    responses.give(this.#budgetBytes);
-    if (this.#parts !== null) responses.removeOutgoing(this.#parts);
+    responses.add(-this.#budgetBytes);
+    if (this.#parts !== null) responses.removeHolder(this.#parts);
   }
 
   override onLost(): void {
@@ -100,12 +108,11 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
       this.relay.reset();
       return fail(call, BELOW_FLOOR);
     }
-    const { responses } = this.context;
-    responses.take(this.#size);
-    responses.give(this.#budgetBytes);
-    this.#budgetBytes = this.#size;
-    this.#parts = new RelayedParts(this.relay, this.#size);
-    responses.addOutgoing(this.#parts);
+    const { responses } = this.context.memory;
+    responses.add(heldBytesOf(this.#size) - this.#budgetBytes);
+    this.#budgetBytes = heldBytesOf(this.#size);
+    this.#parts = new RelayedParts(this.relay, this.#size, this.#budgetBytes);
+    responses.addHolder(this.#parts);
     this.#parts.add(part);
     call.replyParts(this.#size, this.#parts);
   }

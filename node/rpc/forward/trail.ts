@@ -136,8 +136,10 @@ export class WatchTrail implements Trail {
       this.#fragments.push(bytes);
       return [];
     }
-    if (compactRevision > 0 && response.cancelReason === "" && this.#canContinueHere(watchId)) {
-      this.staysUntilRevision = compactRevision;
+    // With a reason, the revision before `compactRevision` was not compacted, but is too large for the stand-in to send.
+    const isTooLarge = response.cancelReason !== "";
+    if (compactRevision > 0 && (isTooLarge || this.#canContinueHere(watchId))) {
+      this.staysUntilRevision = isTooLarge ? compactRevision - 1 : compactRevision;
       return null;
     }
     if (created) this.#onCreated(response);

@@ -3,7 +3,6 @@
  * only borrowed, so a handler that has to wait copies it.
  */
 import { totalmem } from "node:os";
-import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -23,11 +22,16 @@ import { copyBytes } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { UnaryCall } from "../../../src/grpc/service.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
-import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
+import type { Write } from "../../../src/state-machine/portable-write.ts";
 import type { OpReply, Reply } from "../../../src/state-machine/reply.ts";
 import { keptValueBytesMax } from "../../config/memory.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
-import { corruptError, linearize, nonVoterError, proposeCall } from "../../consensus/propose.ts";
+import {
+  corruptError,
+  nonVoterError,
+  proposeAdmitted,
+  proposeCall,
+} from "../../consensus/propose.ts";
 import { keptBytesOf } from "../../consensus/write-cost.ts";
 import { memoryLimitBytes } from "../../runtime/process-limits.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
@@ -39,10 +43,9 @@ import type { Principal } from "../access/principal.ts";
 import { readOnlyTxn } from "../range/read-txn.ts";
 import { replyOp } from "../range/txn-response.ts";
 import type { Unary } from "../row.ts";
+import { admitAfterCatchUp, admitWrite, type Verdict } from "./admit-write.ts";
 import { answerWithHeader } from "../headers.ts";
 
-/** What a put is estimated to add to the database besides key and value, as in etcd. */
-const PUT_OVERHEAD_BYTES = 256;
 /** The memory of an operation or a comparison while its transaction waits. */
 const OP_BYTES = 512;
 
@@ -109,12 +112,7 @@ export const compact: Unary = (context, call, message, principal) => {
   );
 };
 
-/**
- * Checks the quota and the size limits of prefixes, and proposes the write. Nearly all writes are proposed at once. In two cases,
- * the member catches up with the cluster first:
- * - The write seems to exceed the limit of a prefix, which may be only because this member lags.
- * - The write is not portable: the rules of etcd 3.6 and 3.7 would apply it differently. It is converted to a portable form.
- */
+/** Proposes the write if it is admitted. Nearly all writes are proposed at once. */
 function proposeWrite(
   context: KvContext,
   call: UnaryCall,
@@ -122,52 +120,40 @@ function proposeWrite(
   message: Uint8Array,
   principal: Principal | null,
 ): void {
-  const { kind } = write;
-  const answer = kind === "put" ? answerPut : answerOp;
   // For the statistics of who writes most, the call carries a note of what it would write, an `Intent`. It is counted once the
   // outcome is known.
   call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
-  const bytes = writtenBytes(write);
-  const error = bytes > 0 ? context.spaceError(bytes) : null;
-  if (error !== null) {
-    failForSpace(context, call, error);
-    return;
-  }
-  const mayExceedLimit = context.prefixLimits.mayReject(write);
-  if (!mayExceedLimit && isPortable(context.machine, write, principal)) {
-    proposeCall(context, call, CommandField[kind], message, answer, principal, write);
-    return;
-  }
+  const verdict = admitWrite(context, write, principal);
+  if (verdict !== null) return carryOut(context, call, verdict, write, message, principal);
   const messageCopy = copyBytes(message);
-  const writeCopy = decodeWrite(kind, messageCopy);
-  const caughtUp = mayExceedLimit
-    ? context.prefixLimits.rejects(writeCopy, messageCopy.length)
-    : linearize(context).then(() => false);
-  caughtUp
-    .then((exceedsLimit) => {
-      const converted = toPortable(context.machine, writeCopy, principal);
-      if ("error" in converted) {
-        fail(call, converted.error);
-        return;
-      }
-      if (exceedsLimit) {
-        failForSpace(context, call, API_ERRORS.noSpace);
-        return;
-      }
-      const body =
-        converted.write.kind === "txn" ? encodeForLog(converted.write.value) : messageCopy;
-      // `origin` is the user in whose name the entry is applied, which the conversion may have changed.
-      proposeCall(
-        context,
-        call,
-        CommandField[kind],
-        body,
-        answer,
-        converted.origin,
-        converted.write,
-      );
-    })
+  const writeCopy = decodeWrite(write.kind, messageCopy);
+  admitAfterCatchUp(context, writeCopy, principal)
+    .then((later) => carryOut(context, call, later, writeCopy, messageCopy, principal))
     .catch((thrown: unknown) => failWith(call, thrown));
+}
+
+function carryOut(
+  context: KvContext,
+  call: UnaryCall,
+  verdict: Verdict,
+  write: Write,
+  message: Uint8Array,
+  principal: Principal | null,
+): void {
+  const field = CommandField[write.kind];
+  const answer = write.kind === "put" ? answerPut : answerOp;
+  switch (verdict.kind) {
+    case "admitted":
+      return proposeAdmitted(context, call, field, message, answer, principal, write);
+    case "converted": {
+      const body = verdict.write.kind === "txn" ? encodeForLog(verdict.write.value) : message;
+      return proposeAdmitted(context, call, field, body, answer, verdict.origin, verdict.write);
+    }
+    case "rejected":
+      if (verdict.lacksSpace && call.context instanceof Intent)
+        context.writers.onNoSpace(call.context);
+      return fail(call, verdict.error);
+  }
 }
 
 /**
@@ -184,11 +170,6 @@ function keptValuesError({ config, machine }: KvContext, request: TxnRequest): E
     "resourceExhausted",
     `the puts with ignore_value would rewrite more than ${bytesMax} bytes: use several transactions, or raise the memory limit`,
   );
-}
-
-function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError): void {
-  if (call.context instanceof Intent) writers.onNoSpace(call.context);
-  fail(call, error);
 }
 
 /**
@@ -258,18 +239,4 @@ function addOps(count: number, op: RequestOp): number {
 
 function isRange(op: RequestOp): boolean {
   return op.request?.kind === "requestRange";
-}
-
-/** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */
-function writtenBytes(op: Write | RequestOp["request"]): number {
-  if (op?.kind === "put" || op?.kind === "requestPut")
-    return PUT_OVERHEAD_BYTES + op.value.key.length + op.value.value.length;
-  if (op?.kind !== "txn" && op?.kind !== "requestTxn") return 0;
-  return Math.max(branchBytes(op.value.success), branchBytes(op.value.failure));
-}
-
-function branchBytes(ops: readonly RequestOp[]): number {
-  let bytes = 0;
-  for (const { request } of ops) bytes += writtenBytes(request);
-  return bytes;
 }

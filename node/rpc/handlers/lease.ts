@@ -63,6 +63,7 @@ import {
   originForAnyCaller,
   type Principal,
 } from "../access/principal.ts";
+import { replyBytesMaxOf } from "../range/response-sizes.ts";
 import type { Unary } from "../row.ts";
 import { type ClientLeaderRpc, runOnLeader } from "../run-on-leader.ts";
 
@@ -410,10 +411,10 @@ export const leases: ClientLeaderRpc<LeaseLeasesRequest, LeaseLeasesResponse> = 
 
 /**
  * Builds a response that lists about `bytes`. Any list waits for a turn, because one read index releases many calls at once. A
- * large one also waits for the `ResponseBudget`, as a large range does.
+ * large one also waits for the account `responses`, as a large range does.
  */
 async function withinBudget<Response>(
-  { responses }: LeaseContext,
+  { memory: { responses } }: LeaseContext,
   bytes: number,
   build: () => Response | Promise<Response>,
 ): Promise<Response> {
@@ -421,17 +422,17 @@ async function withinBudget<Response>(
     if (bytes > 0) await systemScheduler.turn(UNKNOWN_CALLER);
     return await build();
   }
-  if (responses.freeBytes > 0) responses.take(bytes);
+  if (responses.freeBytes > 0) responses.add(bytes);
   else
     await new Promise((resolve) =>
-      responses.onRoom(UNKNOWN_CALLER, () => resolve(responses.take(bytes))),
+      responses.wait({ caller: UNKNOWN_CALLER, resume: () => resolve(responses.add(bytes)) }),
     );
   try {
     await systemScheduler.turn(UNKNOWN_CALLER);
     return await build();
   } finally {
     // By then, the caller has encoded the response.
-    setImmediate(() => responses.give(bytes));
+    setImmediate(() => responses.add(-bytes));
   }
 }
 
@@ -498,7 +499,7 @@ async function timeToLiveAsLeader(
   await linearize(context);
   const keyCount = request.keys ? (context.machine.lessor.find(request.id)?.keyCount ?? 0) : 0;
   const bytes = keyCount * LISTED_ITEM_BYTES;
-  if (bytes > context.responses.replyBytesMax)
+  if (bytes > replyBytesMaxOf(context.memory))
     throw new QuorateError(
       "resourceExhausted",
       `the lease has ${keyCount} keys, which is too many for one reply: ask without keys, or raise --response-budget-bytes`,

@@ -5,7 +5,6 @@
  *
  * kv.ts first calls the quick check `mayReject`. If that is true, it lets `rejects` decide.
  */
-import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../../src/api/gen/kv.ts";
 import { type Key, fromKey, toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
@@ -16,7 +15,6 @@ import { printable } from "../../../src/reports/report.ts";
 import type { Write } from "../../../src/state-machine/portable-write.ts";
 import { type Branch, Executor, putsOf } from "../../../src/state-machine/txn.ts";
 import type { PrefixLimit } from "../../config/prefix-limits.ts";
-import { linearize } from "../../consensus/propose.ts";
 import type { Replica } from "../../consensus/replica.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 
@@ -25,8 +23,6 @@ import { systemScheduler } from "../../runtime/scheduler.ts";
  * status, which can have 12 KiB of termination messages.
  */
 const GROWTH_BYTES_MAX = 16 * 1024;
-/** The size limit of all writes that wait in `rejects`. Without a quorum, each waits for the whole request timeout. */
-const WAITING_BYTES_MAX = 16 * 2 ** 20;
 /** The pause between two warnings about the same prefix. A flood of short-lived keys crosses the limit again and again. */
 const WARNING_PAUSE_MS = 60_000;
 
@@ -48,7 +44,6 @@ export class PrefixLimits {
   readonly #context: Replica;
   #store: Store | null = null;
   #tracked: readonly TrackedLimit[] = [];
-  #waitingBytes = 0;
   #isStopped = false;
 
   constructor(context: Replica) {
@@ -99,21 +94,13 @@ export class PrefixLimits {
   }
 
   /**
-   * Like `mayReject`, but catches up with the cluster first. If this member lags, the key may already exist, or its prefix may
-   * have room again. Only the branch that a transaction will take counts. For example, an update of a deleted key must fail its
-   * compare, and must not be rejected as if it created the key.
+   * Like `mayReject`, for a member that has caught up with the cluster. Only the branch that a transaction will take counts. For
+   * example, an update of a deleted key must fail its compare, and must not be rejected as if it created the key.
    */
-  async rejects(write: Write, writeBytes: number): Promise<boolean> {
-    if (this.#waitingBytes >= WAITING_BYTES_MAX) throw toError(API_ERRORS.tooManyRequests);
-    this.#waitingBytes += writeBytes;
-    try {
-      await linearize(this.#context);
-      if (!this.mayReject(write)) return false;
-      if (write.kind !== "txn") return true;
-      return putsOf(await this.#branchOf(write.value)).some(this.#rejectsPut);
-    } finally {
-      this.#waitingBytes -= writeBytes;
-    }
+  async rejects(write: Write): Promise<boolean> {
+    if (!this.mayReject(write)) return false;
+    if (write.kind !== "txn") return true;
+    return putsOf(await this.#branchOf(write.value)).some(this.#rejectsPut);
   }
 
   async #branchOf(request: TxnRequest): Promise<Branch> {

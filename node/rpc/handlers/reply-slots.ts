@@ -3,9 +3,9 @@
  * their requests in memory, and their clients take turns.
  *
  * Each method has its own slots, so that a report never waits for a call that needs the leader. Within a method, so do replies
- * of fixed size, short lists, and long lists, since only the last may wait for the `ResponseBudget`.
+ * of fixed size, short lists, and long lists, since only the last may wait for the account `responses`.
  */
-import { FairQueue } from "../../../src/base/fair-queue.ts";
+import { MemoryAccount } from "../../../src/base/memory-account.ts";
 import { type ServerCall, Status } from "../../../src/grpc/service.ts";
 import { failWith } from "../../consensus/fail.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
@@ -22,7 +22,7 @@ interface Task {
   readonly replyBytes: () => number;
 }
 
-const slotsByMember = new WeakMap<CallContext, Map<string, Slots>>();
+const slotsByMember = new WeakMap<CallContext, Map<string, MemoryAccount>>();
 
 /**
  * Runs `answer`, which must answer the call or throw, once the call has a slot. `replyBytes` estimates the memory of the reply,
@@ -37,45 +37,35 @@ export function answerInSlot(
   const bytes = replyBytes();
   const length = bytes > SLOT_BYTES ? "long" : "short";
   const kind = bytes === 0 ? call.path : `${call.path} ${length}`;
-  const byKind = slotsByMember.get(context) ?? new Map<string, Slots>();
-  const slots = byKind.get(kind) ?? new Slots();
+  const byKind = slotsByMember.get(context) ?? new Map<string, MemoryAccount>();
+  const slots = byKind.get(kind) ?? new MemoryAccount(BYTES_MAX);
   slotsByMember.set(context, byKind.set(kind, slots));
-  slots.add({ call, answer, replyBytes });
+  admit(slots, { call, answer, replyBytes });
 }
 
-class Slots {
-  readonly #waiting = new FairQueue<Task>();
-  #bytes = 0;
+function admit(slots: MemoryAccount, task: Task): void {
+  if (slots.freeBytes > 0 && slots.waitingCount === 0) begin(slots, task);
+  else slots.wait({ caller: task.call, resume: () => begin(slots, task) });
+}
 
-  add(task: Task): void {
-    this.#waiting.push(task.call, task);
-    this.#admit();
-  }
+function begin(slots: MemoryAccount, task: Task): void {
+  const { call } = task;
+  // The state may have grown while the call waited.
+  const bytes = task.replyBytes();
+  // A connection counts a call whose caller has left until the service has ended it too.
+  if (call.ended) call.end(Status.cancelled, "");
+  else if (bytes > 0 && call.hasBackpressure) call.onConnectionDrained(() => admit(slots, task));
+  else void run(slots, task, bytes);
+}
 
-  #admit(): void {
-    while (this.#bytes < BYTES_MAX) {
-      const task = this.#waiting.shift();
-      if (task === undefined) return;
-      const { call } = task;
-      // The state may have grown while the call waited.
-      const bytes = task.replyBytes();
-      // A connection counts a call whose caller has left until the service has ended it too.
-      if (call.ended) call.end(Status.cancelled, "");
-      else if (bytes > 0 && call.hasBackpressure) call.onConnectionDrained(() => this.add(task));
-      else void this.#run(task, bytes);
-    }
+async function run(slots: MemoryAccount, { call, answer }: Task, bytes: number): Promise<void> {
+  const countedBytes = Math.max(bytes, SLOT_BYTES);
+  slots.add(countedBytes);
+  try {
+    if (bytes > 0) await systemScheduler.turn(call);
+    await answer();
+  } catch (error) {
+    failWith(call, error);
   }
-
-  async #run({ call, answer }: Task, bytes: number): Promise<void> {
-    const countedBytes = Math.max(bytes, SLOT_BYTES);
-    this.#bytes += countedBytes;
-    try {
-      if (bytes > 0) await systemScheduler.turn(call);
-      await answer();
-    } catch (error) {
-      failWith(call, error);
-    }
-    this.#bytes -= countedBytes;
-    this.#admit();
-  }
+  slots.add(-countedBytes);
 }

@@ -6,13 +6,10 @@
 import { encodeWatchEventsRaw, type HeaderFields } from "../../../src/api/fast-encoders.ts";
 import { giveBuffer, takeBuffer } from "../../../src/base/buffer-pool.ts";
 import type { StreamCall } from "../../../src/grpc/service.ts";
-import { fieldBytes, writeField } from "../../../src/mvcc/watch/packed-events.ts";
+import { type Chunk, fieldBytes, writeField } from "../../../src/mvcc/watch/packed-events.ts";
 import { revisionOfEvent } from "../../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseContent } from "../../../src/mvcc/watch/watcher.ts";
 import type { CallContext } from "../context.ts";
-
-export const TOO_LARGE_REASON =
-  "the events of one revision do not fit into --response-budget-bytes: list the keys again, and watch from there";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
@@ -34,7 +31,7 @@ type Events = readonly Uint8Array[];
 export function sendEvents(
   context: CallContext,
   call: StreamCall,
-  { watchId, revision, events, packed, fragment: wantsFragments, isLive }: WatchResponseContent,
+  { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseContent,
 ): void {
   const bytes = bytesOf(events);
   // Only a live watcher, which gets the newest events, receives parts. A watcher that is catching up gets the store's current
@@ -55,44 +52,52 @@ export function sendEvents(
     return;
   }
   const header = context.header(revision);
-  const send = packed === undefined ? sendResponse : sendChunks;
-  const pieces = packed?.chunks ?? events;
-  if (!wantsFragments) {
-    send(call, header, watchId, pieces, /* fragment */ false);
-    return;
-  }
-  const fragments = toFragments(pieces, context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES);
+  if (!wantsFragments) return sendResponse(call, header, watchId, events, /* fragment */ false);
+  const fragments = toFragments(context, events, ({ length }) => length);
   for (const part of fragments)
-    send(call, header, watchId, part, /* fragment */ part !== fragments.at(-1));
+    sendResponse(call, header, watchId, part, /* fragment */ part !== fragments.at(-1));
 }
 
-/** Divides events, or chunks of them, into fragments of at most `fragmentBytesMax`. A larger one gets a fragment of its own. */
-function toFragments(pieces: Events, fragmentBytesMax: number): Events[] {
-  const fragments: Events[] = [];
+/** One message with events of a large revision. They are its last field, so their chunks follow the head. */
+export interface PackedMessage {
+  readonly head: Uint8Array;
+  readonly chunks: readonly Chunk[];
+}
+
+/** Like `sendEvents`, but only returns the messages for the chunks of `PackedEvents`. */
+export function packedMessagesOf(
+  context: CallContext,
+  { watchId, revision, fragment: wantsFragments }: WatchResponseContent,
+  all: readonly Chunk[],
+): PackedMessage[] {
+  const fragments = wantsFragments ? toFragments(context, all, ({ bytes }) => bytes) : [all];
+  return fragments.map((chunks) => {
+    const isFragment = chunks !== fragments.at(-1);
+    const head = encodeWatchEventsRaw(context.header(revision), watchId, [], isFragment);
+    return { head: Buffer.from(head), chunks };
+  });
+}
+
+/** Divides events, or chunks of them, into fragments. One that is larger than a fragment gets a fragment of its own. */
+function toFragments<Piece>(
+  { config }: CallContext,
+  pieces: readonly Piece[],
+  sizeOf: (piece: Piece) => number,
+): (readonly Piece[])[] {
+  const fragmentBytesMax = config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
+  const fragments: (readonly Piece[])[] = [];
   let from = 0;
   let fragmentBytes = 0;
   for (const [at, piece] of pieces.entries()) {
-    if (at > from && fragmentBytes + piece.length > fragmentBytesMax) {
+    if (at > from && fragmentBytes + sizeOf(piece) > fragmentBytesMax) {
       fragments.push(pieces.slice(from, at));
       from = at;
       fragmentBytes = 0;
     }
-    fragmentBytes += piece.length;
+    fragmentBytes += sizeOf(piece);
   }
   fragments.push(pieces.slice(from));
   return fragments;
-}
-
-/** Like `sendResponse`, for chunks of `PackedEvents`. They are not copied, so all their watchers share the memory. */
-function sendChunks(
-  call: StreamCall,
-  header: HeaderFields,
-  watchId: WatchId,
-  chunks: Events,
-  fragment: boolean,
-): void {
-  const head = Buffer.from(encodeWatchEventsRaw(header, watchId, [], fragment));
-  call.sendParts([head, ...chunks], { hasOwnBudget: true });
 }
 
 function bytesOf(events: Events): number {

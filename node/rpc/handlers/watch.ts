@@ -34,7 +34,11 @@ import { corruptError, linearize } from "../../consensus/propose.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
 import { headerOf } from "../headers.ts";
 import { redirectConsentOf } from "../routing/client-kind.ts";
-import { ForwardedCall } from "../forward/forwarded-call.ts";
+import {
+  ForwardedCall,
+  REVISION_BYTES_MAX,
+  REVISION_TOO_LARGE,
+} from "../forward/forwarded-call.ts";
 import type { MovableStream } from "../forward/movable.ts";
 import {
   fromLogin,
@@ -46,7 +50,8 @@ import {
   toLogin,
 } from "../access/principal.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
-import { sendEvents, TOO_LARGE_REASON } from "./watch-responses.ts";
+import { WatchOutbox } from "./watch-outbox.ts";
+import { type PackedMessage, packedMessagesOf, sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
 import type { WatchContext } from "../context.ts";
 
@@ -127,6 +132,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * this field around that call. It is empty when the client has canceled the watcher.
    */
   #cancelReason = "";
+  /** Null unless the events of a large revision are being sent. */
+  #outbox: WatchOutbox | null = null;
+  /** The store's callback for when the stream can take more. It is kept here, because the outbox waits on the same call. */
+  #resume: (() => void) | null = null;
 
   constructor(context: WatchContext, call: StreamCall) {
     this.#context = context;
@@ -142,19 +151,19 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   get queuedBytes(): number {
-    return this.#call.queuedBytes;
+    return this.#call.queuedBytes + (this.#outbox?.bytes ?? 0);
   }
 
   get connectionQueuedBytes(): number {
     return this.#call.connectionQueuedBytes;
   }
 
-  get copiesPacked(): boolean {
-    return this.#call.copiesParts === true;
+  get isSendingPacked(): boolean {
+    return this.#outbox !== null;
   }
 
   get packedBytesMax(): number {
-    return this.#forwarded?.revisionLimit.bytesMax ?? Infinity;
+    return this.#forwarded === null ? Infinity : REVISION_BYTES_MAX;
   }
 
   get roomBytes(): number {
@@ -166,12 +175,20 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   onDrained(limitBytes: number, callback: () => void): void {
-    this.#call.onDrained(limitBytes, callback);
+    this.#resume = callback;
+    if (this.#outbox === null) this.#call.onDrained(limitBytes, this.#onResume);
   }
 
   onRoom(bytes: number, callback: () => void): void {
-    this.#call.onRoom(bytes, callback);
+    this.#resume = callback;
+    if (this.#outbox === null) this.#call.onRoom(bytes, this.#onResume);
   }
+
+  readonly #onResume = (): void => {
+    const resume = this.#resume;
+    this.#resume = null;
+    resume?.();
+  };
 
   onMessage(message: Uint8Array): void {
     if (this.#waiting === null) this.#handle(message, /* hasCaughtUp */ false);
@@ -205,12 +222,13 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * than the entries that it has applied. Later requests wait, because clients expect the answers in order.
    */
   #retryAfterCatchUp(message: Uint8Array): void {
-    const waiting = { denied: copyBytes(message), later: new WaitingMessages(this.#call) };
+    const later = new WaitingMessages(this.#call, this.#context.memory.requests);
+    const waiting = { denied: copyBytes(message), later };
     this.#waiting = waiting;
     linearize(this.#context).then(
       () => {
-        this.#waiting = null;
         if (this.#stream.closed || this.#call.ended) return;
+        this.#waiting = null;
         this.#handle(waiting.denied, /* hasCaughtUp */ true);
         waiting.later.handOver((next) => this.onMessage(next));
       },
@@ -225,6 +243,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   onClose(): void {
+    this.#waiting?.later.drop();
+    this.#outbox?.close();
     this.#context.authenticator.openStreams.delete(this);
     this.#context.watch.close(this.#stream);
   }
@@ -273,6 +293,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * - Any other client may have no password with which to log in again. If its token is no longer valid, the result is false.
    */
   prepareToResume(): boolean {
+    if (this.isSendingPacked) return false;
     const { machine, watch } = this.#context;
     const acceptsRedirect = redirectConsentOf(this.#call) !== null;
     const needsValidToken = machine.auth.enabled && !acceptsRedirect;
@@ -334,10 +355,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const { watches } = stats;
     const { kind } = delivery;
     // Metrics record how long it takes to send a response. Of the responses with events, only a sample is timed.
-    if (kind === "events" && !watches.sampling.isDue()) {
-      sendEvents(this.#context, this.#call, delivery);
-      return;
-    }
+    if (kind === "events" && !watches.sampling.isDue()) return this.#sendEvents(delivery);
     const began = performance.now();
     this.#send(delivery);
     const seconds = (performance.now() - began) / 1000;
@@ -347,10 +365,22 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     else watches.control.observe(seconds);
   }
 
+  #sendEvents(delivery: Delivery): void {
+    const { packed: events } = delivery;
+    if (events === undefined) return sendEvents(this.#context, this.#call, delivery);
+    this.#outbox ??= new WatchOutbox(this.#call, this.#context.memory, () => {
+      this.#outbox = null;
+      this.#onResume();
+    });
+    const messages = (): PackedMessage[] =>
+      packedMessagesOf(this.#context, delivery, events.chunks);
+    this.#outbox.add({ events, messages });
+  }
+
   #send(delivery: Delivery): void {
     switch (delivery.kind) {
       case "events":
-        sendEvents(this.#context, this.#call, delivery);
+        this.#sendEvents(delivery);
         break;
       case "created":
         this.#respond(delivery.revision, { watchId: BigInt(delivery.watchId), created: true });
@@ -371,17 +401,14 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
           compactRevision: delivery.compactRevision,
         });
         break;
-      case "tooLarge": {
-        const cancelReason = this.#forwarded?.revisionLimit.reason ?? TOO_LARGE_REASON;
-        this.#context.recorder.onStreamRequestFailed(this.#call, cancelReason);
+      case "tooLarge":
         this.#respond(0, {
           watchId: BigInt(delivery.watchId),
           canceled: true,
           compactRevision: delivery.compactRevision,
-          cancelReason,
+          cancelReason: REVISION_TOO_LARGE,
         });
         break;
-      }
       case "progress":
         this.#respond(delivery.revision, { watchId: BigInt(delivery.watchId) });
         break;
@@ -441,6 +468,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
 
   #respond(revision: number, fields: Partial<WatchResponse>): void {
     const header = headerOf(this.#context, revision);
-    this.#call.send(encodeWatchResponse(watchResponse({ ...fields, header })));
+    const message = encodeWatchResponse(watchResponse({ ...fields, header }));
+    if (this.#outbox === null) this.#call.send(message);
+    else this.#outbox.later.add(message);
   }
 }

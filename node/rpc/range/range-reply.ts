@@ -1,63 +1,104 @@
 /**
  * Sends the reply to a range of more than one key. The reply is one gRPC message, but its rows (encoded key-value pairs) are
- * taken from `rows` one buffer, or part, at a time, as the client receives them. The memory of all replies counts toward one
- * limit, the `ResponseBudget`.
+ * taken from `rows` one buffer, or part, at a time, as the client receives them. Their memory counts in the account `responses`.
  *
  * A part goes through these steps: `#take` takes it from `rows`, it may wait in `#queuedParts`, `next` gives it to the
  * connection, and `onSent` returns its buffer to the pool. Every reply ends with `abort`, even one that was sent completely.
  *
- * A row in a value file is read from disk only when its part is taken. Until then, a compaction must not delete the row, so a
- * slow client can make a compaction wait.
+ * If the client pauses while other calls wait for memory, the reply is set aside: it frees its rows, and reads them again when
+ * the client continues. A row in a value file is read from disk only when its part is taken. In both cases, a compaction must not
+ * delete the rows meanwhile, so a slow client can make a compaction wait.
  */
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { appendHeader, appendRangeBody } from "../../../src/api/fast-encoders.ts";
 import { openWriter } from "../../../src/api/writer.ts";
+import { assert } from "../../../src/base/assert.ts";
 import { giveBuffer, takeBuffer } from "../../../src/base/buffer-pool.ts";
 import { EMPTY } from "../../../src/base/bytes.ts";
-import type { ReplySource, UnaryCall } from "../../../src/grpc/service.ts";
+import type { Caller } from "../../../src/base/fair-queue.ts";
+import type { Holder } from "../../../src/base/memory-account.ts";
+import { UNREAD } from "../../../src/grpc/send/lost-reply.ts";
+import {
+  type Failure,
+  type ReplySource,
+  Status,
+  type UnaryCall,
+} from "../../../src/grpc/service.ts";
+import { oldestNeededAt, type Pin, type Position } from "../../../src/mvcc/pins.ts";
 import type { RangeSummary } from "../../../src/mvcc/range.ts";
 import { RowFields } from "../../../src/mvcc/row-fields.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
+import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { KvContext } from "../context.ts";
-import type { OutgoingReply } from "./response-budget.ts";
+import { replyBytesMaxOf } from "./response-sizes.ts";
 
 /** Up to this size, copying a reply into one buffer is cheaper than passing several buffers to the socket. */
 const COPIED_BYTES_MAX = 16 * 1024;
-/** How often a reply checks whether a compaction waits for it. */
-const COMPACTION_CHECK_MS = 1_000;
-/** A reply that does not fit into memory is aborted once a compaction has waited for it this long. */
-const COMPACTION_WAIT_MS_MAX = 60_000;
+const STORE_REPLACED: Failure = { status: Status.unavailable, text: API_ERRORS.timeout.text };
+const FAILED: Failure = { status: Status.internal, text: "internal server error" };
 
 type Part = Buffer | Promise<Buffer>;
 
-export class RangeReply implements OutgoingReply, ReplySource {
-  readonly rows: RowFields;
-  /** When the connection last asked for a part. The budget uses this time to find clients that have stopped reading. */
-  takenAtMs = 0;
+/** How the same rows are read again. */
+export interface Reread {
+  /** The oldest position that the rows need. */
+  readonly position: Position;
+  fill(rows: RowFields, pin: Pin): unknown;
+}
+
+export class RangeReply implements Holder, ReplySource {
+  rows: RowFields;
+  /** See `ReplySource`. */
+  failure: Failure = FAILED;
+  /** Bytes of this reply in its account. */
+  heldBytes = 0;
   readonly #context: KvContext;
   readonly #call: UnaryCall;
+  readonly #store: Store;
+  #reread: Reread | null = null;
+  /** The fields before the rows, until the connection has taken them. */
+  #head: Buffer | null = null;
   /** Parts that were taken from `rows` before the client can receive them, and their size. */
   readonly #queuedParts: Part[] = [];
   #queuedBytes = 0;
-  /** The memory that the reply will probably need. The reply counts with at least this much in the budget. */
-  #expectedBytes: number;
+  /** The size of all rows, and of those that the connection has taken. */
+  #rowBytes = 0;
+  #passedBytes = 0;
   /** Size of the part that is being sent. */
   #sendingBytes = 0;
-  /** Bytes of this reply in the `ResponseBudget`. */
-  #budgetBytes = 0;
-  #compactionTimer: NodeJS.Timeout | null = null;
-  #compactionWaitMs = 0;
+  /** The memory that the reply will probably need. The reply counts with at least this much in its account. */
+  #expectedBytes: number;
+  /** Keeps the rows readable while the reply is set aside, with the memory that they had; null otherwise. */
+  #aside: { readonly pin: Pin; readonly bytes: number } | null = null;
+  /** The work for which the next part waits; null if there is none. */
+  #work: Promise<unknown> | null = null;
   #isReleased = false;
 
   constructor(context: KvContext, call: UnaryCall, expectedBytes: number) {
     this.#context = context;
     this.#call = call;
-    this.rows = new RowFields(() => this.#updateBudget(), context.responses.replyBytesMax, call);
+    this.#store = context.machine.store;
+    this.rows = this.#newRows(call);
     this.#expectedBytes = expectedBytes;
-    this.#updateBudget();
+    this.#count();
+  }
+
+  get progress(): number | null {
+    return this.#work === null ? this.#passedBytes : null;
+  }
+
+  /** Also true for a store that a snapshot has replaced, because its rows would keep its whole index in memory. */
+  get delaysCompaction(): boolean {
+    if (this.#store.isClosed) return this.#aside !== null || this.rows.filed !== null;
+    if (this.#aside === null) return this.rows.filed?.delaysCompaction === true;
+    return this.#aside.pin.oldestNeededRevision < this.#store.compactRevision;
   }
 
   /** Sends `rows`, which must be complete. Returns a promise if the first rows must be read from disk, and null otherwise. */
-  send(summary: RangeSummary): Promise<void> | null {
+  send(summary: RangeSummary, reread: Reread): Promise<void> | null {
     const { rows } = this;
+    this.#reread = reread;
+    this.#rowBytes = rows.bytes;
     this.#expectedBytes = 0;
     const first = rows.count === 0 ? null : this.#take();
     if (first instanceof Promise) return first.then((part) => this.#begin(summary, part));
@@ -66,18 +107,21 @@ export class RangeReply implements OutgoingReply, ReplySource {
   }
 
   /** Gives the connection the next part. Returns null if the reply was aborted. */
-  next(): Part | null {
+  next(): Buffer | null | Promise<Buffer | null> {
     if (this.#isReleased) return null;
-    this.takenAtMs = performance.now();
+    const head = this.#head;
+    this.#head = null;
+    if (head !== null) return head;
+    if (this.#aside !== null && this.#work === null) this.#beginWork(this.#restoreInTurn());
+    if (this.#work !== null) return this.#work.then(() => this.next());
     try {
       const part = this.#queuedParts.shift() ?? this.#take();
       if (!(part instanceof Promise)) return this.#passOn(part);
-      return part.then(
-        (read) => this.#passOn(read),
-        (error: unknown) => this.#onFailed(error),
-      );
+      this.#beginWork(part.then((read) => this.#queuedParts.unshift(read)));
+      return this.next();
     } catch (error) {
-      return this.#onFailed(error);
+      this.#onFailed(error);
+      return null;
     }
   }
 
@@ -91,22 +135,44 @@ export class RangeReply implements OutgoingReply, ReplySource {
 
   /**
    * Frees the reply's memory. After the last part, this is the normal end of the reply. Before that, it also stops the reading of
-   * the rows, or cuts off the reply.
+   * the rows, or cuts off the reply with `failure`.
    */
-  abort(): void {
+  abort(failure: Failure = FAILED): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
-    this.rows.release();
-    this.#queuedParts.length = 0;
-    if (this.#compactionTimer !== null) clearInterval(this.#compactionTimer);
-    this.#context.responses.removeOutgoing(this);
-    this.#updateBudget();
+    this.failure = failure;
+    this.#reread = null;
+    this.#context.memory.responses.removeHolder(this);
+    // A read in progress still needs the pin.
+    if (this.#work === null) this.#unpin();
+    this.#freeRows();
+  }
+
+  giveWay(): void {
+    this.abort(UNREAD);
+  }
+
+  setAside(): void {
+    const position = this.#reread?.position;
+    if (position === undefined || this.#aside !== null || this.#store.isClosed) return;
+    if (oldestNeededAt(position) < this.#store.compactRevision) return;
+    this.#aside = { pin: this.#store.pin(position), bytes: this.heldBytes };
+    this.#freeRows();
+  }
+
+  /** Reads the remaining rows into memory if they fit, so that a slow client does not keep the disk from being freed. */
+  onCompactionWaiting(): void {
+    const { responses } = this.#context.memory;
+    const bytes = this.#rowBytes - this.#passedBytes;
+    if (this.#store.isClosed) this.abort(STORE_REPLACED);
+    else if (this.#work === null && bytes <= responses.freeBytes)
+      this.#beginWork(this.#readRemainingRows(bytes));
   }
 
   /**
    * Sends the head, which has all fields except the rows, and the `first` part. A small reply is copied into one buffer, a reply
    * with one part is sent at once, and any other reply is sent part by part. So is every reply that meets backpressure, which
-   * keeps it in the budget until the client reads it.
+   * keeps it in its account until the client reads it.
    */
   #begin({ revision, more, count }: RangeSummary, first: Buffer | null): void {
     if (this.#isReleased) return;
@@ -134,22 +200,14 @@ export class RangeReply implements OutgoingReply, ReplySource {
 
   #sendParts(head: Uint8Array, first: Buffer): void {
     // The head is copied, because all encoders share one output buffer.
-    const headCopy = takeBuffer(head.length).subarray(0, head.length);
-    headCopy.set(head);
-    this.#queuedParts.push(headCopy, first);
-    this.#queuedBytes += headCopy.length;
+    this.#head = takeBuffer(head.length).subarray(0, head.length);
+    this.#head.set(head);
+    this.#queuedParts.push(first);
     // The pool's buffers can be much larger than a short reply.
-    this.#expectedBytes = headCopy.buffer.byteLength + first.buffer.byteLength;
-    this.#updateBudget();
-    this.takenAtMs = performance.now();
-    this.#context.responses.addOutgoing(this);
-    // `filed` has the rows that are in value files. Only those rows can make a compaction wait.
-    if (this.rows.filed !== null)
-      this.#compactionTimer = setInterval(
-        () => this.#checkCompaction(),
-        COMPACTION_CHECK_MS,
-      ).unref();
-    this.#call.replyParts(headCopy.length + this.rows.bytes, this);
+    this.#expectedBytes = this.#head.buffer.byteLength + first.buffer.byteLength;
+    this.#count();
+    this.#context.memory.responses.addHolder(this);
+    this.#call.replyParts(head.length + this.#rowBytes, this);
   }
 
   /** Takes the next part from `rows`. It counts toward `#queuedBytes` until `#passOn` gives it to the connection. */
@@ -158,73 +216,112 @@ export class RangeReply implements OutgoingReply, ReplySource {
     const takenBytesBefore = rows.takenBytes;
     const part = rows.take();
     this.#queuedBytes += rows.takenBytes - takenBytesBefore;
-    this.#updateBudget();
+    this.#count();
     return part;
   }
 
   /** Accounts for a part that goes to the connection, and frees the reply if that is the last part. */
   #passOn(part: Buffer): Buffer {
     this.#queuedBytes -= part.length;
+    this.#passedBytes += part.length;
     this.#sendingBytes = part.length;
-    if (this.rows.areAllTaken && this.#queuedParts.length === 0) this.abort();
-    else this.#updateBudget();
+    if (this.#passedBytes === this.#rowBytes) this.abort();
+    else this.#count();
     return part;
   }
 
-  /**
-   * Reads the remaining rows into memory if a compaction waits for them, so that a slow client cannot keep the disk from being
-   * freed.
-   */
-  #checkCompaction(): void {
-    const { rows } = this;
-    // The rows are lost if a snapshot from a peer has replaced the store. Without the abort, they would keep the whole index of
-    // the old store in memory.
-    if (rows.filed?.isStoreClosed === true) this.abort();
-    if (rows.filed?.delaysCompaction !== true) return;
-    this.#compactionWaitMs += COMPACTION_CHECK_MS;
-    const fitsIntoBudget = rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes;
-    if (fitsIntoBudget) {
-      // `#onFailed` has already logged the error and aborted the reply.
-      this.#readRemainingRows().catch(() => {});
-    } else if (this.#compactionWaitMs >= COMPACTION_WAIT_MS_MAX) this.abort();
+  #beginWork(work: Promise<unknown>): void {
+    this.#work = work
+      .catch((error: unknown) => this.#onFailed(error))
+      .then(() => {
+        this.#work = null;
+        this.#unpin();
+      });
   }
 
-  async #readRemainingRows(): Promise<void> {
-    const { rows } = this;
-    if (this.#compactionTimer !== null) clearInterval(this.#compactionTimer);
-    this.#expectedBytes = this.#budgetBytes + rows.bytes - rows.takenBytes;
-    this.#updateBudget();
-    try {
-      while (!this.#isReleased && !rows.areAllTaken) {
-        const part = this.#take();
-        this.#queuedParts.push(part);
-        await part;
-        await new Promise((resolve) => setImmediate(resolve));
-      }
-    } catch (error) {
-      this.#onFailed(error);
+  async #restoreInTurn(): Promise<void> {
+    const { responses } = this.#context.memory;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const resume = (): void => {
+      this.#expectedBytes = this.#aside?.bytes ?? 0;
+      this.#count();
+      resolve();
+    };
+    responses.wait({ caller: this.#asCaller(), resume });
+    await promise;
+    await this.#restore();
+    this.#expectedBytes = 0;
+    this.#count();
+  }
+
+  /** Reads the rows again if the reply was set aside. */
+  async #restore(): Promise<void> {
+    if (this.#store.isClosed) this.abort(STORE_REPLACED);
+    if (this.#aside === null || this.#reread === null) return;
+    const rows = (this.rows = this.#newRows(this.#asCaller()));
+    await this.#reread.fill(rows, this.#aside.pin);
+    assert(rows.bytes === this.#rowBytes, "a pinned position has the same rows at any time");
+    rows.skip(this.#passedBytes);
+  }
+
+  async #readRemainingRows(bytes: number): Promise<void> {
+    this.#expectedBytes = this.heldBytes + bytes;
+    this.#count();
+    if (this.#aside !== null) await this.#restore();
+    while (!this.#isReleased && !this.rows.areAllTaken) {
+      this.#queuedParts.push(await this.#take());
+      await systemScheduler.turn();
     }
     this.#expectedBytes = 0;
-    this.#updateBudget();
+    this.#count();
+  }
+
+  /** The client, for taking turns. The call itself counts as ended once its reply has begun. */
+  #asCaller(): Caller & { readonly ended: boolean } {
+    const { remoteAddress, user = "", certificate, path } = this.#call;
+    const isReleased = (): boolean => this.#isReleased;
+    return {
+      remoteAddress,
+      user,
+      certificate,
+      path,
+      get ended(): boolean {
+        return isReleased();
+      },
+    };
+  }
+
+  #newRows(caller: RowFields["caller"]): RowFields {
+    return new RowFields(() => this.#count(), replyBytesMaxOf(this.#context.memory), caller);
+  }
+
+  #freeRows(): void {
+    this.#queuedParts.length = 0;
+    this.#queuedBytes = 0;
+    this.#expectedBytes = 0;
+    this.rows.release();
+    this.#count();
+  }
+
+  #unpin(): void {
+    this.#aside?.pin.release();
+    this.#aside = null;
   }
 
   /** Logs the error and aborts. The reply has already begun, so the client learns only that it has failed. */
-  #onFailed(error: unknown): never {
-    this.#context.logger.error(
-      { reason: String(error) },
-      "a range failed in the middle of its reply",
-    );
+  #onFailed(error: unknown): void {
+    if (this.#isReleased) return;
+    if (this.#store.isClosed) return this.abort(STORE_REPLACED);
+    const reason = String(error);
+    this.#context.logger.error({ reason }, "a range failed in the middle of its reply");
     this.abort();
-    throw error;
   }
 
-  /** Sets this reply's share of the budget to the memory that the reply holds, or expects to hold if that is more. */
-  #updateBudget(): void {
+  /** Sets this reply's bytes in its account to the memory that the reply holds, or expects to hold if that is more. */
+  #count(): void {
     const held = this.rows.heldBytes + this.#queuedBytes + this.#sendingBytes;
     const bytes = this.#isReleased ? 0 : Math.max(held, this.#expectedBytes);
-    const change = bytes - this.#budgetBytes;
-    this.#budgetBytes = bytes;
-    if (change >= 0) this.#context.responses.take(change);
-    else this.#context.responses.give(-change);
+    this.#context.memory.responses.add(bytes - this.heldBytes);
+    this.heldBytes = bytes;
   }
 }

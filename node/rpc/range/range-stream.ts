@@ -5,9 +5,6 @@
  *
  * Rows that were read ahead take memory, and keep a compaction from deleting their records. If the client pauses, the stream
  * therefore releases those rows, and reads them again when the client continues.
- *
- * `context.responses` is the response budget, the memory that all large reads share. A stream reports to it how many bytes it has
- * read ahead and queued. As that memory gets scarce, the stream reads less ahead and sends smaller messages.
  */
 import { toError, type ApiError } from "../../../src/api/api-errors.ts";
 import { encodeRangeStreamHead } from "../../../src/api/fast-encoders.ts";
@@ -24,6 +21,7 @@ import type { Principal } from "../access/principal.ts";
 import { failIfAuthChanged, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
 import { firstRowBytesOf } from "./read-size.ts";
+import { aheadBytesOf, messageBytesOf } from "./response-sizes.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { RequestStream } from "../row.ts";
 
@@ -47,8 +45,6 @@ export class RangeStream implements RequestStream {
   readonly #context: KvContext;
   readonly #call: StreamCall;
   #reader: ReadAhead | null = null;
-  /** This stream's share of `ResponseBudget.streamedBytes`, which is the total that all streams have queued for their clients. */
-  #reportedBytes = 0;
 
   constructor(context: KvContext, call: StreamCall) {
     this.#context = context;
@@ -65,7 +61,6 @@ export class RangeStream implements RequestStream {
 
   onClose(): void {
     this.#reader?.close();
-    this.#reportQueuedBytes(0);
   }
 
   /** Never rejects. */
@@ -106,11 +101,11 @@ export class RangeStream implements RequestStream {
   }
 
   async #sendRows(query: RangeQuery, principal: Principal | null): Promise<void> {
-    const { responses, machine, config } = this.#context;
+    const { memory, machine, config } = this.#context;
     const reader = new ReadAhead(
       query,
       (partOfRange, rows) => this.#read(partOfRange, rows),
-      (bytes) => (responses.aheadBytes += bytes),
+      (bytes) => memory.readAhead.add(bytes),
       this.#call,
     );
     this.#reader = reader;
@@ -132,7 +127,7 @@ export class RangeStream implements RequestStream {
       // which stands for the newest revision.
       const readRevision = query.revision > 0 ? query.revision : reader.revision;
       const revisionError = machine.store.revisionError(readRevision);
-      const batch = revisionError ?? (await reader.take(rowsMax, responses.nextAheadBytes()));
+      const batch = revisionError ?? (await reader.take(rowsMax, aheadBytesOf(memory)));
       this.#call.expectReply(-expectedBytes);
       if (failIfAuthChanged(this.#context, this.#call, principal)) return;
       if (batch.kind !== "batch") {
@@ -185,7 +180,6 @@ export class RangeStream implements RequestStream {
     const { parts, bytes } = batch;
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, null)), ...parts]);
     this.#call.onSent(() => freeBatch(batch));
-    this.#reportQueuedBytes(this.#call.queuedBytes);
   }
 
   /** Sends the last message, the only one with the header and the count, and ends the call. */
@@ -200,7 +194,7 @@ export class RangeStream implements RequestStream {
   /**
    * Returns the number of rows for the next message, from the `rows` and `bytes` of the last one.
    * - As in etcd, the number doubles or halves until a message has between half and twice the maximum request size.
-   * - While much is queued for slow clients, the response budget allows less than that size. For example, if 100 rows took 1 MB
+   * - While much is queued for slow clients, `messageBytesOf` allows less than that size. For example, if 100 rows took 1 MB
    *   and 200 kB are allowed, the next message has 20 rows.
    */
   #nextRowCount(rows: number, bytes: number): number {
@@ -208,7 +202,7 @@ export class RangeStream implements RequestStream {
     let next = rows;
     if (bytes < targetBytes / 2) next *= 2;
     else if (bytes > targetBytes * 2) next = Math.floor(next / 2);
-    const allowedBytes = this.#context.responses.messageBytes(this.#call.hasBackpressure);
+    const allowedBytes = messageBytesOf(this.#context.memory, this.#call.hasBackpressure);
     if (allowedBytes < targetBytes)
       next = Math.min(next, Math.floor((rows * allowedBytes) / bytes));
     return Math.max(1, next);
@@ -220,15 +214,8 @@ export class RangeStream implements RequestStream {
       const releaseTimer = setTimeout(() => reader.release(), PAUSE_MS);
       wait(() => {
         clearTimeout(releaseTimer);
-        this.#reportQueuedBytes(this.#call.queuedBytes);
         systemScheduler.onTurn(this.#call, resolve);
       });
     });
-  }
-
-  #reportQueuedBytes(queuedBytes: number): void {
-    const bytes = this.#call.ended ? 0 : queuedBytes;
-    this.#context.responses.streamedBytes += bytes - this.#reportedBytes;
-    this.#reportedBytes = bytes;
   }
 }

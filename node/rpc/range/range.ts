@@ -1,15 +1,15 @@
 /**
  * Answers KV.Range. A linearizable range first waits for its read index (`RangeCall`). A row is one key-value pair of the result,
  * and a list is a range that may return several rows. A range is large if its rows are expected to exceed `PART_BYTES`, and short
- * otherwise. `DiskReads` limits the concurrent reads from disk, and `ResponseBudget` limits the memory of all replies.
+ * otherwise. `DiskReads` limits the concurrent reads from disk, and the account `responses` limits the memory of all replies.
  *
  * | the range | is answered | limited by |
  * | --- | --- | --- |
  * | is short, and needs no disk | at once | the backpressure of its connection |
  * | is short, and needs the disk | after one read | the same, and `DiskReads` |
- * | is large | in parts of one message (range-reply.ts) | backpressure and `ResponseBudget` |
- * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
- * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | `ResponseBudget`, if it is large |
+ * | is large | in parts of one message (range-reply.ts) | backpressure and `responses` |
+ * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | backpressure, and response-sizes.ts |
+ * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | `responses`, if it is large |
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { SortOrder, SortTarget } from "../../../src/api/gen/kv.ts";
@@ -30,6 +30,8 @@ import {
   type RevisionError,
 } from "../../../src/mvcc/range.ts";
 import { PART_BYTES, RowsReleased } from "../../../src/mvcc/row-fields.ts";
+import { SUB_MAX } from "../../../src/mvcc/key-index.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { MemberStats } from "../../stats/stats.ts";
 import type { Timeline } from "../../stats/log-timeline.ts";
@@ -40,7 +42,7 @@ import { describeRange } from "../../consensus/describe-request.ts";
 import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { authRevisionError, type Principal } from "../access/principal.ts";
-import { RangeReply } from "./range-reply.ts";
+import { RangeReply, type Reread } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 
 /** The typical size of a row without its value. */
@@ -204,7 +206,6 @@ function readRange(
   });
   if (isLarge) return;
   // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
-  call.expectReply(context.diskReads.expectedBytes);
   const endRead = context.diskReads.beginRead(call);
   void readEnded.finally(endRead);
 }
@@ -216,12 +217,14 @@ function waitBeforeRead(
   query: RangeQuery,
   isLarge: boolean,
 ): ((again: () => void) => void) | null {
-  const { responses, diskReads } = context;
+  const { memory, diskReads } = context;
   // Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
   if (call.hasBackpressure) return call.onConnectionDrained.bind(call);
-  if (isLarge) return responses.freeBytes > 0 ? null : responses.onRoom.bind(responses, call);
-  if (diskReads.mayRead(call) || isInMemory(context, query)) return null;
-  return diskReads.onMayRead.bind(diskReads, call);
+  const mayRead = isLarge
+    ? memory.responses.freeBytes > 0
+    : diskReads.mayRead(call) || isInMemory(context, query);
+  if (mayRead) return null;
+  return (resume) => (isLarge ? memory.responses : memory.diskReads).wait({ caller: call, resume });
 }
 
 /**
@@ -282,8 +285,9 @@ function serveList(
   expectedBytes: number,
 ): Promise<void> | null {
   const isShort = expectedBytes <= PART_BYTES;
-  // A large range has waited for room in `ResponseBudget`, so this can be false only for one that is expected to be short.
-  const budgetHadRoom = context.responses.freeBytes > 0;
+  // A large range has waited for room in `responses`, so this can be false only for one that is expected to be short.
+  const budgetHadRoom = context.memory.responses.freeBytes > 0;
+  const { store } = context.machine;
   const reply = new RangeReply(context, call, expectedBytes);
   // `cancelRange` finds the reply there.
   call.context = reply;
@@ -294,7 +298,8 @@ function serveList(
       failRevision(call, outcome);
       return null;
     }
-    if (budgetHadRoom || bytes <= PART_BYTES) return reply.send(outcome);
+    if (budgetHadRoom || bytes <= PART_BYTES)
+      return reply.send(outcome, rereadOf(store, query, outcome));
     // The range was expected to be short, but is large. It starts over with its real size, so that it waits for the budget.
     reply.abort();
     readRange(context, call, query, principal, bytes);
@@ -311,12 +316,17 @@ function serveList(
     return Promise.reject(error);
   };
   try {
-    const outcome = context.machine.store.rangeInto(query, reply.rows);
+    const outcome = store.rangeInto(query, reply.rows);
     const sending = outcome instanceof Promise ? sendLater(outcome) : send(outcome);
     return sending?.catch(onError) ?? null;
   } catch (error) {
     return onError(error);
   }
+}
+
+function rereadOf(store: Store, query: RangeQuery, { revision }: RangeSummary): Reread {
+  const position = { main: query.revision > 0 ? query.revision : revision, sub: SUB_MAX };
+  return { position, fill: (rows, pin) => store.listAt(query, position, rows, pin) };
 }
 
 /** Records the duration of an asynchronous range when it settles. One that exceeds `warnMs` also counts as a slow apply. */

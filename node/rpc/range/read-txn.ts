@@ -76,11 +76,13 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       const comparisons = executor.loadBranch(this.request, pin);
       let step = comparisons.next();
       // Count the reply as queued already, so that backpressure limits how many such reads begin.
-      if (step.done !== true) call.expectReply(context.diskReads.expectedBytes);
+      const expectedBytes = step.done === true ? 0 : context.diskReads.expectedBytes;
+      call.expectReply(expectedBytes);
       while (step.done !== true && !call.ended && context.machine === machine) {
         if (step.value.length === 0) await systemScheduler.turn(call);
         step = comparisons.next(await machine.store.records(step.value));
       }
+      call.expectReply(-expectedBytes);
       // `context.machine` changes if a snapshot from the leader is installed while the disk is read.
       if (step.done === true && context.machine === machine)
         return this.#reply(executor, step.value, pin);

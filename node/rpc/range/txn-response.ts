@@ -1,19 +1,20 @@
 /**
  * Answers puts, deletions, and transactions. A response with a few rows in memory is sent at once. Any other is sent like
- * a list (range-reply.ts): a large one waits for the `ResponseBudget`, is read in slices, and is dropped if its caller leaves.
+ * a list (range-reply.ts): a large one waits for the account `responses`, is read in slices, and is dropped if its caller leaves.
  *
  * A write cannot wait for its connection as a read does, because a client that never reads would then hold up compactions. So
  * while the connection has backpressure, every response with rows counts as large.
  */
-import { API_ERRORS, type ApiError, toError } from "../../../src/api/api-errors.ts";
+import { API_ERRORS, type ApiError, GRPC_STATUS, toError } from "../../../src/api/api-errors.ts";
 import { appendHeader } from "../../../src/api/fast-encoders.ts";
-import type { UnaryCall } from "../../../src/grpc/service.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import { lostReply } from "../../../src/grpc/send/lost-reply.ts";
+import type { Status, UnaryCall } from "../../../src/grpc/service.ts";
 import type { Pin } from "../../../src/mvcc/pins.ts";
 import type { Revision } from "../../../src/mvcc/revision.ts";
-import { PART_BYTES } from "../../../src/mvcc/row-fields.ts";
+import { PART_BYTES, type RowFields } from "../../../src/mvcc/row-fields.ts";
 import type { OpReply } from "../../../src/state-machine/reply.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
-import { failWith } from "../../consensus/fail.ts";
 import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { RangeReply } from "./range-reply.ts";
@@ -47,9 +48,15 @@ export function replyOp(context: KvContext, call: UnaryCall, result: OpResult): 
       appendHeader(writer, ids, revision, raftTerm);
     });
   } catch (error) {
-    failWith(call, error);
+    failReply(call, error);
   }
   pin?.release();
+}
+
+function failReply(call: UnaryCall, thrown: unknown): void {
+  const { code, message } = QuorateError.from(thrown);
+  const { status, text } = lostReply(call, { status: GRPC_STATUS[code] as Status, text: message });
+  call.end(status, text);
 }
 
 function expectedBytesOfAll(context: KvContext, reads: readonly OpRead[]): number {
@@ -70,18 +77,19 @@ function replyLikeList(
   reads: readonly OpRead[],
   expectedBytes: number,
 ): void {
-  const { machine, responses } = context;
+  const { machine, memory } = context;
   const begin = (): void => {
     if (!call.ended && context.machine === machine) {
       void readAndSend(context, call, result, reads, expectedBytes);
       return;
     }
-    // Unless the caller has left, a snapshot has replaced the store. This error does not claim that a write has failed.
-    failWith(call, toError(API_ERRORS.timeout));
+    // Unless the caller has left, a snapshot has replaced the store.
+    failReply(call, toError(API_ERRORS.timeout));
     result.pin?.release();
   };
   const isLarge = expectedBytes > PART_BYTES || call.hasBackpressure;
-  if (isLarge && responses.freeBytes <= 0) responses.onRoom(call, begin);
+  if (isLarge && memory.responses.freeBytes <= 0)
+    memory.responses.wait({ caller: call, resume: begin });
   else begin();
 }
 
@@ -93,9 +101,9 @@ async function readAndSend(
   reads: readonly OpRead[],
   expectedBytes: number,
 ): Promise<void> {
-  const { diskReads, machine, responses } = context;
+  const { diskReads, machine, memory } = context;
   const pin = assertDefined(result.pin, "the rows of a reply are pinned");
-  const budgetHadRoom = responses.freeBytes > 0;
+  const budgetHadRoom = memory.responses.freeBytes > 0;
   // Only this reservation limits how many reads from disk begin under backpressure, so it allows for large values.
   const reservedBytes = Math.max(
     expectedBytes,
@@ -103,12 +111,18 @@ async function readAndSend(
   );
   const reply = new RangeReply(context, call, reservedBytes);
   const { rows } = reply;
+  const fill = async (again: RowFields, pinned: Pin): Promise<void> => {
+    for (const step of new ResponseRows(machine.store, pinned, again).fill(result.op, reads))
+      await step;
+  };
   try {
     const filling = new ResponseRows(machine.store, pin, rows).fill(result.op, reads);
     let step = filling.next();
     const isShortDiskRead = step.done !== true && expectedBytes <= PART_BYTES;
-    if (isShortDiskRead) call.expectReply(diskReads.expectedBytes);
+    const readBytes = isShortDiskRead ? diskReads.expectedBytes : 0;
+    call.expectReply(readBytes);
     for (; step.done !== true; step = filling.next()) await step.value;
+    call.expectReply(-readBytes);
     if (isShortDiskRead) diskReads.onRead(rows.bytes);
     const error = result.check?.() ?? null;
     if (error !== null) throw toError(error);
@@ -118,18 +132,13 @@ async function readAndSend(
       return replyLikeList(context, call, result, reads, rows.bytes);
     }
     // Without a count, the head of a range is only the header, which all these responses begin with.
-    const sending = reply.send({
-      kind: "rows",
-      revision: result.revision,
-      count: 0,
-      more: false,
-      next: null,
-    });
+    const summary = { revision: result.revision, count: 0, more: false, next: null };
+    const sending = reply.send({ kind: "rows", ...summary }, { position: pin, fill });
     if (sending !== null) await sending;
   } catch (error) {
     reply.abort();
     // Even a call that has ended needs an answer, because its connection counts it as abandoned until then.
-    failWith(call, error);
+    failReply(call, error);
   }
   pin.release();
 }

@@ -123,6 +123,7 @@ export class Detours {
       },
       // Without `onCancel`, the server counts a canceled call as running until its handler answers. Only a write needs that.
       onCancel: method.onCancel !== null || readsState(rpc) ? onCancel : null,
+      awaitsOthers: method.awaitsOthers === true,
     };
   }
 
@@ -131,10 +132,11 @@ export class Detours {
     const dispatch = (facts: ArrivedCall<StreamCall>): StreamReceiver => {
       const route = this.#routeOrReject(facts, null);
       if (route === "rejected") return IGNORE_ALL;
-      if (route === "hold") return this.#held.holdStream(facts, () => dispatch(facts));
+      if (route === "hold")
+        return this.#held.holdStream(facts, context.memory.requests, () => dispatch(facts));
       // A movable stream goes to the stand-in by itself.
       if (route === "serve" || facts.form === "movable") return method.open(facts.call);
-      return context.forwarder.stream(facts, null);
+      return context.forwarder.fixedStream(facts, () => dispatch(facts));
     };
     const open = (call: StreamCall): StreamReceiver =>
       rpc.row.reads === undefined

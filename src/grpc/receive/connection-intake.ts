@@ -1,32 +1,41 @@
 /**
- * Flow control for requests: decides how much the client of one connection may send, which HTTP/2 calls its window. The
- * connection and each stream have a window. DATA frames use it up, and the server returns it with WINDOW_UPDATE.
+ * Decides when the requests of one connection may arrive and begin. A call begins once its lane has room in the account `calls`.
+ * Until then, flow control keeps most of its request at the client, so the client waits instead of getting an error.
  *
- * While there is enough memory, streams have the full `STREAM_WINDOW_BYTES`. The server returns window as data arrive, and no
- * request waits. When memory is short, streams have only `SMALL_WINDOW_BYTES`. Small requests still arrive at once. A large
- * message waits for its turn (`intake.ts`), and is then "admitted": it gets enough window for all of its bytes. So the client
- * waits instead of getting an error.
+ * HTTP/2 calls the amount that a client may send its window. DATA frames use it up, and the server returns it with WINDOW_UPDATE.
+ * The initial window of the connection's streams has one of three sizes:
  *
- * Despite its name, `stream.receivedBytes` is a balance: the bytes received, minus those granted with WINDOW_UPDATE. It becomes
- * negative when an admission grants bytes in advance.
+ * | size | when | what waits for its turn |
+ * | --- | --- | --- |
+ * | `STREAM_WINDOW_BYTES` | there is enough memory | nothing |
+ * | `SMALL_WINDOW_BYTES` | the server or the connection is short of memory | large messages |
+ * | 0 | many of the connection's calls wait | all unary requests |
  *
- * `heldBytes` is the memory that the connection's unfinished messages and headers use. `missingBytes` is the part of a stream's
- * current message that the client has yet to send. `engine.intake` is the server's one `Intake`, which lets the connections take
- * turns. Frames are written to `writer.output`, and `writer.scheduleFlush` schedules the flush that sends them.
+ * In its turn, a message is "admitted": it gets enough window for all of its bytes, which count in its lane from then on. A
+ * streaming call always gets a small window back, whatever the initial window is.
+ *
+ * Despite its name, `stream.receivedBytes` is a balance: the bytes received, minus those granted with WINDOW_UPDATE. `heldBytes`
+ * is the memory of the connection's unfinished messages, headers, and waiting calls. `missingBytes` is the part of a stream's
+ * current message that the client has yet to send.
  */
+import { assertDefined } from "../../base/assert.ts";
 import type { Caller } from "../../base/fair-queue.ts";
+import type { Waiter } from "../../base/memory-account.ts";
 import type { NumberMap } from "../../base/number-map.ts";
-import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
-import type { Engine } from "../engine.ts";
+import { ConnectionShare } from "../connection-share.ts";
+import type { Engine, TurnEndListener } from "../engine.ts";
 import { ConnectionError, ErrorCode } from "../frame.ts";
 import {
+  CALL_BYTES,
   CONNECTION_WINDOW_BYTES,
-  LARGE_MESSAGES_BYTES,
-  STREAM_WINDOW_BYTES,
   SMALL_WINDOW_BYTES,
+  STREAM_WINDOW_BYTES,
 } from "../limits.ts";
 import type { ConnectionWriter } from "../send/connection-writer.ts";
+import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
+import type { Method } from "../service.ts";
 import type { Stream } from "../stream.ts";
+import { Lane, type Need } from "./lane.ts";
 
 /** Bytes received between two checks of the memory in use. */
 const CHECK_BYTES = 262_144;
@@ -35,32 +44,31 @@ const CHECK_BYTES = 262_144;
  * and so is not woken by such updates.
  */
 const PROGRESS_BYTES = 4_096;
-/** If a connection's unfinished messages and headers need more memory than this, its windows become small. */
+/** If a connection holds more than this, its windows become small. */
 const SHRINK_AT_HELD_BYTES = 8 * 1024 * 1024;
-/** After this time a connection may send its next large message even if other clients use all the memory. */
-const WAIT_MS_MAX = 1_000;
-/** An admitted message counts as stalled when none of its bytes have arrived for this time. */
+/** If this many of its streams wait, new streams get no window. */
+const CLOSE_AT_WAITING = 256;
+/** An admitted message gives up its room when none of its bytes have arrived for this time. */
 const STALL_MS = 1_000;
 
-/** A message for which the client has been given enough window to send all of it. */
-interface AdmittedMessage {
-  /** The bytes that were still missing at the admission. */
-  readonly bytes: number;
-  /** When the message was admitted. */
-  readonly sinceMs: number;
+/** A message that has the window for all of its bytes. */
+interface ArrivingMessage {
+  /** What it counts in its lane. */
+  reservedBytes: number;
   /** When `bodyBytes`, the number of bytes that have arrived, last changed. */
   progressAtMs: number;
   bodyBytes: number;
-  /** Whether nothing has arrived for `STALL_MS`. Another message may then be admitted in its place. */
-  stalled: boolean;
 }
 
-/** The receive windows of one connection. */
-export class ConnectionIntake {
+export class ConnectionIntake implements Waiter, TurnEndListener {
   readonly caller: Caller;
+  /** The connection's part of the account `calls`. */
+  readonly share: ConnectionShare;
   readonly #engine: Engine;
   readonly #writer: ConnectionWriter;
   readonly #streams: Pick<NumberMap<Stream>, "values">;
+  /** The key is null for requests that are not gRPC. */
+  readonly #lanes: Map<Method | null, Lane<Stream>> = new Map();
   /** Received since the last WINDOW_UPDATE for the connection; at most CONNECTION_WINDOW_BYTES. */
   #usedConnectionWindowBytes = 0;
   /** Received since the last check of the memory in use. */
@@ -72,13 +80,12 @@ export class ConnectionIntake {
    * has, it may use the old window.
    */
   #unacknowledgedSettings = 1;
-  /** Streams whose message needs more window than they have, in order, each with the time at which it began to wait. */
-  readonly #waiting: Map<Stream, number> = new Map();
-  readonly #admitted: Map<Stream, AdmittedMessage> = new Map();
-  /** Total size of the admitted messages that have not stalled. */
-  #admittedBytes = 0;
-  /** When a large message last got its window. */
-  #lastAdmissionMs = Number.NEGATIVE_INFINITY;
+  /** Whether a message has stalled, and the client has yet to show that it still runs. It gets no further room until then. */
+  #seemsPaused = false;
+  readonly #arriving: Map<Stream, ArrivingMessage> = new Map();
+  #waitingCount = 0;
+  #isTurnEndScheduled = false;
+  #waitsForAccount = false;
 
   constructor(
     engine: Engine,
@@ -87,6 +94,7 @@ export class ConnectionIntake {
     caller: Caller,
   ) {
     this.caller = caller;
+    this.share = new ConnectionShare(engine.intake.limits.calls, caller);
     this.#engine = engine;
     this.#writer = writer;
     this.#streams = streams;
@@ -94,7 +102,7 @@ export class ConnectionIntake {
   }
 
   get isWaiting(): boolean {
-    return this.#waiting.size > 0;
+    return this.#waitingCount > 0;
   }
 
   /** The most that the client may have sent on a stream since the last WINDOW_UPDATE for it. */
@@ -106,13 +114,30 @@ export class ConnectionIntake {
     return this.#initialWindowBytes === STREAM_WINDOW_BYTES;
   }
 
-  onSettingsAcknowledged(): void {
-    if (this.#unacknowledgedSettings > 0) this.#unacknowledgedSettings--;
-    // `shrinkWindows` does nothing while a SETTINGS frame is unacknowledged, so an earlier call may have had no effect.
-    if (this.#engine.intake.isMemoryShort) this.shrinkWindows();
+  laneFor(method: Method | null): Lane<Stream> {
+    return this.#lanes.get(method) ?? this.#addLane(method);
   }
 
-  /** Counts received DATA. The connection's window is always returned, because a small request may be behind a large one. */
+  #addLane(method: Method | null): Lane<Stream> {
+    const isUnary = method?.kind === "unary";
+    const awaitsOthers = isUnary && method.awaitsOthers === true;
+    const share = awaitsOthers
+      ? new ConnectionShare(this.#engine.intake.limits.lockWaiters, this.caller)
+      : this.share;
+    const lane = new Lane<Stream>(share, { isUnary, mayWait: method !== null && !awaitsOthers });
+    this.#lanes.set(method, lane);
+    return lane;
+  }
+
+  onSettingsAcknowledged(): void {
+    if (this.#unacknowledgedSettings > 0) this.#unacknowledgedSettings--;
+    if (this.#engine.intake.isMemoryShort) this.shrinkWindows();
+    if (this.#unacknowledgedSettings > 0 || !this.#seemsPaused) return;
+    this.#seemsPaused = false;
+    this.share.account.wake();
+  }
+
+  /** Counts received DATA. The connection's window is always returned, because a renewal may be behind a large request. */
   onData(bytes: number, heldBytes: number): void {
     this.#usedConnectionWindowBytes += bytes;
     if (this.#usedConnectionWindowBytes > CONNECTION_WINDOW_BYTES) {
@@ -122,10 +147,8 @@ export class ConnectionIntake {
     if (this.#uncheckedBytes >= CHECK_BYTES) {
       this.#uncheckedBytes = 0;
       const { intake } = this.#engine;
-      // If the server is short of memory, the windows of all connections shrink. If only this connection holds too much, only its
-      // own do. A server that is not `isLimited` never makes clients wait.
       if (intake.isMemoryShort) intake.shrinkWindows();
-      else if (intake.isLimited && heldBytes >= SHRINK_AT_HELD_BYTES) this.shrinkWindows();
+      else if (heldBytes >= SHRINK_AT_HELD_BYTES || !this.share.hasRoom) this.shrinkWindows();
     }
     if (this.#usedConnectionWindowBytes >= CONNECTION_WINDOW_BYTES / 4)
       this.#returnConnectionWindow();
@@ -137,24 +160,29 @@ export class ConnectionIntake {
     this.#writer.scheduleFlush();
   }
 
+  /** Called for a new stream on which the client has more to send. */
+  onOpened(stream: Stream): void {
+    if (this.#initialWindowBytes === 0) this.review(stream);
+  }
+
   /**
-   * Called after the stream's call has handled a DATA frame that was not the last. Decides whether the client may continue on
-   * this stream, or must wait for admission because windows are small and the rest of its message does not fit.
+   * Decides whether the client may continue on this stream, or must wait for its turn. Called after the stream's call has handled
+   * a DATA frame that was not the last, and whenever the stream's window may have become too small.
    */
-  onDataHandled(stream: Stream): void {
-    const missingBytes = stream.consumer?.missingBytes ?? 0;
-    // A stream between two messages needs no admission, even if the smaller windows have made its own negative.
+  review(stream: Stream): void {
+    const missingBytes = missingBytesOf(stream);
+    // A stream between two messages needs no turn, even if the smaller windows have made its own negative.
     const fitsWindow = missingBytes === 0 || missingBytes <= this.#windowBytesOf(stream);
-    if (fitsWindow) this.#waiting.delete(stream);
-    const admitted = this.#admitted.get(stream);
-    if (admitted !== undefined) {
-      // An admitted message already has all the window that it needs, so there is nothing to decide until it has arrived.
-      const isStillArriving = missingBytes > 0 && fitsWindow;
-      if (isStillArriving) return;
-      this.#endAdmission(stream, admitted);
-    }
-    if (this.#hasFullWindows() || fitsWindow) this.#maybeReturnStreamWindow(stream);
-    else this.#queueForAdmission(stream);
+    if (missingBytes > 0 && fitsWindow && this.#arriving.has(stream)) return;
+    this.#endArrival(stream);
+    if (stream.isPaused) return;
+    const { isUnary, mayWait } = laneOf(stream);
+    const isSmall = !isUnary && missingBytes <= SMALL_WINDOW_BYTES;
+    if (this.#hasFullWindows() || fitsWindow || isSmall) {
+      this.#setNeed(stream, null);
+      this.#maybeReturnStreamWindow(stream);
+    } else if (mayWait) this.#setNeed(stream, stream.bodyBytes === 0 ? "window" : "rest");
+    else this.#widenStream(stream, wantedBytesOf(stream));
   }
 
   /** Returns how many more bytes the client may send on this stream. */
@@ -163,119 +191,166 @@ export class ConnectionIntake {
   }
 
   #maybeReturnStreamWindow(stream: Stream): void {
-    const isHalfUsed = stream.receivedBytes >= this.#initialWindowBytes / 2;
-    if (isHalfUsed) this.#widenStream(stream, stream.receivedBytes);
+    const usualBytes = Math.max(this.#initialWindowBytes, SMALL_WINDOW_BYTES);
+    if (this.#windowBytesOf(stream) <= usualBytes / 2) this.#widenStream(stream, usualBytes);
   }
 
-  #queueForAdmission(stream: Stream): void {
-    if (this.#waiting.has(stream)) return;
-    this.#waiting.set(stream, this.#engine.clock.now());
-    this.#engine.intake.addWaiting(this);
-  }
-
-  /** Called when the client sends no more on this stream. */
+  /** Called when the client sends no more on this stream, and again when the stream has closed. */
   onEnded(stream: Stream): void {
-    // A shortcut for the usual case. Streams wait only while windows are small, so this one neither waits nor is admitted.
-    if (this.#hasFullWindows() && this.#admitted.size === 0) return;
-    const admitted = this.#admitted.get(stream);
-    if (admitted !== undefined) this.#endAdmission(stream, admitted);
-    this.#waiting.delete(stream);
+    this.#endArrival(stream);
+    this.#setNeed(stream, null);
+  }
+
+  /** Makes a call wait whose request has arrived. `StreamConsumer.onTurn` begins it. */
+  awaitTurn(stream: Stream): void {
+    this.#setNeed(stream, "begin");
+  }
+
+  /** Counts `bytes` more for a running call, or fewer if negative. */
+  countKept(stream: Stream, bytes: number): void {
+    stream.keptBytes += bytes;
+    this.#countInLane(stream, bytes);
+  }
+
+  #countInLane(stream: Stream, bytes: number): void {
+    const lane = laneOf(stream);
+    lane.add(bytes);
+    if (bytes < 0 && lane.isWaiting) this.#scheduleTurnEnd();
+  }
+
+  #setNeed(stream: Stream, need: Need | null): void {
+    if (need === stream.need) return;
+    this.#waitingCount += Number(need !== null) - Number(stream.need !== null);
+    laneOf(stream).setNeed(stream, need);
+    if (this.#waitingCount > 0) this.#scheduleTurnEnd();
+    if (this.#waitingCount >= CLOSE_AT_WAITING) this.#lowerWindows(0);
+  }
+
+  #scheduleTurnEnd(): void {
+    if (!this.#isTurnEndScheduled) this.#engine.defer(this);
+    this.#isTurnEndScheduled = true;
+  }
+
+  onTurnEnd(): void {
+    this.#isTurnEndScheduled = false;
+    this.#serveLanes(/* hasTurn */ this.share.account.waitingCount === 0);
+  }
+
+  hasRoom(): boolean {
+    return this.#waitingCount === 0 || (this.share.hasRoom && !this.#seemsPaused);
+  }
+
+  resume(): void {
+    this.#waitsForAccount = false;
+    this.#engine.clock.expire();
+    this.#serveLanes(/* hasTurn */ true);
+  }
+
+  /** Serves one stream of each lane, until none can be served. Without the turn in the account, only assured bytes are used. */
+  #serveLanes(hasTurn: boolean): void {
+    for (let hasServed = true; hasServed;) {
+      hasServed = false;
+      for (const lane of this.#lanes.values()) {
+        const stream = lane.peek();
+        if (stream === undefined) continue;
+        const hasArrived = stream.need === "begin";
+        const bytes = hasArrived ? 0 : CALL_BYTES + wantedBytesOf(stream);
+        if (!lane.isAssured(bytes) && !(hasTurn && this.hasRoom())) continue;
+        this.#setNeed(stream, null);
+        if (hasArrived) stream.consumer?.onTurn?.();
+        else this.#admit(stream, bytes);
+        hasServed = true;
+      }
+    }
+    if (this.#waitingCount === 0 || this.#waitsForAccount) return;
+    this.#waitsForAccount = true;
+    this.share.account.wait(this);
+  }
+
+  #admit(stream: Stream, reservedBytes: number): void {
+    this.#widenStream(stream, wantedBytesOf(stream));
+    const progressAtMs = this.#engine.clock.now();
+    this.#arriving.set(stream, { reservedBytes, progressAtMs, bodyBytes: stream.bodyBytes });
+    this.#countInLane(stream, reservedBytes);
+  }
+
+  #endArrival(stream: Stream): void {
+    const message = this.#arriving.size === 0 ? undefined : this.#arriving.get(stream);
+    if (message === undefined) return;
+    this.#arriving.delete(stream);
+    this.#countInLane(stream, -message.reservedBytes);
   }
 
   /**
-   * Admits the first waiting message if `#mayAdmit` allows it, and returns whether it did. `roomBytes` is how many more bytes of
-   * large messages the whole server accepts now.
-   */
-  admitNext(roomBytes: number): boolean {
-    const [next] = this.#waiting;
-    if (next === undefined) return false;
-    const [stream, sinceMs] = next;
-    const nowMs = this.#engine.clock.now();
-    const missingBytes = stream.consumer?.missingBytes ?? 0;
-    const hasWaitedLong = nowMs - Math.max(sinceMs, this.#lastAdmissionMs) >= WAIT_MS_MAX;
-    if (!this.#mayAdmit(missingBytes, roomBytes, hasWaitedLong)) return false;
-    this.#waiting.delete(stream);
-    this.#lastAdmissionMs = nowMs;
-    const windowBytes = this.#windowBytesOf(stream);
-    if (missingBytes > windowBytes) this.#widenStream(stream, missingBytes - windowBytes);
-    const { bodyBytes } = stream;
-    const admitted = {
-      bytes: missingBytes,
-      sinceMs: nowMs,
-      progressAtMs: nowMs,
-      bodyBytes,
-      stalled: false,
-    };
-    this.#admitted.set(stream, admitted);
-    this.#countAdmitted(missingBytes);
-    return true;
-  }
-
-  #mayAdmit(missingBytes: number, roomBytes: number, hasWaitedLong: boolean): boolean {
-    // This connection has no admitted messages, or only stalled ones. It may then send a message of any size if there is any
-    // room, and after a long wait even if there is none. So clients that never finish their messages cannot block the others.
-    if (this.#admittedBytes === 0) return roomBytes > 0 || hasWaitedLong;
-    const connectionBytesMax = LARGE_MESSAGES_BYTES / 2;
-    return missingBytes <= roomBytes && this.#admittedBytes + missingBytes <= connectionBytesMax;
-  }
-
-  /**
-   * Called about once a second. Tells a slow client that its bytes arrive. If windows are small, it also checks the admitted
-   * messages while others wait, and restores the full windows when memory is no longer short.
+   * Called about once a second. Tells a slow client that its bytes arrive, checks unfinished messages, and adjusts the windows.
    */
   sweep(nowMs: number, heldBytes: number): void {
     // On a slow link, a client's checks that the server is alive wait behind the client's own large message. The WINDOW_UPDATE
     // tells the client that its bytes still arrive.
     if (heldBytes > 0 && this.#usedConnectionWindowBytes >= PROGRESS_BYTES)
       this.#returnConnectionWindow();
-    if (this.#hasFullWindows()) return;
-    if (this.#waiting.size === 0) {
-      const isMemoryShort =
-        heldBytes >= SHRINK_AT_HELD_BYTES / 2 || this.#engine.intake.isMemoryShort;
-      if (this.#admitted.size === 0 && !isMemoryShort) this.#restoreWindows();
+    const { intake } = this.#engine;
+    if (heldBytes > 0 && intake.limits.requests.isNeeded) this.#trackUnfinished(nowMs);
+    this.#checkArriving(nowMs);
+    if (this.#hasFullWindows() || this.#waitingCount > 0 || this.#unacknowledgedSettings > 0)
       return;
+    const isMemoryShort =
+      heldBytes >= SHRINK_AT_HELD_BYTES / 2 || intake.isMemoryShort || !this.share.hasRoom;
+    const bytes = isMemoryShort ? SMALL_WINDOW_BYTES : STREAM_WINDOW_BYTES;
+    if (bytes > this.#initialWindowBytes) this.#setInitialWindow(bytes);
+  }
+
+  /** Adds the unfinished messages that have needed no admission to `#arriving`. */
+  #trackUnfinished(nowMs: number): void {
+    for (const stream of this.#streams.values()) {
+      const { remoteEnded, need, isPaused, heldBytes, bodyBytes } = stream;
+      if (remoteEnded || need !== null || isPaused || heldBytes === 0) continue;
+      const isUnfinished = laneOf(stream).isUnary || missingBytesOf(stream) > 0;
+      if (isUnfinished && !this.#arriving.has(stream))
+        this.#arriving.set(stream, { reservedBytes: 0, progressAtMs: nowMs, bodyBytes });
     }
-    this.#checkAdmitted(nowMs);
-    // Even if nothing else happens, connections that have waited for `WAIT_MS_MAX` must get their turn.
-    this.#engine.wake();
   }
 
   /**
-   * Keeps slow messages from blocking those that wait. An admitted message that has stalled no longer counts against the limits.
-   * If a message is still incomplete `keepaliveTimeoutMs` after its admission, its call fails.
+   * Keeps unfinished messages from blocking others. One that has stalled gives up its room. After `keepaliveTimeoutMs`, its call
+   * also fails, but only if what has arrived of such messages slows other clients down.
    */
-  #checkAdmitted(nowMs: number): void {
-    for (const [stream, admitted] of this.#admitted) {
-      if (stream.bodyBytes !== admitted.bodyBytes) {
-        admitted.bodyBytes = stream.bodyBytes;
-        admitted.progressAtMs = nowMs;
-      } else if (!admitted.stalled && nowMs - admitted.progressAtMs >= STALL_MS) {
-        admitted.stalled = true;
-        this.#countAdmitted(-admitted.bytes);
+  #checkArriving(nowMs: number): void {
+    const { intake, limits } = this.#engine;
+    for (const [stream, message] of this.#arriving) {
+      if (stream.bodyBytes !== message.bodyBytes) {
+        message.bodyBytes = stream.bodyBytes;
+        message.progressAtMs = nowMs;
       }
-      if (nowMs - admitted.sinceMs >= this.#engine.limits.keepaliveTimeoutMs) {
+      const stalledMs = nowMs - message.progressAtMs;
+      if (stalledMs >= limits.keepaliveTimeoutMs && intake.limits.requests.isNeeded)
         stream.consumer?.onOverdue();
+      else if (stalledMs >= STALL_MS && message.reservedBytes > 0) {
+        this.#countInLane(stream, -message.reservedBytes);
+        message.reservedBytes = 0;
+        // A paused client would later send all admitted messages at once. One that runs acknowledges these SETTINGS.
+        if (!this.#seemsPaused) this.#setInitialWindow(this.#initialWindowBytes);
+        this.#seemsPaused = true;
       }
     }
   }
 
+  /** Called before the streams are closed. */
   close(): void {
-    this.#waiting.clear();
     this.#engine.intake.close(this);
-    this.#admitted.clear();
-    this.#countAdmitted(-this.#admittedBytes);
+    this.share.account.wake();
   }
 
-  /** Makes the windows small, and checks for each open stream whether its message still fits. */
   shrinkWindows(): void {
-    if (this.#initialWindowBytes === SMALL_WINDOW_BYTES || this.#unacknowledgedSettings > 0) return;
-    this.#setInitialWindow(SMALL_WINDOW_BYTES);
-    for (const stream of this.#streams.values())
-      if (!stream.remoteEnded) this.onDataHandled(stream);
+    this.#lowerWindows(SMALL_WINDOW_BYTES);
   }
 
-  #restoreWindows(): void {
-    if (this.#unacknowledgedSettings === 0) this.#setInitialWindow(STREAM_WINDOW_BYTES);
+  /** Lowers the initial window, and checks for each open stream whether its message still fits. */
+  #lowerWindows(bytes: number): void {
+    if (bytes >= this.#initialWindowBytes || !this.#engine.intake.isLimited) return;
+    this.#setInitialWindow(bytes);
+    for (const stream of this.#streams.values())
+      if (!stream.remoteEnded && !stream.gone) this.review(stream);
   }
 
   #setInitialWindow(bytes: number): void {
@@ -285,19 +360,27 @@ export class ConnectionIntake {
     this.#writer.scheduleFlush();
   }
 
-  #widenStream(stream: Stream, bytes: number): void {
+  /** Gives the stream a window of at least `windowBytes`. */
+  #widenStream(stream: Stream, windowBytes: number): void {
+    const bytes = windowBytes - this.#windowBytesOf(stream);
+    if (bytes <= 0) return;
     writeWindowUpdate(this.#writer.output, stream.id, bytes);
     stream.receivedBytes -= bytes;
     this.#writer.scheduleFlush();
   }
+}
 
-  #endAdmission(stream: Stream, { bytes, stalled }: AdmittedMessage): void {
-    this.#admitted.delete(stream);
-    if (!stalled) this.#countAdmitted(-bytes);
-  }
+function laneOf(stream: Stream): Lane<Stream> {
+  return assertDefined(stream.lane, "a stream that is served has a lane");
+}
 
-  #countAdmitted(bytes: number): void {
-    this.#admittedBytes += bytes;
-    this.#engine.intake.countAdmitted(bytes);
-  }
+/** A unary request of which nothing has arrived lacks at least one byte. */
+function missingBytesOf(stream: Stream): number {
+  if (stream.bodyBytes === 0 && laneOf(stream).isUnary) return 1;
+  return stream.consumer?.missingBytes ?? 0;
+}
+
+/** The window that the stream gets in its turn. */
+function wantedBytesOf(stream: Stream): number {
+  return Math.max(SMALL_WINDOW_BYTES, missingBytesOf(stream));
 }

@@ -1,55 +1,50 @@
-/**
- * Decides which connection may send its next large message while memory is short. Streams then have small HTTP/2 flow-control
- * windows, so a large message waits until it is "admitted": it gets enough window for all of its bytes. The server has one
- * `Intake`, which lets clients take turns. `connection-intake.ts` manages the windows of each connection.
- */
-import { type Caller, FairQueue } from "../../base/fair-queue.ts";
-import { LARGE_MESSAGES_BYTES } from "../limits.ts";
+/** Tells when the server as a whole is short of memory for requests. `connection-intake.ts` then slows each connection down. */
+import { MemoryAccount } from "../../base/memory-account.ts";
+import type { UnaryCall } from "../service.ts";
 
-/** Memory is short once the unfinished messages and headers of all connections use this share of `heldBytesMax`. */
-const SHORT_SHARE = 1 / 4;
+/** Memory is short once the running calls use this share of their account. One connection alone stays below it. */
+const SHORT_CALLS_SHARE = 1 / 2;
+/** This share of the account `requests` is kept for light connections. */
+const SPARED_SHARE = 1 / 8;
 
-/** The part of `Engine` that is used here. */
-interface IntakeHost {
-  /** `roomBytes` returns how many bytes of large requests the services can accept now. */
-  readonly options: { readonly roomBytes?: () => number };
-  readonly counters: { readonly heldBytes: number };
-  readonly limits: { readonly heldBytesMax: number };
-  /** Makes the engine call `admitWaiting` at the end of this turn of the event loop. */
-  wake(): void;
+/** The accounts of `memory-budgets.ts` that limit requests. Several servers may share them. */
+export interface RequestLimits {
+  readonly requests: MemoryAccount;
+  readonly calls: MemoryAccount;
+  readonly lockWaiters: MemoryAccount;
+  /** Ends a call at a last limit. */
+  reject(call: UnaryCall): void;
 }
 
-/** The part of `ConnectionIntake` that is used here. */
 interface Sender {
-  readonly caller: Caller;
-  readonly isWaiting: boolean;
   shrinkWindows(): void;
-  admitNext(roomBytes: number): boolean;
+}
+
+/** The last limit for requests that arrive or wait: whether `bytes` more fit. Light clients reach it after the heavy ones. */
+export function fitsLastLimit(requests: MemoryAccount, bytes: number, isLight: boolean): boolean {
+  return bytes <= requests.freeBytes - (isLight ? 0 : requests.bytesMax * SPARED_SHARE);
 }
 
 export class Intake {
-  readonly #engine: IntakeHost;
+  /** Whether windows can become small at all. A server without `RequestLimits` never makes clients wait. */
+  readonly isLimited: boolean;
+  readonly limits: RequestLimits;
   readonly #connections: Set<Sender> = new Set();
-  /** Connections with large messages that wait. One whose messages have ended stays until its next turn. */
-  readonly #waiting = new FairQueue<Sender>();
-  /** The connections in `#waiting`, which has each only once. */
-  readonly #queued: Set<Sender> = new Set();
-  /** Total size of the admitted messages, which clients are sending now. */
-  #admittedBytes = 0;
 
-  constructor(engine: IntakeHost) {
-    this.#engine = engine;
-  }
-
-  /** Whether windows can become small at all. A server without the option `roomBytes` never makes clients wait. */
-  get isLimited(): boolean {
-    return this.#engine.options.roomBytes !== undefined;
+  constructor(limits: RequestLimits | undefined, heldBytesMax: number) {
+    this.isLimited = limits !== undefined;
+    const unlimited = new MemoryAccount(Infinity);
+    this.limits = limits ?? {
+      requests: new MemoryAccount(heldBytesMax),
+      calls: unlimited,
+      lockWaiters: unlimited,
+      reject: (call) => call.refuse?.(),
+    };
   }
 
   get isMemoryShort(): boolean {
-    const { counters, limits } = this.#engine;
-    const shortBytes = limits.heldBytesMax * SHORT_SHARE;
-    return this.isLimited && (counters.heldBytes >= shortBytes || this.roomBytes <= 0);
+    const { requests, calls } = this.limits;
+    return requests.isNeeded || calls.bytes >= calls.bytesMax * SHORT_CALLS_SHARE;
   }
 
   open(connection: Sender): void {
@@ -66,45 +61,5 @@ export class Intake {
    */
   shrinkWindows(): void {
     for (const connection of this.#connections) connection.shrinkWindows();
-  }
-
-  /** How many more bytes of large messages may be sent now; 0 or less for none. */
-  get roomBytes(): number {
-    const { roomBytes } = this.#engine.options;
-    if (roomBytes === undefined) return Number.POSITIVE_INFINITY;
-    return Math.min(LARGE_MESSAGES_BYTES, roomBytes()) - this.#admittedBytes;
-  }
-
-  /** Adds a connection to those that wait for the admission of a message. */
-  addWaiting(connection: Sender): void {
-    if (!this.#queued.has(connection)) this.#waiting.push(connection.caller, connection);
-    this.#queued.add(connection);
-    this.#engine.wake();
-  }
-
-  /** Counts `bytes` more as admitted, or fewer if negative. */
-  countAdmitted(bytes: number): void {
-    this.#admittedBytes += bytes;
-    if (bytes < 0 && this.#waiting.size > 0) this.#engine.wake();
-  }
-
-  /**
-   * Goes around the waiting connections and admits one message of each, until a whole round admits none. Called at the end of a
-   * turn of the event loop.
-   */
-  admitWaiting(): void {
-    let hasAdmitted = this.#waiting.size > 0;
-    while (hasAdmitted) {
-      const admitted: Sender[] = [];
-      const passed: Sender[] = [];
-      for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
-        (next.admitNext(this.roomBytes) ? admitted : passed).push(next);
-      hasAdmitted = admitted.length > 0;
-      // Those whose message was too large for now come first in the next round.
-      for (const connection of [...passed, ...admitted]) {
-        if (connection.isWaiting) this.#waiting.push(connection.caller, connection);
-        else this.#queued.delete(connection);
-      }
-    }
   }
 }

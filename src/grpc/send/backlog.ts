@@ -3,7 +3,7 @@
  * that queues and sends the bytes updates the counts.
  */
 import { BACKPRESSURE_BYTES } from "../limits.ts";
-import type { Account } from "./unsent-budget.ts";
+import type { UnsentShare } from "./unsent-share.ts";
 
 /**
  * Each connection has one backlog for unary replies and one for streams, so that a stream that the client does not read delays no
@@ -19,17 +19,21 @@ export class Backlog {
   expectedBytes = 0;
   readonly #waiting = new Set<() => void>();
   readonly #bytesMax: number;
-  readonly #account: Account | null;
+  readonly #unsent: UnsentShare | null;
 
-  constructor(bytesMax: number = BACKPRESSURE_BYTES, account: Account | null = null) {
+  constructor(bytesMax: number = BACKPRESSURE_BYTES, unsent: UnsentShare | null = null) {
     this.#bytesMax = bytesMax;
-    this.#account = account;
+    this.#unsent = unsent;
   }
 
   /** While the connection has no room in the server's budget, any backlog is too much. */
   get hasBackpressure(): boolean {
     const bytes = this.bytes + this.expectedBytes;
-    return bytes >= this.#bytesMax || (bytes > 0 && this.#account?.hasRoom === false);
+    return bytes >= this.#bytesMax || (bytes > 0 && this.#unsent?.hasRoom === false);
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiting.size > 0;
   }
 
   /** Whether a callback is waiting, and the backlog is down to half of its limit, so that `resumeWaiting` would call back. */

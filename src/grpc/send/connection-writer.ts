@@ -25,11 +25,11 @@ import {
   FRAME_PAYLOAD_BYTES_MAX,
   WINDOW_MAX,
 } from "../frame.ts";
-import { QUEUE_LEEWAY, SOCKET_QUEUE_BYTES } from "../limits.ts";
+import { SOCKET_QUEUE_BYTES } from "../limits.ts";
 import { OutputBuffer } from "./output.ts";
 import type { ServerSocket } from "../peer.ts";
 import type { Stream, StreamHost } from "../stream.ts";
-import { Account } from "./unsent-budget.ts";
+import { UnsentShare } from "./unsent-share.ts";
 
 export interface ConnectionWriterOwner extends Caller {
   onFinished(stream: Stream, reset: ErrorCode | null): void;
@@ -66,7 +66,7 @@ const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 const UPDATE_CREDIT_MAX = 1_000_000;
 
 export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, TurnEndListener {
-  readonly account: Account;
+  readonly unsent: UnsentShare;
   /** Counts the queued bytes of unary replies. */
   readonly replies: Backlog;
   /** Counts the queued bytes of the messages of streaming calls. */
@@ -101,7 +101,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #pushedBytes = 0;
   /** How many of those bytes had left the socket at `#progressAtMs`. */
   #progressBytes = 0;
-  /** When `sweep` last saw that the client had read something, or that little was queued. */
+  /** When `sweep` last saw that the client had read something, or could take more. */
   #progressAtMs: number;
   /** Whether DATA could leave since the last `sweep`. Other frames, such as the answers to PINGs, need no window. */
   #couldSendData = true;
@@ -124,9 +124,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     pings: PingPolicy,
   ) {
     this.#engine = engine;
-    this.account = new Account(engine.unsent, owner, socket);
-    this.replies = new Backlog(engine.limits.backpressureBytes, this.account);
-    this.messages = new Backlog(engine.limits.backpressureBytes, this.account);
+    this.unsent = new UnsentShare(engine.unsent, owner, socket);
+    this.replies = new Backlog(engine.limits.backpressureBytes, this.unsent);
+    this.messages = new Backlog(engine.limits.backpressureBytes, this.unsent);
     this.#socket = socket;
     this.#owner = owner;
     this.#pings = pings;
@@ -134,6 +134,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     socket.on("drain", () => {
       this.#reportSent();
       this.congested = false;
+      this.unsent.account.wake();
       this.scheduleFlush();
     });
   }
@@ -185,9 +186,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
       this.#writePong();
     }
     this.#push();
-    const { connectionQueueBytesMax } = this.#engine.limits;
-    const isFarOverLimit = this.#unsentBytes() > QUEUE_LEEWAY * connectionQueueBytesMax;
-    if (isFarOverLimit) this.#owner.onSlowReader();
+    if (this.#unsentBytes() > this.#engine.limits.connectionQueueBytesMax)
+      this.#owner.onSlowReader();
     else if (this.#endAfterFlush) this.#socket.end();
   }
 
@@ -206,7 +206,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** Drops everything. Call this when the socket is closed. */
   close(): void {
     this.#closed = true;
-    this.account.close();
+    this.unsent.close();
     this.#blocked.clear();
     this.replies.clear();
     this.messages.clear();
@@ -221,6 +221,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     }
     this.sendWindow += increment;
     this.#couldSendData = true;
+    this.unsent.account.wake();
     if (this.#blocked.size > 0) this.scheduleFlush();
   }
 
@@ -318,7 +319,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   /** Runs the callbacks of `onSent` whose bytes have left the socket. */
   #reportSent(): void {
-    this.account.countSocket();
+    this.unsent.countSocket();
     this.#sentCallbacks.reach(this.#pushedBytes - this.#socket.writableLength);
   }
 
@@ -329,6 +330,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** Called when the stream's own window has grown. */
   onWidened(stream: Stream): void {
     if (stream.hasMoreToWrite) this.#blocked.add(stream);
+    else this.unsent.account.wake();
     this.scheduleFlush();
   }
 
@@ -352,25 +354,27 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.messages.resumeWaiting();
   }
 
+  /** Whether the client takes nothing more on any stream. */
+  get isShut(): boolean {
+    return this.sendWindow <= 0 || this.unsent.isSocketFull;
+  }
+
   /**
-   * Called about once a second. Closes the connection if too much is queued and the client has read nothing for
-   * `keepaliveTimeoutMs`. A client that reads slowly stays connected.
+   * Called about once a second. Closes the connection if the client has read nothing for `keepaliveTimeoutMs`, and its memory
+   * `isNeeded`. A client that reads slowly stays connected.
    */
-  sweep(nowMs: number): void {
+  sweep(nowMs: number, isNeeded: boolean): void {
     this.#reportSent();
-    const { connectionQueueBytesMax, keepaliveTimeoutMs } = this.#engine.limits;
     const drainedBytes = this.#pushedBytes - this.#socket.writableLength;
     const hasRead = this.#couldSendData && drainedBytes !== this.#progressBytes;
     this.#couldSendData = this.sendWindow > 0 || this.#socket.writableLength > 0;
-    const isShut = this.sendWindow <= 0 || this.#socket.writableNeedDrain;
-    const isTooMuch =
-      this.#unsentBytes() > connectionQueueBytesMax || (isShut && !this.account.hasRoom);
     // Other connections may have made room.
     this.onQueued(0);
-    if (hasRead || !isTooMuch) {
+    if (hasRead || !this.isShut) {
       this.#progressBytes = drainedBytes;
       this.#progressAtMs = nowMs;
-    } else if (nowMs - this.#progressAtMs >= keepaliveTimeoutMs) this.#owner.onSlowReader();
+    } else if (isNeeded && nowMs - this.#progressAtMs >= this.#engine.limits.keepaliveTimeoutMs)
+      this.#owner.onSlowReader();
   }
 
   onFinished(stream: Stream, reset: ErrorCode | null): void {

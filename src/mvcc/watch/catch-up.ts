@@ -9,11 +9,7 @@ import type { History } from "../change.ts";
 import type { Revision } from "../revision.ts";
 import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
-import {
-  isReachedByCompaction,
-  type LargeRevisionOptions,
-  LargeRevisions,
-} from "./large-revisions.ts";
+import { type LargeRevisionOptions, LargeRevisions } from "./large-revisions.ts";
 import type { SharedEvents } from "./shared-events.ts";
 import { FEW_WATCHERS, Slice } from "./slice.ts";
 import type { Watcher, WatchStream } from "./watcher.ts";
@@ -233,4 +229,16 @@ export class CatchUp {
     if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
     else this.#waiting.add(watcher); // At the end of the queue.
   }
+}
+
+/**
+ * Whether a new compaction has reached `revision` since `keptRevision` was `before`. One at exactly `revision` counts: it
+ * keeps the changes of that revision, but removes their previous records (prev_kv).
+ */
+function isReachedByCompaction(
+  { keptRevision }: History,
+  revision: number,
+  before: number,
+): boolean {
+  return keptRevision !== before && keptRevision >= revision;
 }

@@ -1,12 +1,9 @@
-/**
- * Reads one large revision in parts, and builds its watchers' responses. Only the responses stay in memory, and watchers with
- * the same request share one. A response for which there is no room is only measured, so that a later pass can plan for it.
- */
+/** Reads one large revision in slices, and builds its watchers' responses. Watchers with the same request share one. */
 import type { Change, EventRecord, History } from "../change.ts";
 import type { Revision } from "../revision.ts";
 import type { Scheduler } from "../scheduler.ts";
 import type { EventMemory } from "./event-memory.ts";
-import { fieldBytes, PackedEvents } from "./packed-events.ts";
+import type { PackedEvents } from "./packed-events.ts";
 import { WatchEvent } from "./watch-event.ts";
 import { Watcher } from "./watcher.ts";
 import { STEP_SETS, WatcherGroup } from "./watcher-group.ts";
@@ -18,10 +15,7 @@ const STEP_BYTES = 1024 * 1024;
 /** The response for all watchers that have the same keys and options. */
 export interface SharedResponse {
   readonly watchers: Watcher[];
-  /** Null if there was no room for them. */
-  events: PackedEvents | null;
-  /** The size of the events, even without room. Counting stops above `bytesMax`. */
-  bytes: number;
+  readonly events: PackedEvents;
 }
 
 export interface PassOptions {
@@ -29,11 +23,9 @@ export interface PassOptions {
   readonly scheduler: Scheduler;
   readonly memory: EventMemory;
   readonly revision: number;
-  /** The memory for all responses of this pass. */
-  readonly roomBytes: number;
-  /** The size above which a response can never be sent. */
-  readonly bytesMax: number;
-  /** Whether the pass must end, for example because a compaction may have removed its records. */
+  /** Returns an empty response for the events that `standIn` wants. */
+  readonly open: (standIn: Watcher) => PackedEvents;
+  /** Whether the pass must end, because it has no watchers left or the history was replaced. */
   readonly mustGiveUp: () => boolean;
 }
 
@@ -43,8 +35,6 @@ export class RevisionPass {
   readonly #group = new WatcherGroup();
   readonly #byStandIn = new Map<Watcher, SharedResponse>();
   readonly #byRequest = new Map<string, SharedResponse>();
-  #plannedBytes = 0;
-  #heldBytes = 0;
   /** The sets that this step has visited, even if their watchers filter the events. */
   #visitedSets = 0;
 
@@ -56,17 +46,14 @@ export class RevisionPass {
     return [...this.#byRequest.values()];
   }
 
-  /** Adds a watcher, unless its response is known not to fit. `knownBytes` is 0 if no pass has measured that response. */
-  offer(watcher: Watcher, knownBytes: number): void {
+  add(watcher: Watcher): void {
     const { key, end, prevKv, noPut, noDelete } = watcher;
     const request = JSON.stringify([key, end, prevKv, noPut, noDelete]);
     const shared = this.#byRequest.get(request);
     shared?.watchers.push(watcher);
-    if (shared !== undefined || this.#plannedBytes + knownBytes > this.#options.roomBytes) return;
-    this.#plannedBytes += knownBytes;
-    const events = new PackedEvents(this.#options.revision);
-    const response = { watchers: [watcher], events, bytes: 0 };
+    if (shared !== undefined) return;
     const standIn = new Watcher(watcher.stream, watcher.id, watcher.requestFrom(0));
+    const response = { watchers: [watcher], events: this.#options.open(standIn) };
     this.#byRequest.set(request, response);
     this.#byStandIn.set(standIn, response);
     this.#group.add(standIn);
@@ -77,19 +64,19 @@ export class RevisionPass {
     const { history, scheduler, revision, mustGiveUp } = this.#options;
     const [from, end] = [revision as Revision, (revision + 1) as Revision];
     for (let sub: number | undefined = 0; sub !== undefined;) {
-      const part = await history.readChanges(from, end, 1, sub);
-      const events = part.changes.map((change) => new WatchEvent(change));
+      const slice = await history.readChanges(from, end, 1, sub);
+      const events = slice.changes.map((change) => new WatchEvent(change));
       do {
         if (mustGiveUp()) return;
-        await this.#step(events);
+        await this.#step(events, sub);
         await scheduler.turn();
       } while (events.length > 0);
-      sub = this.#group.size === 0 || mustGiveUp() ? undefined : part.nextSub;
+      sub = mustGiveUp() ? undefined : slice.nextSub;
     }
   }
 
   /** Moves the first events to their responses, or loads the previous records that they need. */
-  async #step(events: WatchEvent[]): Promise<void> {
+  async #step(events: WatchEvent[], sliceSub: number): Promise<void> {
     const { history, memory, revision } = this.#options;
     let added = 0;
     let taken = 0;
@@ -110,7 +97,8 @@ export class RevisionPass {
         );
         return;
       }
-      for (const standIn of standIns) this.#add(standIn, event);
+      for (const standIn of standIns)
+        this.#byStandIn.get(standIn)?.events.add(event, sliceSub, standIn.prevKv, memory);
       added += standIns.length;
       if (standIns.length > 0) bytes += standIns.length * event.size;
       taken++;
@@ -126,23 +114,6 @@ export class RevisionPass {
     for (const { watchers } of sets)
       for (const standIn of watchers) if (standIn.wants(change)) standIns.push(standIn);
     return standIns;
-  }
-
-  #add(standIn: Watcher, event: WatchEvent): void {
-    const { roomBytes, bytesMax, memory } = this.#options;
-    const response = this.#byStandIn.get(standIn) as SharedResponse;
-    if (response.bytes > bytesMax) return;
-    const size = fieldBytes({ length: event.sizeWith(standIn.prevKv) });
-    response.bytes += size;
-    if (response.bytes > bytesMax) this.#group.remove(standIn);
-    if (response.events === null) return;
-    this.#heldBytes += size;
-    if (this.#heldBytes <= roomBytes) {
-      response.events.add(event, standIn.prevKv, memory);
-    } else {
-      this.#heldBytes -= response.bytes;
-      response.events = null;
-    }
   }
 }
 

@@ -11,6 +11,7 @@
  * The events of a synced watcher are pending until `flush` delivers them in one response (pending-events.ts).
  */
 import { assert } from "../../base/assert.ts";
+import type { MemoryAccount } from "../../base/memory-account.ts";
 import type { Random } from "../../base/ports.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { Change, History, KeySpan } from "../change.ts";
@@ -51,8 +52,8 @@ export interface WatchStoreOptions {
   /** Called if the history cannot be read because of damage or a failed disk. The process must end. */
   readonly onFatal: (error: unknown) => void;
   readonly streamBytesMax?: number;
-  /** The memory for the responses with large revisions, which also limits each of them. No limit by default. */
-  readonly responseBytesMax?: number;
+  /** Counts the events of large revisions that are kept in memory. No limit by default. */
+  readonly readAhead?: MemoryAccount;
   readonly crowdWatchers?: number;
 }
 
@@ -112,9 +113,8 @@ export class WatchStore {
       responseBytesMax: ({ stream }) =>
         Math.min(this.#bytesMaxOf(stream), Math.max(1, stream.roomBytes / 2)),
       deliver: (watcher, events) => this.#deliverEvents(watcher, events),
-      packedBytesMax: options.responseBytesMax ?? Infinity,
-      deliverPacked: (watcher, packed) => this.#deliverEvents(watcher, NO_EVENTS, packed),
-      onTooLarge: (watcher) => this.#end(watcher, "tooLarge", watcher.minRevision + 1),
+      readAhead: options.readAhead,
+      deliverPacked: (watcher, packed) => this.#deliverPacked(watcher, packed),
       onCompacted: (watcher) => this.#end(watcher, "compacted", this.#history.compactRevision),
       onSynced: (watcher) => this.#becomeSynced(watcher),
       onFatal: options.onFatal,
@@ -505,7 +505,7 @@ export class WatchStore {
     // A connection has backpressure if the client does not read some of its streams. The limit is then one byte, so that a stream
     // that the client does read still gets one response at a time.
     const bytesMax = sink.hasBackpressure ? 1 : this.#bytesMaxOf(stream);
-    const isFull = sink.queuedBytes >= bytesMax;
+    const isFull = sink.isSendingPacked === true || sink.queuedBytes >= bytesMax;
     if (!isFull && stream.roomBytes > neededBytes) return false;
     stream.blocked = true;
     const unblock = (): void => {
@@ -526,6 +526,12 @@ export class WatchStore {
     if (events.length === 1 || stream.sink.connectionQueuedBytes < BUSY_CONNECTION_BYTES)
       return false;
     return pendingBytes > this.#bytesMaxOf(stream);
+  }
+
+  #deliverPacked(watcher: Watcher, packed: PackedEvents): void {
+    const { packedBytesMax = Infinity } = watcher.stream.sink;
+    if (packed.bytes <= packedBytesMax) this.#deliverEvents(watcher, NO_EVENTS, packed);
+    else this.#end(watcher, "tooLarge", packed.revision + 1);
   }
 
   #deliverEvents(watcher: Watcher, events: readonly Uint8Array[], packed?: PackedEvents): void {

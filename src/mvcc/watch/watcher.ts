@@ -31,10 +31,7 @@ export type WatchResponseKind =
   | "canceled"
   /** Ends a watcher because its next revision was compacted. Sent as canceled, with compact_revision and without a reason. */
   | "compacted"
-  /**
-   * Ends a watcher because the events of its next revision need too much memory. Sent like "compacted" with a reason, as if that
-   * revision were gone, since only then does a client list again instead of asking for the same events.
-   */
+  /** Ends a watcher because its next revision exceeds `packedBytesMax`. The member that has forwarded it then serves it. */
   | "tooLarge";
 
 /** The content of a WatchResponse. */
@@ -47,7 +44,7 @@ export interface WatchResponseContent {
   readonly compactRevision: number;
   /** Encoded mvccpb.Event messages of complete revisions, in order. Shared, and valid only until `deliver` returns. */
   readonly events: readonly Uint8Array[];
-  /** The events of a large revision, in place of `events`. They never change, so the sink need not copy them. */
+  /** The events of a large revision, in place of `events`. The sink may `retain` them. */
   readonly packed?: PackedEvents | undefined;
   /** Whether the response may be split into fragments. They must be sent without another response between them. */
   readonly fragment: boolean;
@@ -70,10 +67,10 @@ export interface WatchSink {
   readonly roomBytes?: number;
   /** Calls back once, in a later turn of the event loop, when `roomBytes` has reached `bytes`. */
   onRoom?(bytes: number, callback: () => void): void;
-  /** A watcher ends if the `packed` events of one revision take more. */
+  /** Only for a forwarded stream: a watcher ends if the `packed` events of one revision take more. */
   readonly packedBytesMax?: number;
-  /** Whether the sink copies `packed` events, so that each of its responses takes memory of its own. */
-  readonly copiesPacked?: boolean;
+  /** Whether `packed` events are still being sent. The stream then counts as full until `onDrained`. */
+  readonly isSendingPacked?: boolean;
   /** Set if the stream has no client. See shadow.ts. */
   readonly isShadow?: true;
 }

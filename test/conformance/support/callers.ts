@@ -154,10 +154,9 @@ export class GuardedMember implements AsyncDisposable {
             cert: pair.certificate,
             key: pair.key,
           });
-    const [response] = (await once(
-      call.end([...encodeJson(type, request, false)].join("")),
-      "response",
-    )) as [IncomingMessage];
+    const [response] = (await once(call.end(encodeJson(type, request, false)), "response")) as [
+      IncomingMessage,
+    ];
     let text = "";
     for await (const part of response.setEncoding("utf8")) {
       text += String(part);

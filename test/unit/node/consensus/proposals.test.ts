@@ -168,19 +168,12 @@ it("a connection's writes keep their order when they are held, are rejected by R
   );
 });
 
-it("a full queue rejects the newest writes of the heaviest client", () => {
-  const writers = new Writers(1_000);
-  writers.add("heavy", 5, 1_000);
-  writers.add("light", 1, 500);
-  assert.deepEqual(writers.failures, ["heavy/4 tooMany", "heavy/3 tooMany"]);
-});
-
 it("a held write is dropped at the next heartbeat once its caller has left", () => {
   const writers = new Writers();
   writers.add("gone", 2, MIB, { isAbandoned: true });
   writers.submit("noClients");
   writers.proposals.expire(0, false);
-  assert.deepEqual([writers.proposals.bytes, writers.proposals.isDue("allClients")], [0, false]);
+  assert.deepEqual([writers.proposals.count, writers.proposals.isDue("allClients")], [0, false]);
 });
 
 it("the window keeps the queue in the log short, and a slow disk or a distant quorum busy", () => {

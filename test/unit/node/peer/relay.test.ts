@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
 import { Relay } from "../../../../node/peer/relay.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
+import { MemoryAccount } from "../../../../src/base/memory-account.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
 import { until } from "../../../support/tools.ts";
@@ -28,7 +29,7 @@ for (const end of ["reset", "abort"]) {
       await server.close();
     });
     const begin = () => {
-      const relay = new Relay({ unsentBytes: 0 }, client, IGNORED);
+      const relay = new Relay(new MemoryAccount(Infinity), client, IGNORED);
       relay.send({ halfClosed: true });
       return relay;
     };

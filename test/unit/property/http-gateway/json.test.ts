@@ -11,7 +11,7 @@ import { runs } from "../../../support/runs.ts";
 
 function toText(name: string, record: Fields, escapeHtml = false): string {
   const spec = messageSpec(name);
-  return Array.from(encodeJson(spec, spec.encode(record).slice(), escapeHtml)).join("");
+  return encodeJson(spec, spec.encode(record).slice(), escapeHtml);
 }
 
 describe("the gateway's JSON", () => {

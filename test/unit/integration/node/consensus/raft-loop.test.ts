@@ -19,7 +19,6 @@ describe("the Raft loop of a single member", () => {
     assert.deepEqual(only.read("k49").length, 0, "a read waits for its turn");
     await cluster.settle();
     assert.equal(only.loop.proposals.count, 0);
-    assert.equal(only.loop.proposals.bytes, 0);
     await cluster.close();
   });
 
@@ -101,14 +100,12 @@ describe("the Raft loop of a single member", () => {
     const only = await cluster.elect(0);
     const before = only.turns;
     const puts = Array.from({ length: 30 }, (_, at) => only.put(`k${at}`, "x".repeat(1_000)));
-    assert.ok(only.loop.roomBytes <= 0, "no large request should come now");
     only.runTurns();
     const own = only.put("own", "", EntryKind.normal, false);
     await cluster.settle();
     assert.ok(puts.every((endings) => endings.join() === "applied"));
     assert.deepEqual(own, ["applied"]);
     assert.ok(only.turns - before >= 30, "one at a time");
-    assert.ok(only.loop.roomBytes > 0);
     await cluster.close();
   });
 
@@ -127,11 +124,10 @@ describe("the Raft loop of a single member", () => {
     await cluster.close();
   });
 
-  it("rejects proposals beyond four budgets, and all proposals after it was stopped", async () => {
+  it("rejects all proposals after it was stopped", async () => {
     const cluster = await Cluster.of(1);
     const only = cluster.member(0);
     const big = only.put("a", "x".repeat(39_000));
-    assert.deepEqual(only.put("b", "x".repeat(2_000)), ["tooMany"]);
     const read = only.read("a");
     only.loop.stop();
     assert.deepEqual(big, ["stopped"]);
@@ -140,7 +136,7 @@ describe("the Raft loop of a single member", () => {
     assert.deepEqual(only.read("c"), ["stopped"]);
     await cluster.settle();
     assert.equal(only.version("a"), 0);
-    assert.equal(only.loop.proposals.bytes, 0);
+    assert.equal(only.loop.proposals.count, 0);
     await only.machine.close();
   });
 });

@@ -53,12 +53,12 @@ describe("the keys of a large lease", () => {
         .map((key) => ({ requestPut: { key: Buffer.from(key), lease: 7 } }));
       await client.call("KV/Txn", { success });
     }
-    const { responses } = member.running.member;
-    const waits = t.mock.method(responses, "onRoom").mock;
-    responses.take(2_000_000);
+    const { responses } = member.running.member.memory;
+    const waits = t.mock.method(responses, "wait").mock;
+    responses.add(2_000_000);
     const asked = client.call("Lease/LeaseTimeToLive", { ID: 7, keys: true });
     await until("the call waits", 10_000, () => waits.callCount() > 0);
-    responses.give(2_000_000);
+    responses.add(-2_000_000);
     assert.deepEqual(((await asked)["keys"] as Buffer[]).map(String), keys.toSorted());
     await until("its memory is free", 10_000, () => responses.bytes === 0);
   });

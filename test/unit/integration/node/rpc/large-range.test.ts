@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
-import { ResponseBudget } from "../../../../../node/rpc/range/response-budget.ts";
 import { encodeRangeRequest, rangeRequest } from "../../../../../src/api/gen/kv.ts";
 import { KV } from "../../../../../src/api/gen/methods.ts";
 import { MemberClient } from "../../../../support/client.ts";
@@ -35,7 +34,7 @@ after(async () => {
 
 describe("a large range", () => {
   it("releases its memory once the client has received it, so that the next ones are served", async () => {
-    const { responses } = member.running.member;
+    const { responses } = member.running.member.memory;
     for (let round = 0; round < 5; round++) {
       const { kvs } = (await client.call("KV/Range", ALL, 20_000)) as { kvs: unknown[] };
       assert.equal(kvs.length, KEYS);
@@ -44,7 +43,7 @@ describe("a large range", () => {
   });
 
   it("waits for the budget also if it arrives together with many others", async () => {
-    const { responses } = member.running.member;
+    const { responses } = member.running.member.memory;
     let most = 0;
     const watch = setInterval(() => (most = Math.max(most, responses.bytes)), 1);
     const ranges = Array.from({ length: 8 }, () => client.call("KV/Range", ALL, 60_000));
@@ -55,7 +54,7 @@ describe("a large range", () => {
   });
 
   it("releases its memory if the client cancels in the middle", async () => {
-    const { responses } = member.running.member;
+    const { responses } = member.running.member.memory;
     // grpc-js ends the call when the message is larger than this.
     const canceling = new Client(member.endpoint, credentials.createInsecure(), {
       "grpc.max_receive_message_length": 1_000_000,
@@ -71,29 +70,5 @@ describe("a large range", () => {
       await until("its memory is free", 10_000, () => responses.bytes === 0);
     }
     canceling.close();
-  });
-});
-
-describe("ResponseBudget", () => {
-  it("gives up the reply of a client that stopped reading, once another one waits for the memory", async () => {
-    const budget = new ResponseBudget(100, 40);
-    const given: string[] = [];
-    const leave = (name: string, takenAtMs: number): void => {
-      const reply = {
-        takenAtMs,
-        abort: () => {
-          given.push(name);
-          budget.removeOutgoing(reply);
-          budget.give(60);
-        },
-      };
-      budget.take(60);
-      budget.addOutgoing(reply);
-    };
-    leave("reads", Number.POSITIVE_INFINITY);
-    leave("does not", performance.now());
-    await new Promise<void>((resolve) => budget.onRoom({ remoteAddress: "a:1" }, resolve));
-    assert.deepEqual(given, ["does not"]);
-    assert.equal(budget.bytes, 60);
   });
 });

@@ -74,7 +74,8 @@ async function listWithoutReading(times: number): Promise<RawClient> {
 }
 
 async function allIsFreed(): Promise<void> {
-  const { responses, machine } = member.running.member;
+  const { machine } = member.running.member;
+  const { responses } = member.running.member.memory;
   await until("all is free", 60_000, () => responses.bytes === 0 && machine.store.pinCount === 0);
 }
 
@@ -134,7 +135,7 @@ describe("a large transaction", () => {
 
   it("waits for the budget, and then reads its own revision, although that was compacted", async () => {
     const {
-      responses,
+      memory: { responses },
       machine: { store },
     } = member.running.member;
     await fill("c", 300);

@@ -70,7 +70,7 @@ describe("RangeStream", () => {
   });
 
   it("goes on for a client that has paused", async () => {
-    const { responses } = member.running.member;
+    const { readAhead } = member.running.member.memory;
     const stream = client.open("KV/RangeStream");
     stream.end(ALL);
     let rows = 0;
@@ -79,20 +79,21 @@ describe("RangeStream", () => {
       rows += (message["rangeResponse"] as Answer).kvs.length;
       if (rows < KEYS / 4 || paused) continue;
       paused = true;
-      await until("rows are read ahead", 10_000, () => responses.aheadBytes > 0);
-      await until("they are given up", 10_000, () => responses.aheadBytes === 0);
+      await until("rows are read ahead", 10_000, () => readAhead.bytes > 0);
+      await until("they are given up", 10_000, () => readAhead.bytes === 0);
     }
     assert.ok(paused);
     assert.equal(rows, KEYS);
   });
 
   it("keeps neither revisions nor much memory for clients that do not read, and serves the others", async () => {
-    const { responses, machine } = member.running.member;
+    const { machine } = member.running.member;
+    const { readAhead, unsent } = member.running.member.memory;
     const streams = await Promise.all(Array.from({ length: UNREAD_STREAMS }, openUnread));
     await until("all streams wait", 10_000, () => machine.store.pinCount === 0);
-    assert.ok(responses.streamedBytes > 0);
-    assert.ok(responses.streamedBytes < 48 * 1024 * 1024, `${responses.streamedBytes} bytes wait`);
-    await until("nothing is read ahead", 10_000, () => responses.aheadBytes === 0);
+    assert.ok(unsent.bytes > 0);
+    assert.ok(unsent.bytes < 48 * 1024 * 1024, `${unsent.bytes} bytes wait`);
+    await until("nothing is read ahead", 10_000, () => readAhead.bytes === 0);
     const { messages } = await client.collect("KV/RangeStream", ALL);
     const rows = messages.map((message) => (message["rangeResponse"] as Answer).kvs.length);
     assert.equal(
@@ -102,6 +103,6 @@ describe("RangeStream", () => {
     const { count } = (await client.call("KV/Range", ALL, 30_000)) as { count: string };
     assert.equal(count, String(KEYS));
     for (const stream of streams) stream.cancel();
-    await until("nothing waits any more", 10_000, () => responses.streamedBytes === 0);
+    await until("nothing waits any more", 10_000, () => unsent.bytes === 0);
   });
 });

@@ -28,7 +28,9 @@ after(() => member.stop());
 /** Begins as many reads of the caller as are allowed. The returned function ends them. */
 function occupy(caller: Caller): () => void {
   const { diskReads } = member.running.member;
-  const ends = Array.from({ length: READS }, () => diskReads.beginRead(caller));
+  const ends = Array.from({ length: READS }, () =>
+    diskReads.beginRead({ ...caller, expectReply() {} }),
+  );
   assert.equal(diskReads.mayRead(caller), false);
   return () => {
     for (const end of ends) end();

@@ -65,7 +65,8 @@ after(async () => {
 describe("a page that its client does not read", () => {
   it("takes the memory of one part, and waits for the budget with the others", async () => {
     await fill(1);
-    const { responses, machine } = member.running.member;
+    const { machine } = member.running.member;
+    const { responses } = member.running.member.memory;
     const clients = await Promise.all(Array.from({ length: 40 }, ask));
     const begun = (): number =>
       clients.filter((raw) => raw.of(FrameType.data, 1).length > 0).length;
@@ -80,7 +81,8 @@ describe("a page that its client does not read", () => {
 
   it("lets a compaction remove its rows, and still delivers them", async () => {
     await fill(2);
-    const { responses, machine } = member.running.member;
+    const { machine } = member.running.member;
+    const { responses } = member.running.member.memory;
     const raw = await ask();
     await raw.next(FrameType.data, 1);
     await fill(3);
@@ -93,14 +95,15 @@ describe("a page that its client does not read", () => {
   // The last test: the member cannot go on after this.
   it("is given up when its store is closed, as a snapshot from a peer does", async () => {
     await fill(4);
-    const { responses, machine } = member.running.member;
+    const { machine } = member.running.member;
+    const { responses } = member.running.member.memory;
     const raw = await ask();
     await raw.next(FrameType.data, 1);
     assert.equal(machine.store.pinCount, 1);
     await machine.store.close();
     await until("all is free", 5_000, () => responses.bytes + machine.store.pinCount === 0);
     raw.write(windowUpdate(0, 2 ** 30), windowUpdate(1, 2 ** 30));
-    await raw.next(FrameType.rstStream, 1);
+    assert.equal((await raw.trailers(1)).get("grpc-status"), "14");
     raw.close();
   });
 });

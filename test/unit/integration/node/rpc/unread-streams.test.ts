@@ -142,15 +142,16 @@ describe("streams that their client does not read", () => {
   }
 
   it("keep a bounded total of rows", async () => {
-    const { responses, stats } = member.running.member;
+    const { stats } = member.running.member;
+    const { readAhead, unsent } = member.running.member.memory;
     for (let at = 10; at < 22; at++) await put(`r${at}`, 200_000);
     const range = rangeRequest({ key: Buffer.from("r"), rangeEnd: Buffer.from("s") });
     const readsBefore = stats.readActivity;
     const raw = await openUnread(KV.rangeStream.path, Buffer.from(encodeRangeRequest(range)));
     await until("the requests", 30_000, () => stats.readActivity >= readsBefore + 30);
     await raw.next(FrameType.data, 1);
-    await until("the end of all reads", 30_000, () => responses.aheadBytes === 0);
-    assert.ok(responses.streamedBytes < CLIENT_BYTES_MAX, `${responses.streamedBytes} bytes wait`);
+    await until("the end of all reads", 30_000, () => readAhead.bytes === 0);
+    assert.ok(unsent.bytes < CLIENT_BYTES_MAX, `${unsent.bytes} bytes wait`);
     const last = STREAM_IDS.at(-1) as number;
     for (const id of STREAM_IDS.slice(0, -1))
       raw.write(frame(FrameType.rstStream, 0, id, Buffer.of(0, 0, 0, 8)));
@@ -170,7 +171,8 @@ it("many lists on a slow link leave room for the watchers of their connection", 
     writer.close();
     await limited.stop();
   });
-  const { responses, stats, watch } = limited.running.member;
+  const { stats, watch } = limited.running.member;
+  const { unsent } = limited.running.member.memory;
   const write = (key: string): Promise<unknown> =>
     writer.call("KV/Put", { key: Buffer.from(key), value: Buffer.alloc(4_000) });
   await Promise.all(Array.from({ length: 100 }, (_, at) => write(`r${at}`)));
@@ -187,7 +189,7 @@ it("many lists on a slow link leave room for the watchers of their connection", 
   let queuedBytes = 0;
   await until("full queues", 30_000, () => {
     const before = queuedBytes;
-    queuedBytes = responses.streamedBytes;
+    queuedBytes = unsent.bytes;
     return queuedBytes > MIB && queuedBytes === before;
   });
 

@@ -16,7 +16,7 @@ import { connectRaw, data, headers } from "../../../../process/excess/raw-reques
 import { MemberClient } from "../../../../support/client.ts";
 import { until } from "../../../../support/tools.ts";
 import { AuthMember } from "../../../node/auth/auth-member.ts";
-import { type RawClient, windowUpdate } from "../../../src/grpc/support/raw-client.ts";
+import { frame, type RawClient, windowUpdate } from "../../../src/grpc/support/raw-client.ts";
 
 const MIB = 1024 * 1024;
 const RESPONSE_BUDGET_BYTES = 4 * MIB;
@@ -50,7 +50,7 @@ before(async () => {
   member = await AuthMember.start([
     "--unsafe-no-fsync",
     `--response-budget-bytes=${RESPONSE_BUDGET_BYTES}`,
-    `--proposal-budget-bytes=${4 * MIB}`,
+    `--proposal-budget-bytes=${16 * MIB}`,
     "--grpc-keepalive-timeout=1h",
   ]);
   client = new MemberClient(member.endpoint);
@@ -62,7 +62,8 @@ after(async () => {
 
 for (const valueBytes of [900_000, 100_000])
   it(`writes that return ${valueBytes} bytes keep bounded memory, and are all answered later`, async (t) => {
-    const { machine, responses } = member.running.member;
+    const { machine } = member.running.member;
+    const { responses } = member.running.member.memory;
     const value = Buffer.alloc(valueBytes, 7);
     await client.call("KV/Put", { key: Buffer.from("large"), value }, 30_000);
     const raw = await connectUnread(t);
@@ -88,20 +89,17 @@ for (const [what, calls, ops] of [
   ["many operations", 700, Array.from({ length: 128 }, () => get("none"))],
   ["one operation", 10_000, [get("none")]],
 ] as const)
-  it(`too many open calls with ${what} are turned away on their own connection, until they end`, async (t) => {
+  it(`many open calls with ${what} wait on their own connection, and are all answered`, async (t) => {
+    const { calls: account, requests } = member.running.member.memory;
     const raw = await connectUnread(t);
     const ids = idsOf(calls);
-    const lastId = 2 * calls - 1;
     send(raw, ids, [...ops]);
-    raw.write(windowUpdate(lastId, MIB));
-    assert.equal((await raw.trailers(lastId)).get("grpc-message"), "etcdserver: too many requests");
+    await until("calls wait", 30_000, () => account.waitingCount > 0 && requests.bytes > 100_000);
+    assert.ok(account.bytes < account.bytesMax / 2, `${account.bytes} bytes`);
     await client.call("KV/Put", { key: Buffer.from("other"), value: Buffer.alloc(MIB) }, 30_000);
 
-    const firstIds = ids.slice(0, 10);
-    raw.write(...firstIds.map((id) => windowUpdate(id, MIB)));
-    for (const id of firstIds) await raw.trailers(id);
-    send(raw, [lastId + 2], [...ops]);
-    await raw.next(FrameType.headers, lastId + 2);
-    raw.write(windowUpdate(lastId + 2, MIB));
-    assert.equal((await raw.trailers(lastId + 2)).get("grpc-status"), "0");
+    raw.write(frame(FrameType.settings, 0, 0, Buffer.of(0, INITIAL_WINDOW_SIZE, 0, 16, 0, 0)));
+    assert.equal((await raw.trailers(ids.at(-1))).get("grpc-status"), "0");
+    await until("all is free", 30_000, () => account.bytes + requests.bytes === 0);
+    assert.ok(ids.filter((_, at) => at % 50 === 0).every((id) => raw.body(id).length > 0));
   });

@@ -32,7 +32,7 @@ afterEach(async () => {
   client = null;
   await echo.server.close();
   assert.equal(echo.server.counters.streams, 0, "no stream outlives the server");
-  assert.equal(echo.server.counters.heldBytes, 0, "nothing held outlives its stream");
+  assert.equal(echo.server.heldBytes, 0, "nothing held outlives its stream");
 });
 
 describe("a unary call", () => {

@@ -99,7 +99,7 @@ describe("an HTTP/1 connection", () => {
     bodies: "POST /a HTTP/1.1\r\nhost: x\r\ncontent-length: 900000\r\n\r\n",
   })) {
     it(`shares a limit for unfinished ${what} with the others, which small requests ignore`, async () => {
-      echo = await startEcho({ heldBytesMax: 1_000_000 });
+      echo = await startEcho({ heldBytesMax: 1_100_000 });
       const clients = Array.from({ length: 5 }, () => new Client(start + "x".repeat(800_000)));
       const isRejected = ({ socket, text }: Client): boolean =>
         socket.closed || text.includes(" 413 ");

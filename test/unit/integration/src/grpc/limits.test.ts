@@ -40,7 +40,7 @@ afterEach(async () => {
   client?.close();
   await echo?.server.close();
   assert.equal(echo?.server.counters.streams, 0);
-  assert.equal(echo?.server.counters.heldBytes, 0);
+  assert.equal(echo?.server.heldBytes, 0);
   assert.deepEqual(echo?.errors, [], "no fault of a client is a fault of ours");
 });
 
@@ -177,10 +177,7 @@ describe("bounds", () => {
     raw.write(frame(FrameType.ping, 0, 0, Buffer.alloc(8)));
     await raw.next(FrameType.ping, 0);
     assert.equal(server.server.counters.streams, 500);
-    assert.ok(
-      server.server.counters.heldBytes < 500 * 8_192,
-      String(server.server.counters.heldBytes),
-    );
+    assert.ok(server.server.heldBytes < 500 * 8_192, String(server.server.heldBytes));
   });
 
   it("unfinished messages over the limit fail with RESOURCE_EXHAUSTED, and their memory is returned (grpc-6)", async () => {
@@ -203,7 +200,7 @@ describe("bounds", () => {
       (one) => one.type === FrameType.headers && (one.flags & 1) === 1,
     );
     assert.equal((await raw.trailers(refused?.streamId ?? 0)).get("grpc-status"), "8");
-    assert.ok(server.server.counters.heldBytes <= 67_108_864);
+    assert.ok(server.server.heldBytes <= 67_108_864);
   });
 
   it("a connection that stays silent, or stops within preface or headers, is closed after the handshake timeout", async () => {

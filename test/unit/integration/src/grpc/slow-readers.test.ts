@@ -58,8 +58,8 @@ afterEach(async () => {
 });
 
 describe("a client that does not read its replies", () => {
-  it("gets all of them later, even if they exceeded the limit before it could read one", async () => {
-    const { raw, server } = await open({ connectionQueueBytesMax: MEGABYTE });
+  it("gets all of them later, even if they filled their account before it could read one", async () => {
+    const { raw, server } = await open({ connectionQueueBytesMax: 8 * MEGABYTE });
     const ids = await reply(raw, server, 60);
     await raw.until(() => raw.of(FrameType.data, 1).length > 0, "the first reply");
     readAll(raw);
@@ -70,9 +70,9 @@ describe("a client that does not read its replies", () => {
     assert.equal(server.server.counters.slowReaders, 0);
   });
 
-  it("is disconnected when it has read nothing for the keepalive timeout", async () => {
+  it("is disconnected when it has read nothing for the keepalive timeout, and the account is full", async () => {
     const { raw, server } = await open({
-      connectionQueueBytesMax: MEGABYTE,
+      connectionQueueBytesMax: 3 * MEGABYTE,
       keepaliveTimeoutMs: 150,
     });
     await reply(raw, server, 20);
@@ -82,7 +82,7 @@ describe("a client that does not read its replies", () => {
 
   it("stays connected as long as it reads now and then", async () => {
     const { raw, server } = await open({
-      connectionQueueBytesMax: MEGABYTE,
+      connectionQueueBytesMax: 4 * MEGABYTE,
       keepaliveTimeoutMs: 1_000,
     });
     await reply(raw, server, 30);
@@ -94,8 +94,8 @@ describe("a client that does not read its replies", () => {
     assert.equal(server.server.counters.slowReaders, 0);
   });
 
-  it("is disconnected at once above eight times the limit", async () => {
-    const { raw, server } = await open({ connectionQueueBytesMax: MEGABYTE });
+  it("is disconnected at once above the last limit", async () => {
+    const { raw, server } = await open({ connectionQueueBytesMax: 8 * MEGABYTE });
     await reply(raw, server, 90);
     await raw.until(() => raw.closed, "the end of the connection");
     assert.equal(server.server.counters.slowReaders, 1);
@@ -182,7 +182,7 @@ describe("a service on a connection with back pressure", () => {
   });
 
   it("can reply to unary calls while the client does not read its streams", async () => {
-    const { raw, server } = await open({ connectionQueueBytesMax: 2 * BACKPRESSURE_BYTES });
+    const { raw, server } = await open({ connectionQueueBytesMax: 16 * BACKPRESSURE_BYTES });
     raw.write(frame(FrameType.headers, 4, 1, requestBlock("/t.T/Chat")));
     const body = message(Buffer.alloc(MEGABYTE));
     for (let at = 0; at < FILL; at++) {

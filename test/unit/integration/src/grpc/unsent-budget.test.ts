@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { PassThrough } from "node:stream";
 import { describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { FrameType } from "../../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../../src/grpc/limits.ts";
-import { Account, UnsentBudget } from "../../../../../src/grpc/send/unsent-budget.ts";
+import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
+import { UnsentShare } from "../../../../../src/grpc/send/unsent-share.ts";
 import { GrpcServer } from "../../../../../src/grpc/server.ts";
 import type { HttpStream, Method, StreamCall } from "../../../../../src/grpc/service.ts";
 import { headers } from "../../../../process/excess/raw-requests.ts";
@@ -18,16 +20,16 @@ const IGNORED = { onMessage() {}, onHalfClose() {}, onData() {}, onEnd() {}, onC
 
 describe("the budget for unsent responses", () => {
   /** Adds small responses for as long as there is room, and returns their total. */
-  function fill(account: Account): number {
+  function fill(account: UnsentShare): number {
     let bytes = 0;
     for (; account.hasRoom; bytes += 1_000) account.add(1_000);
     return bytes;
   }
 
   it("gives a third to one connection and half to one client, and the same of the rest to the next", () => {
-    const budget = new UnsentBudget(BUDGET_BYTES);
-    const open = (user: string): Account =>
-      new Account(budget, { remoteAddress: "127.0.0.1:1", user }, new PassThrough());
+    const budget = new MemoryAccount(BUDGET_BYTES);
+    const open = (user: string): UnsentShare =>
+      new UnsentShare(budget, { remoteAddress: "127.0.0.1:1", user }, new PassThrough());
     const heavy = Array.from({ length: 50 }, () => open("heavy"));
     assert.equal(heavy.map(fill)[0], BUDGET_BYTES / 3);
     assert.equal(budget.bytes, BUDGET_BYTES / 2);
@@ -41,7 +43,7 @@ describe("the budget for unsent responses", () => {
 
 describe("a connection without room", () => {
   async function start(t: TestContext, keepaliveTimeoutMs: number, addedWindowBytes = 2 ** 30) {
-    const unsent = new UnsentBudget(BUDGET_BYTES);
+    const unsent = new MemoryAccount(BUDGET_BYTES);
     const calls: StreamCall[] = [];
     const replies: HttpStream[] = [];
     const method: Method = { kind: "bidiStream", open: (call) => (calls.push(call), IGNORED) };
@@ -78,12 +80,6 @@ describe("a connection without room", () => {
     assert.equal(other.roomBytes, Infinity);
   });
 
-  it("does not count parts that have a budget of their own", async (t) => {
-    const { unsent, unread } = await start(t, 3_600_000);
-    unread.sendParts([Buffer.alloc(BUDGET_BYTES)], { hasOwnBudget: true });
-    assert.equal(unsent.bytes, 0);
-  });
-
   it("counts expected replies until their calls end, without a remainder", async (t) => {
     const { unsent, unread, other } = await start(t, 3_600_000);
     unread.expectReply(1_000.1);
@@ -93,9 +89,20 @@ describe("a connection without room", () => {
     assert.deepEqual([unsent.bytes, unsent.clients.size], [0, 0]);
   });
 
-  it("loses the streams that stay unread, with UNAVAILABLE, and keeps the others", async (t) => {
+  for (const windowBytes of [1, 2 ** 30]) {
+    it(`keeps what is unread while no call waits, with a window of ${windowBytes}`, async (t) => {
+      const { server, raw, unread } = await start(t, 40, windowBytes);
+      if (windowBytes === 1) raw.write(windowUpdate(1, 2 ** 30));
+      unread.send(Buffer.alloc(BUDGET_BYTES / 2));
+      await sleep(400);
+      assert.deepEqual([server.counters.slowReaders, unread.ended], [0, false]);
+    });
+  }
+
+  it("loses the unread streams for which a call waits, with UNAVAILABLE, and keeps the others", async (t) => {
     const { raw, unsent, unread, other } = await start(t, 100);
     unread.send(Buffer.alloc(BUDGET_BYTES / 2));
+    other.onRoom(100_000, () => {});
     const trailers = await raw.trailers(1);
     assert.equal(trailers.get("grpc-status"), "14");
     assert.match(decodeURIComponent(trailers.get("grpc-message") ?? ""), /has stopped reading/);
@@ -114,7 +121,7 @@ describe("a connection without room", () => {
     t.after(() => clearInterval(pings));
     raw.write(windowUpdate(1, 2 ** 30));
     await raw.next(FrameType.ping, 0);
-    unread.send(Buffer.alloc(BUDGET_BYTES / 2));
+    unread.send(Buffer.alloc(2 * BUDGET_BYTES));
     await until("the end of the connection", 10_000, () => raw.closed);
     assert.equal(server.counters.slowReaders, 1);
   });

@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { decodeEvent, type Event } from "../../../../../src/api/gen/mvcc.ts";
 import { decodeWatchResponse } from "../../../../../src/api/gen/watch.ts";
 import { toKey } from "../../../../../src/base/bytes.ts";
+import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
 import { Shadow } from "../../../../../src/mvcc/watch/shadow.ts";
 import { WatchStore } from "../../../../../src/mvcc/watch/watch-store.ts";
 import type { WatchRequest, WatchResponseContent } from "../../../../../src/mvcc/watch/watcher.ts";
@@ -13,19 +14,42 @@ import { RecordingSink, settled } from "../../../src/mvcc/watch/naive-history.ts
 import { end, request } from "../../../src/mvcc/watch/watch-fixture.ts";
 
 const KEYS = Array.from({ length: 9_000 }, (_, at) => `k${10_000 + at}`);
-/** Enough for one response with the deletes of `KEYS`, without previous values, but not for two. */
-const ONE_RESPONSE_BYTES = 200_000;
+/** Enough to keep one response with the deletes of `KEYS`, without previous values, but not two. */
+const ONE_RESPONSE_BYTES = 300_000;
+
+const reads: Promise<unknown>[] = [];
+/** The fields of each response that was read to its end. */
+const fieldsOf = new WeakMap<object, Uint8Array[]>();
+
+async function readAll(packed): Promise<void> {
+  const fields = [];
+  for (const chunk of packed.chunks) fields.push(await packed.read(chunk));
+  fieldsOf.set(packed, fields);
+  packed.release();
+}
+
+/** Reads packed events at once, as a stream does whose client keeps up. */
+class ReadingSink extends RecordingSink {
+  isFrozen = false;
+
+  override deliver(response: WatchResponseContent): void {
+    super.deliver(response);
+    response.packed?.retain();
+    if (response.packed !== undefined && !this.isFrozen) reads.push(readAll(response.packed));
+  }
+}
 
 class World {
   readonly fixture: Fixture;
   readonly watch: WatchStore;
+  readonly account: MemoryAccount;
   nowMs = 0;
   /** Whether each write ends its turn. */
   flushes = true;
 
   /** Puts the keys at revision 2. */
-  static async open(responseBytesMax = Infinity, keys = KEYS, valueBytes = 20): Promise<World> {
-    const world = new World(await Fixture.open({ cacheBytesMax: 0 }), responseBytesMax);
+  static async open(keptBytesMax = 2 ** 30, keys = KEYS, valueBytes = 20): Promise<World> {
+    const world = new World(await Fixture.open({ cacheBytesMax: 0 }), keptBytesMax);
     world.write((txn) => {
       for (const key of keys) txn.put(k(key), Buffer.alloc(valueBytes, key), 0n);
     });
@@ -33,15 +57,16 @@ class World {
     return world;
   }
 
-  private constructor(fixture: Fixture, responseBytesMax: number) {
+  private constructor(fixture: Fixture, keptBytesMax: number) {
     this.fixture = fixture;
+    this.account = new MemoryAccount(keptBytesMax);
     this.watch = new WatchStore({
       history: fixture.store,
       scheduler: { ...testScheduler, now: () => this.nowMs },
       random: { next: () => 0, between: (from) => from },
       progressIntervalMs: 1_000,
       onFatal: assert.ifError,
-      responseBytesMax,
+      readAhead: this.account,
     });
   }
 
@@ -63,7 +88,7 @@ class World {
 
   /** Watches [key, "l") on a new stream. */
   client(key: string, options: Partial<WatchRequest> = {}): RecordingSink {
-    const sink = new RecordingSink();
+    const sink = new ReadingSink();
     this.watch.create(this.watch.open(sink), request(key, { ...end("l"), ...options }));
     sink.responses.length = 0;
     return sink;
@@ -73,13 +98,14 @@ class World {
   async catchUp(slow = 0): Promise<number> {
     let turns = 0;
     for (; this.watch.slowWatcherCount > slow; await settled(1)) assert.ok(++turns < 10_000);
+    await Promise.all(reads.splice(0));
     return turns;
   }
 }
 
 function eventsOf({ packed, events }: WatchResponseContent): readonly Event[] {
   return (
-    packed?.chunks.flatMap((chunk) => decodeWatchResponse(chunk).events) ??
+    fieldsOf.get(packed)?.flatMap((chunk) => decodeWatchResponse(chunk).events) ??
     events.map((event) => decodeEvent(event))
   );
 }
@@ -124,44 +150,49 @@ describe("a large revision", () => {
     ["many keys", KEYS, 20],
     ["a few large values", KEYS.slice(0, 6), 1_000_000],
   ] as const) {
-    it(`of ${what} ends only the watcher whose response cannot fit`, async () => {
-      const world = await World.open(ONE_RESPONSE_BYTES, keys, valueBytes);
-      const clients = [world.client("k", { prevKv: true }), world.client("k")];
-      world.deleteKeys();
-      await world.catchUp();
-      assert.deepEqual(clients.map(received), [["tooLarge 4"], [keys]]);
-    });
-  }
-
-  for (const outcome of ["reads", "stalls"] as const) {
-    it(`waits for the memory of another client's response, until that client ${outcome}`, async () => {
-      const world = await World.open(ONE_RESPONSE_BYTES);
-      const clients = [world.client("j"), world.client("k")];
-      for (const client of clients) client.bytesEach = ONE_RESPONSE_BYTES;
-      world.deleteKeys();
-      await world.catchUp(1);
-      await settled(200);
-      const waiting = clients.filter(({ responses }) => responses.length === 0);
-      if (outcome === "stalls") world.nowMs += 20_000;
-      else for (const client of clients) client.drain();
-      await world.catchUp();
-      assert.deepEqual(waiting.map(received), [[outcome === "reads" ? KEYS : "tooLarge 4"]]);
-    });
-  }
-
-  it("counts once for each stream that copies it", async () => {
-    const world = await World.open(ONE_RESPONSE_BYTES);
-    const clients = [world.client("k"), world.client("k"), world.client("k")];
-    for (const client of clients)
-      Object.assign(client, { copiesPacked: true, bytesEach: ONE_RESPONSE_BYTES });
-    world.deleteKeys();
-    for (let slow = 2; slow >= 0; slow--) {
-      await world.catchUp(slow);
-      await settled(200);
-      assert.equal(clients.filter(({ responses }) => responses.length === 0).length, slow);
-      for (const client of clients) client.drain();
+    for (const keptBytesMax of [0, ONE_RESPONSE_BYTES]) {
+      it(`of ${what} is delivered whole, even if only ${keptBytesMax} bytes are kept`, async () => {
+        const world = await World.open(keptBytesMax, keys, valueBytes);
+        const clients = [world.client("k", { prevKv: true }), world.client("k")];
+        const lastKey = world.client(keys.at(-1), { ...end(""), prevKv: true });
+        const puts = world.client("k", { startRevision: 2, noDelete: true });
+        world.deleteKeys();
+        await world.catchUp();
+        assert.deepEqual([...clients, puts].map(received), [[keys], [keys], [keys]]);
+        assert.deepEqual(received(lastKey), [[keys.at(-1)]]);
+        for (const { kv, prevKv } of eventsOf(clients[0].responses[0]))
+          assert.ok(Buffer.alloc(valueBytes, toKey(kv.key)).equals(prevKv.value));
+        assert.deepEqual([world.account.bytes, world.fixture.store.pinCount], [0, 0]);
+      });
     }
-    assert.deepEqual(clients.map(received), [[KEYS], [KEYS], [KEYS]]);
+  }
+
+  it("does not wait for a frozen client, which can still read its own response after a compaction", async () => {
+    const world = await World.open(ONE_RESPONSE_BYTES);
+    const frozen = Object.assign(world.client("k", { prevKv: true }), { isFrozen: true });
+    world.deleteKeys();
+    await world.catchUp();
+    const other = world.client("k", { prevKv: true, startRevision: 3 });
+    await world.catchUp();
+    assert.deepEqual(received(other), [KEYS]);
+    const { packed } = frozen.responses[0];
+    assert.equal(packed.delaysCompaction, false);
+    world.put("z");
+    const compacted = world.fixture.compacted(4);
+    await settled(200);
+    assert.equal(packed.delaysCompaction, true);
+    await readAll(packed);
+    await compacted;
+    assert.deepEqual(eventsOf(frozen.responses[0]), eventsOf(other.responses[0]));
+    assert.deepEqual([world.account.bytes, world.fixture.store.pinCount], [0, 0]);
+  });
+
+  it("ends the watcher of a forwarded stream that cannot take it", async () => {
+    const world = await World.open();
+    const client = Object.assign(world.client("k"), { packedBytesMax: 1_000 });
+    world.deleteKeys();
+    await world.catchUp();
+    assert.deepEqual(received(client), ["tooLarge 4"]);
   });
 
   for (const compactedAt of [3, 5]) {
@@ -237,15 +268,15 @@ describe("a large revision", () => {
     assert.deepEqual([shadow.advance(1, 3), shadow.advance(1, 4)], [3, 5]);
   });
 
-  it("is not delivered in part if a compaction removes it while a resumed watcher reads it", async () => {
+  it("is delivered whole if a compaction begins while a resumed watcher reads it", async () => {
     const world = await World.open();
     world.deleteKeys();
     world.put("z");
     const client = world.client("k", { prevKv: true, startRevision: 3 });
-    await settled(10);
+    while (world.account.bytes === 0) await settled(1);
     await world.fixture.compacted(4);
     await world.catchUp();
-    assert.deepEqual(received(client), ["compacted 4"]);
+    assert.deepEqual(received(client), [KEYS]);
     assert.equal(world.fixture.store.pinCount, 0);
   });
 

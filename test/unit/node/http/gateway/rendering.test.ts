@@ -1,7 +1,7 @@
 /** Large JSON replies take turns at the main thread. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Rendering } from "../../../../../node/http/gateway/rendering.ts";
+import { toLongJson, writeLongBody } from "../../../../../node/http/gateway/rendering.ts";
 import { encodeRangeResponse, rangeResponse } from "../../../../../src/api/gen/kv.ts";
 import { keyValue } from "../../../../../src/api/gen/mvcc.ts";
 import { MESSAGES } from "../../../../../src/api/gen/registry.ts";
@@ -20,13 +20,12 @@ it("a host with many large replies gets no more turns than a host with one", asy
       onDrained: (_limitBytes: number, callback: () => void): void => callback(),
     } as HttpStream;
     const caller = { remoteAddress: `${host}:${port}`, certificate: null, header: () => undefined };
-    const rendering = new Rendering({ stream, caller }, { type, bytes, line: false });
-    return new Promise((resolve) => rendering.writeParts(resolve));
+    return writeLongBody({ stream, caller }, toLongJson(type, bytes));
   };
   const sent = [...Array.from({ length: 8 }, (_, port) => send("heavy", port)), send("light", 1)];
-  // The first part of each reply is written at once.
-  writers.length = 0;
   await Promise.all(sent);
+  // The first part of each reply is written at once.
+  writers.splice(0, sent.length);
   const untilLightIsDone = writers.slice(0, writers.lastIndexOf("light") + 1);
   const lightParts = untilLightIsDone.filter((host) => host === "light").length;
   assert.ok(lightParts > 1);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Forwarder } from "../../../../../node/rpc/forward/forwarder.ts";
-import { ResponseBudget } from "../../../../../node/rpc/range/response-budget.ts";
+import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
 import { Status } from "../../../../../src/grpc/service.ts";
 
 it("a write that is canceled while it waits for room for its reply is answered, and not forwarded", async () => {
-  const responses = new ResponseBudget(1);
-  responses.take(1);
+  const responses = new MemoryAccount(1);
+  responses.add(1);
   const outcomes = [];
   const call = {
     remoteAddress: "client:1",
@@ -15,9 +15,11 @@ it("a write that is canceled while it waits for room for its reply is answered, 
     end: (status) => outcomes.push(status),
   };
   const write = { call, isRead: false, isBulky: true };
-  new Forwarder({ responses }).unary(write, Buffer.alloc(0), () => outcomes.push("routed"));
+  new Forwarder({ memory: { responses } }).unary(write, Buffer.alloc(0), () =>
+    outcomes.push("routed"),
+  );
   call.ended = true;
-  responses.give(1);
+  responses.add(-1);
   await new Promise(setImmediate);
   assert.deepEqual(outcomes, [Status.cancelled]);
 });

@@ -9,6 +9,7 @@ import { ForwardedCall } from "../../../../../node/rpc/forward/forwarded-call.ts
 import { ReadFloor } from "../../../../../node/rpc/forward/read-floor.ts";
 import { RestartGate } from "../../../../../node/rpc/routing/restart-gate.ts";
 import { buildRouter } from "../../../../../node/rpc/router.ts";
+import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
 import { StreamWatchdog } from "../../../../../node/rpc/routing/stream-watchdog.ts";
 import { API_ERRORS } from "../../../../../src/api/api-errors.ts";
 import {
@@ -110,7 +111,8 @@ function memberIn([own, ...circumstances], report) {
       listenClientUrls: has("TLS only for clients") ? [new URL("https://member")] : [],
       listenClientHttpUrls: [],
     },
-    forwarder: { unary: forward, stream: forward },
+    forwarder: { unary: forward, stream: forward, fixedStream: forward },
+    memory: { requests: new MemoryAccount(Infinity) },
     health: {
       impairment: has("no CPU") ? "process" : impairment,
       isStalled: has("stalled"),

@@ -1,37 +1,64 @@
-/** More requests than fit into memory: clients with large ones wait, small ones pass, and no client blocks the others. */
+/** More requests than fit into memory: their clients wait, small requests pass, and no client blocks the others. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it, mock } from "node:test";
+import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
 import { FrameType, readUint32 } from "../../../../../src/grpc/frame.ts";
-import { SMALL_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
-import type { Limits } from "../../../../../src/grpc/service.ts";
+import { SMALL_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
+import { Status } from "../../../../../src/grpc/service.ts";
 import { startEcho, type EchoServer } from "../support/echo-server.ts";
 import { frame, message, RawClient, requestBlock, unaryRequest } from "../support/raw-client.ts";
 
 const SETTINGS_ACK = frame(FrameType.settings, 1, 0);
 const FRAME_BYTES = 16_384;
-let echo: EchoServer | null = null;
+const CALLS_BYTES = 3_000_000;
+const SMALL = Buffer.from("small");
+let echo: EchoServer;
+let requests: MemoryAccount;
+let calls: MemoryAccount;
 const clients: RawClient[] = [];
-let roomBytes = 0;
-/** The server's clock. Who may send depends on how long each client has waited, so time passes only when a test says so. */
+/** The server's clock. Time passes only when a test says so. */
 let nowMs = 0;
 mock.method(performance, "now", () => nowMs);
 
-async function start(limits: Partial<Limits> = {}): Promise<EchoServer> {
-  echo = await startEcho(limits, null, () => roomBytes);
-  return echo;
+/** Starts a server whose account `calls` is full, until `makeRoom`. */
+async function start({ slowedAtBytes = Infinity, requestsBytes = 2 ** 30 } = {}): Promise<void> {
+  requests = new MemoryAccount(requestsBytes, undefined, slowedAtBytes);
+  calls = new MemoryAccount(CALLS_BYTES);
+  calls.add(CALLS_BYTES);
+  const lockWaiters = new MemoryAccount(300_000);
+  const reject = (call) => call.end(Status.unknown, "too many");
+  const limits = { keepaliveTimeoutMs: 200, keepaliveMinTimeMs: 0 };
+  echo = await startEcho(limits, null, { requests, calls, lockWaiters, reject });
 }
 
-/** A client that has acknowledged the server's SETTINGS, with a window that is large enough for all replies. */
-async function join({ port }: EchoServer): Promise<RawClient> {
-  const client = await RawClient.open(port);
+const makeRoom = () => calls.add(-CALLS_BYTES);
+const idsFrom = (first, count) => Array.from({ length: count }, (_, at) => first + 2 * at);
+const windowsOf = (client) =>
+  client
+    .of(FrameType.settings, 0)
+    .slice(2)
+    .map(({ payload }) => readUint32(payload, 2));
+
+/** A client that has acknowledged the server's SETTINGS. */
+async function join(): Promise<RawClient> {
+  const client = await RawClient.open(echo.port);
   clients.push(client);
   await client.next(FrameType.settings, 0);
   client.write(SETTINGS_ACK);
   return client;
 }
 
-function open(client: RawClient, streamId: number): void {
-  client.write(frame(FrameType.headers, 4, streamId, requestBlock("/t.T/Hold")));
+/** Resolves once the server has read all that the client has sent, and has acted on it. */
+async function sync(client: RawClient): Promise<void> {
+  for (let round = 0; round < 2; round++) {
+    const count = client.of(FrameType.ping, 0).length;
+    client.write(frame(FrameType.ping, 0, 0, Buffer.alloc(8)));
+    await client.until(() => client.of(FrameType.ping, 0).length > count, "a pong");
+  }
+}
+
+function open(client: RawClient, streamId: number, method = "Hold"): void {
+  client.write(frame(FrameType.headers, 4, streamId, requestBlock(`/t.T/${method}`)));
 }
 
 function send(client: RawClient, streamId: number, bytes: Buffer, last: boolean): void {
@@ -49,118 +76,162 @@ function granted(client: RawClient, streamId: number): number {
     .reduce((sum, { payload }) => sum + readUint32(payload, 0), 0);
 }
 
-/** Sends halves of messages until the server makes its windows small. Returns the message, and what was sent of it. */
-async function press(
-  client: RawClient,
-  streams: readonly number[],
-): Promise<{ readonly whole: Buffer; readonly half: number }> {
-  const whole = message(Buffer.alloc(300_000, 1));
-  const half = 160_000;
+const WHOLE = message(Buffer.alloc(300_000, 1));
+const HALF = 160_000;
+
+/** Sends halves of messages, and acknowledges the small windows. */
+async function press(client: RawClient, streams: readonly number[]): Promise<void> {
   for (const streamId of streams) {
     open(client, streamId);
-    send(client, streamId, whole.subarray(0, half), false);
+    send(client, streamId, WHOLE.subarray(0, HALF), false);
   }
-  await client.until(() => client.of(FrameType.settings, 0).length === 3, "small windows");
-  const initial = client.of(FrameType.settings, 0).at(-1)?.payload ?? Buffer.alloc(6);
-  assert.equal(readUint32(initial, 2), SMALL_WINDOW_BYTES);
-  // Once the PING is answered, the server has read all before it.
-  client.write(SETTINGS_ACK, frame(FrameType.ping, 0, 0, Buffer.alloc(8)));
-  await client.next(FrameType.ping, 0);
-  return { whole, half };
+  await client.until(() => windowsOf(client).length > 0, "small windows");
+  assert.deepEqual(windowsOf(client), [SMALL_WINDOW_BYTES]);
+  client.write(SETTINGS_ACK);
+  await sync(client);
+}
+
+async function finish(client: RawClient, streamId: number): Promise<void> {
+  await client.until(() => granted(client, streamId) > 0, "window for the rest");
+  assert.equal(SMALL_WINDOW_BYTES + granted(client, streamId), WHOLE.length, "all, and no more");
+  send(client, streamId, WHOLE.subarray(HALF), true);
+}
+
+/** Answers the calls as they begin, until there were `count`. */
+async function answer(client: RawClient, count: number): Promise<void> {
+  for (let at = 0; at < count; at++) {
+    await client.until(() => echo.held.length > at, "the next call");
+    echo.held[at].reply(SMALL);
+  }
 }
 
 afterEach(async () => {
   for (const client of clients.splice(0)) client.close();
-  await echo?.server.close();
-  assert.deepEqual(echo?.errors, []);
-  assert.equal(echo?.server.counters.heldBytes, 0);
+  await echo.server.close();
+  assert.deepEqual(echo.errors, []);
+  assert.deepEqual([requests.bytes, calls.bytes % CALLS_BYTES, calls.clients.size], [0, 0, 0]);
 });
 
 describe("a server without memory for large requests", () => {
-  it("lets clients wait with large requests, serves small ones meanwhile, and continues when there is memory", async () => {
-    roomBytes = 0;
-    const server = await start();
-    const client = await join(server);
-    const { whole, half } = await press(client, [1, 3, 5]);
-    client.write(unaryRequest(7, "/t.T/Echo", Buffer.from("small")));
+  it("lets them wait, serves small ones meanwhile, and later restores the windows", async () => {
+    await start();
+    const client = await join();
+    await press(client, [1, 3, 5]);
+    client.write(unaryRequest(7, "/t.T/Echo", SMALL));
     assert.equal((await client.trailers(7)).get("grpc-status"), "0");
     assert.equal(granted(client, 3), 0);
-    roomBytes = 10_000_000;
-    server.server.flush();
-    for (const streamId of [1, 3, 5]) {
-      await client.until(() => granted(client, streamId) > 0, "window for the rest");
-      assert.equal(
-        SMALL_WINDOW_BYTES + granted(client, streamId),
-        whole.length,
-        "all, and no more",
-      );
-      send(client, streamId, whole.subarray(half), true);
-    }
-    await client.until(() => server.held.length === 3, "");
-    for (const call of server.held) call.reply(Buffer.from("ok"));
+    makeRoom();
+    for (const streamId of [1, 3, 5]) await finish(client, streamId);
+    await answer(client, 3);
     for (const streamId of [1, 3, 5])
       assert.equal((await client.trailers(streamId)).get("grpc-status"), "0");
-  });
-
-  it("accepts one message of each connection, even if other clients do not finish theirs", async () => {
-    roomBytes = 0;
-    const server = await start();
-    const [stuck, other] = [await join(server), await join(server)];
-    await press(stuck, [1, 3, 5]);
-    const { whole, half } = await press(other, [1, 3]);
-    nowMs += 500;
-    roomBytes = 1;
-    server.server.flush();
-    await stuck.until(() => granted(stuck, 1) > 0, "window for the first");
-    nowMs += 500;
-    server.server.flush();
-    await other.until(() => granted(other, 1) > 0, "window for the other connection");
-    assert.equal(granted(stuck, 3), 0);
-    send(other, 1, whole.subarray(half), true);
-    await other.until(() => server.held.length === 1, "the request");
-    nowMs += 1_000;
-    await other.until(() => granted(other, 3) > 0, "the next one's turn");
-    server.held[0]?.reply(Buffer.from("ok"));
-    assert.equal((await other.trailers(1)).get("grpc-status"), "0");
-  });
-
-  it("ends a call whose message does not arrive while others wait", async () => {
-    roomBytes = 0;
-    const server = await start({ keepaliveTimeoutMs: 200 });
-    const client = await join(server);
-    await press(client, [1, 3]);
-    roomBytes = 1;
-    server.server.flush();
-    await client.until(() => granted(client, 1) > 0, "window for the first");
-    nowMs += 200;
-    const trailers = await client.trailers(1);
-    assert.equal(trailers.get("grpc-status"), "8");
-    await client.until(() => granted(client, 3) > 0, "window for the next");
+    await client.until(() => windowsOf(client).at(-1) === STREAM_WINDOW_BYTES, "large windows");
   });
 
   it("leaves an idle stream a window, however much it has sent before", async () => {
-    roomBytes = 0;
-    const server = await start();
-    const client = await join(server);
+    await start();
+    const client = await join();
     const earlier = message(Buffer.alloc(3 * SMALL_WINDOW_BYTES));
-    client.write(frame(FrameType.headers, 4, 1, requestBlock("/t.T/Chat")));
+    open(client, 1, "Chat");
     send(client, 1, earlier, false);
     await press(client, [3, 5]);
     assert.equal(granted(client, 1), earlier.length);
   });
 
-  it("makes the windows large again when no client waits", async () => {
-    roomBytes = 0;
-    const server = await start({ keepaliveTimeoutMs: 200 });
-    const client = await join(server);
-    const { whole, half } = await press(client, [1, 3]);
-    roomBytes = 10_000_000;
-    for (const streamId of [1, 3]) {
-      await client.until(() => granted(client, streamId) > 0, "window for the rest");
-      send(client, streamId, whole.subarray(half), true);
-    }
-    await client.until(() => client.of(FrameType.settings, 0).length === 4, "large windows");
-    await client.until(() => server.held.length === 2, "the requests");
-    for (const call of server.held) call.reply(Buffer.from("ok"));
+  it("admits a light connection's message while a heavy one has used up its share", async () => {
+    await start();
+    const [heavy, light] = [await join(), await join()];
+    await press(heavy, idsFrom(1, 20));
+    await press(light, [1]);
+    makeRoom();
+    await finish(light, 1);
+    await sync(heavy);
+    assert.ok(granted(heavy, 1) > 0 && granted(heavy, 21) === 0);
   });
+
+  it("gives a paused client no further room, and takes none of its calls", async () => {
+    await start();
+    const client = await join();
+    const ids = idsFrom(1, 20);
+    await press(client, ids);
+    makeRoom();
+    await sync(client);
+    const admitted = () => ids.filter((id) => granted(client, id) > 0).length;
+    const before = admitted();
+    nowMs += 60_000;
+    await client.until(() => windowsOf(client).length === 2, "the question whether it runs");
+    await sync(client);
+    assert.deepEqual([calls.bytes, admitted(), client.of(FrameType.headers, 1)], [0, before, []]);
+    client.write(SETTINGS_ACK);
+    await client.until(() => admitted() > before, "further room");
+  });
+
+  it("ends a message that has stopped arriving once such messages slow others down", async () => {
+    await start({ slowedAtBytes: 2 * HALF });
+    const client = await join();
+    await press(client, [1, 3]);
+    makeRoom();
+    await client.until(() => granted(client, 1) > 0, "window for the first");
+    nowMs += 200;
+    assert.equal((await client.trailers(1)).get("grpc-status"), "14");
+  });
+});
+
+describe("a connection with more small calls than fit into memory", () => {
+  const IDS = idsFrom(1, 400);
+
+  async function flood(): Promise<RawClient> {
+    const client = await join();
+    client.write(...IDS.map((id) => unaryRequest(id, "/t.T/Hold", SMALL)));
+    await client.until(() => windowsOf(client).includes(0), "closed windows");
+    client.write(...windowsOf(client).map(() => SETTINGS_ACK));
+    return client;
+  }
+
+  it("gets no window for further ones, and all are answered", async () => {
+    await start();
+    const client = await flood();
+    open(client, 1_001);
+    await sync(client);
+    assert.ok(echo.held.length < 20 && granted(client, 1_001) === 0);
+    await answer(client, IDS.length);
+    await client.until(() => granted(client, 1_001) > 0, "window for the last");
+    send(client, 1_001, message(SMALL), true);
+    await answer(client, IDS.length + 1);
+    for (const id of [...IDS, 1_001])
+      assert.equal((await client.trailers(id)).get("grpc-status"), "0");
+  });
+
+  for (const method of ["Echo", "Chat"]) {
+    it(`can still call ${method}`, async () => {
+      await start();
+      const client = await flood();
+      open(client, 1_001, method);
+      await client.until(() => granted(client, 1_001) > 0, "a window");
+      send(client, 1_001, message(SMALL), true);
+      assert.equal((await client.trailers(1_001)).get("grpc-status"), "0");
+    });
+  }
+
+  it("is rejected at the last limit, which a light connection does not reach", async () => {
+    await start({ requestsBytes: 4_000_000 });
+    const [heavy, light] = [await join(), await join()];
+    const ids = idsFrom(1, 1_000);
+    heavy.write(...ids.map((id) => unaryRequest(id, "/t.T/Hold", Buffer.alloc(4_000))));
+    assert.equal((await heavy.trailers(ids.at(-1))).get("grpc-status"), "8");
+    open(light, 1, "Echo");
+    send(light, 1, message(Buffer.alloc(30_000)), true);
+    assert.equal((await light.trailers(1)).get("grpc-status"), "0");
+  });
+});
+
+it("calls that await other clients take no room from others, and have their own last limit", async () => {
+  await start();
+  makeRoom();
+  const client = await join();
+  const ids = idsFrom(1, 100);
+  client.write(...ids.map((id) => unaryRequest(id, "/t.T/Lock", SMALL)));
+  assert.equal((await client.trailers(ids.at(-1))).get("grpc-message"), "too many");
+  assert.ok(echo.held.length > 30);
+  assert.equal(calls.bytes, 0);
 });

@@ -3,6 +3,7 @@ import type { TlsOptions } from "node:tls";
 import { readUint32 } from "../../../../../src/grpc/frame.ts";
 import type { TlsListenerOptions } from "../../../../../src/grpc/tls.ts";
 import { defaultLimits } from "../../../../../src/grpc/limits.ts";
+import type { RequestLimits } from "../../../../../src/grpc/receive/intake.ts";
 import { GrpcServer } from "../../../../../src/grpc/server.ts";
 import {
   Status,
@@ -39,6 +40,15 @@ function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
         kind: "unary",
         handle: (call) => void held.push(call),
         onCancel: () => void events.push("cancel"),
+      },
+    ],
+    [
+      "/t.T/Lock",
+      {
+        kind: "unary",
+        handle: (call) => void held.push(call),
+        onCancel: () => {},
+        awaitsOthers: true,
       },
     ],
     ["/t.T/Stuck", { kind: "unary", handle: (call) => void held.push(call), onCancel: null }],
@@ -89,6 +99,7 @@ function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
           let left = count;
           call.replyParts(count * PART.length, {
             next: () => (left-- > 0 ? PART : null),
+            failure: { status: Status.internal, text: "no parts left" },
             onSent: () => {},
             onDropped: () => {},
           });
@@ -126,7 +137,7 @@ function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
 export async function startEcho(
   limits: Partial<Limits> = {},
   tls: (TlsOptions & Partial<Omit<TlsListenerOptions, "options">>) | null = null,
-  roomBytes?: () => number,
+  requestLimits?: RequestLimits,
 ): Promise<EchoServer> {
   const events: string[] = [];
   const errors: unknown[] = [];
@@ -159,7 +170,7 @@ export async function startEcho(
     limits: { ...defaultLimits, ...limits },
     observer,
     onError: (error) => errors.push(error),
-    ...(roomBytes === undefined ? {} : { roomBytes }),
+    ...(requestLimits === undefined ? {} : { requestLimits }),
     networkThreads: Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0),
   });
   const { port } = await server.listen({ host: "127.0.0.1", port: 0 }, tls && toTerms(tls));

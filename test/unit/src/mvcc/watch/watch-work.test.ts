@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { EventMemory } from "../../../../../src/mvcc/watch/event-memory.ts";
+import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
+import { PackedEvents } from "../../../../../src/mvcc/watch/packed-events.ts";
 import { RevisionPass } from "../../../../../src/mvcc/watch/revision-pass.ts";
 import { Watcher, type WatchRequest } from "../../../../../src/mvcc/watch/watcher.ts";
 import { describeEvent, RecordingSink, scheduler, settled, type Write } from "./naive-history.ts";
@@ -81,12 +83,11 @@ describe("WatchStore, overlapping ranges", () => {
         scheduler,
         memory: new EventMemory(),
         revision: 3,
-        roomBytes: 0,
-        bytesMax: MIB,
+        open: () => new PackedEvents({ revision: 3 }, new MemoryAccount(0)),
         mustGiveUp: () => false,
       });
       for (let at = 0; at < RANGES; at++)
-        pass.offer(new Watcher(stream, at, request(`a${at}`, { ...end("l"), ...options })), 0);
+        pass.add(new Watcher(stream, at, request(`a${at}`, { ...end("l"), ...options })));
       const until = limitVisits(t);
       let isDone = false;
       await Promise.all([pass.run().then(() => (isDone = true)), until(() => isDone)]);

@@ -1,0 +1,77 @@
+/**
+ * Decides whether a put, a delete, or a transaction enters the log. Permissions are not checked here, because `Guard` does that
+ * for all methods.
+ */
+import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
+import type { RequestOp } from "../../../src/api/gen/kv.ts";
+import { CommandField, commandName, type Origin } from "../../../src/state-machine/command.ts";
+import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
+import { linearize } from "../../consensus/propose.ts";
+import type { Principal } from "../access/principal.ts";
+import type { KvContext } from "../context.ts";
+
+/** What a put is estimated to add to the database besides key and value, as in etcd. */
+const PUT_OVERHEAD_BYTES = 256;
+
+export type Verdict =
+  | { readonly kind: "rejected"; readonly error: ApiError; readonly lacksSpace: boolean }
+  /** The write is proposed in another form. `origin` is the user in whose name it is applied. */
+  | { readonly kind: "converted"; readonly write: Write; readonly origin: Origin | null }
+  | { readonly kind: "admitted" };
+
+const ADMITTED: Verdict = { kind: "admitted" };
+
+/**
+ * Returns null if only `admitAfterCatchUp` can decide, because this member may lag:
+ * - The write seems to exceed the limit of a prefix.
+ * - It is not portable: the rules of etcd 3.6 and 3.7 would apply it differently.
+ * - This cluster seems to follow another one.
+ */
+export function admitWrite(
+  context: KvContext,
+  write: Write,
+  principal: Principal | null,
+): Verdict | null {
+  const bytes = writtenBytes(write);
+  const error = bytes > 0 ? context.spaceError(bytes) : null;
+  if (error !== null) return { kind: "rejected", error, lacksSpace: true };
+  const isCertain =
+    !context.prefixLimits.mayReject(write) &&
+    isPortable(context.machine, write, principal) &&
+    followingError(context, write) === null;
+  return isCertain ? ADMITTED : null;
+}
+
+/** Catches up with the cluster, and decides what `admitWrite` has left open. `write` must not borrow received bytes. */
+export async function admitAfterCatchUp(
+  context: KvContext,
+  write: Write,
+  principal: Principal | null,
+): Promise<Verdict> {
+  await linearize(context);
+  const exceedsLimit = await context.prefixLimits.rejects(write);
+  const converted = toPortable(context.machine, write, principal);
+  if ("error" in converted) return { kind: "rejected", error: converted.error, lacksSpace: false };
+  if (exceedsLimit) return { kind: "rejected", error: API_ERRORS.noSpace, lacksSpace: true };
+  const error = followingError(context, write);
+  if (error !== null) return { kind: "rejected", error, lacksSpace: false };
+  return { kind: "converted", ...converted };
+}
+
+function followingError({ machine: { following } }: KvContext, { kind }: Write): ApiError | null {
+  return following.isActive ? following.errorFor(commandName(CommandField[kind])) : null;
+}
+
+/** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */
+function writtenBytes(op: Write | RequestOp["request"]): number {
+  if (op?.kind === "put" || op?.kind === "requestPut")
+    return PUT_OVERHEAD_BYTES + op.value.key.length + op.value.value.length;
+  if (op?.kind !== "txn" && op?.kind !== "requestTxn") return 0;
+  return Math.max(branchBytes(op.value.success), branchBytes(op.value.failure));
+}
+
+function branchBytes(ops: readonly RequestOp[]): number {
+  let bytes = 0;
+  for (const { request } of ops) bytes += writtenBytes(request);
+  return bytes;
+}

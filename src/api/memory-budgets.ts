@@ -1,0 +1,136 @@
+/**
+ * Declares every budget of a member's memory. The member's accounts, the metrics `quorate_budget_…`, their alert, and
+ * docs/reference/memory.md are derived from this table.
+ *
+ * Two kinds of call have separate accounts only if one could otherwise block the other.
+ */
+
+/** The sizes that flags set, or that follow from the memory limit (node/config/memory.ts). */
+export interface BudgetSizes {
+  readonly proposalBudgetBytes: number;
+  readonly responseBudgetBytes: number;
+  readonly incompleteRequestBytes: number;
+  readonly storeBufferBytes: number;
+  readonly raftCacheBytes: number;
+  readonly valueCacheBytes: number;
+}
+
+export interface Budget {
+  /** The label `budget` of the metrics. */
+  readonly label: string;
+  readonly holds: string;
+  readonly bytesOf: (sizes: BudgetSizes) => number;
+  /** `bytesOf` in words. */
+  readonly size: string;
+  readonly whenFull: string;
+  /** The share of the budget from which flow control slows clients down. */
+  readonly slowedAtShare?: number;
+  /** Set if ordinary work fills the budget, so that it needs no alert. */
+  readonly isOftenFull?: true;
+}
+
+export type AccountName =
+  | "requests"
+  | "calls"
+  | "lockWaiters"
+  | "responses"
+  | "readAhead"
+  | "unsent"
+  | "diskReads";
+
+const MIB = 1024 * 1024;
+
+/** The budgets that a `MemoryAccount` serves, in the order in which a call uses them. */
+export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
+  requests: {
+    label: "requests",
+    holds: "requests that are arriving, or that wait for their turn",
+    bytesOf: (sizes) => sizes.incompleteRequestBytes,
+    size: "half of the memory beyond 128 MiB, up to 256 MiB",
+    whenFull:
+      "Flow control slows clients down at a quarter. The whole is the last limit: a connection with more than one request in it is rejected first",
+    slowedAtShare: 1 / 4,
+  },
+  calls: {
+    label: "proposals",
+    holds: "unary calls, from their turn until their response is sent",
+    bytesOf: (sizes) => sizes.proposalBudgetBytes,
+    size: "`--proposal-budget-bytes`",
+    whenFull: "Calls wait. Each method of each connection may always have 32 KiB",
+  },
+  lockWaiters: {
+    label: "lock-waiters",
+    holds: "calls of `Lock` and `Campaign`, which wait for other clients",
+    bytesOf: (sizes) => Math.max(8 * sizes.proposalBudgetBytes, 96 * MIB),
+    size: "eight times `--proposal-budget-bytes`, and at least 96 MiB",
+    whenFull:
+      "This is a last limit, which one connection reaches with 10,000 calls or more. They get `etcdserver: too many requests`",
+  },
+  diskReads: {
+    label: "disk-reads",
+    holds: "short reads that wait for the disk",
+    // Data that is read from disk together arrives together, and blocks the event loop while it is copied.
+    bytesOf: () => 8 * MIB,
+    size: "8 MiB",
+    whenFull: "Such reads wait. Each connection may always have one",
+    isOftenFull: true,
+  },
+  responses: {
+    label: "responses",
+    holds: "responses of over 128 KiB, until their last part is sent",
+    bytesOf: (sizes) => sizes.responseBudgetBytes,
+    size: "`--response-budget-bytes`",
+    whenFull: "Large responses wait",
+  },
+  readAhead: {
+    label: "read-ahead",
+    holds:
+      "rows of streamed lists, and events of large revisions, that are ready before their clients can take them",
+    bytesOf: (sizes) => sizes.responseBudgetBytes,
+    size: "`--response-budget-bytes`",
+    whenFull: "They are read when they are sent",
+    isOftenFull: true,
+  },
+  unsent: {
+    label: "unsent",
+    holds: "the bytes that are queued for clients",
+    // One connection gets a third, which must hold several of the largest responses.
+    bytesOf: (sizes) => Math.max(sizes.responseBudgetBytes, 32 * MIB),
+    size: "`--response-budget-bytes`, and at least 32 MiB",
+    whenFull: "Reads wait, and watchers fall behind. Small events still pass",
+  },
+};
+
+export type StoreBudgetName = "storeBuffer" | "raftCache" | "valueCache";
+
+/** The budgets of the store and the log, which count their own bytes. */
+export const STORE_BUDGETS: Readonly<Record<StoreBudgetName, Budget>> = {
+  storeBuffer: {
+    label: "store-buffer",
+    holds: "applied writes that the store has not written yet",
+    bytesOf: (sizes) => sizes.storeBufferBytes,
+    size: "`--store-buffer-bytes`",
+    whenFull: "Writes wait",
+  },
+  raftCache: {
+    label: "raft-cache",
+    holds: "recent log entries",
+    bytesOf: (sizes) => sizes.raftCacheBytes,
+    size: "`--raft-cache-bytes`",
+    whenFull: "Older entries are read from disk",
+    isOftenFull: true,
+  },
+  valueCache: {
+    label: "value-cache",
+    holds: "recently used values",
+    bytesOf: (sizes) => sizes.valueCacheBytes,
+    size: "`--value-cache-bytes`",
+    whenFull: "Other values are read from disk",
+    isOftenFull: true,
+  },
+};
+
+export const BUDGETS: readonly Budget[] = [
+  ...Object.values(ACCOUNTS),
+  ...Object.values(STORE_BUDGETS),
+];

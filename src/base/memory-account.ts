@@ -1,0 +1,199 @@
+/**
+ * Counts the memory that one kind of call uses, and applies the rule that holds for all kinds:
+ *
+ * - A call waits while the account has no room. Clients take turns.
+ * - If a holder's client has stopped while other calls wait, the holder first frees what can be read again.
+ * - A holder gives way only if its client has stopped for a long time, and meanwhile no waiting call got its turn, or a
+ *   compaction has waited for it.
+ *
+ * An account rejects nothing. A call that has begun may exceed the limit, because it would otherwise wait for itself.
+ */
+import { type Caller, FairQueue, type Share } from "./fair-queue.ts";
+
+/** A call, or a connection, that waits for room. */
+export interface Waiter {
+  readonly caller: Caller & { readonly ended?: boolean };
+  /**
+   * Called once, when there is room or the caller has ended. It must count its bytes at once, or else all waiters would begin.
+   */
+  resume(): void;
+  /** Absent if any free byte of the account is enough. */
+  hasRoom?(): boolean;
+  /** Whether room would be of no use now, because the waiter's own client does not read. */
+  awaitsClient?(): boolean;
+}
+
+/** A call that keeps memory or old revisions for as long as its client takes to read or to send. */
+export interface Holder {
+  /** Changes whenever the client makes progress. Null while the call waits for the member. */
+  readonly progress: number | null;
+  readonly heldBytes: number;
+  readonly delaysCompaction?: boolean;
+  /** Frees the memory of what can be read again, if it can. */
+  setAside?(): void;
+  /** Called while `delaysCompaction` is true. May read the remaining data, so that the compaction can continue. */
+  onCompactionWaiting?(): void;
+  /** Ends the call, and frees all that it holds. */
+  giveWay(): void;
+}
+
+interface Stall {
+  progress: number | null;
+  /** For how long the client has made no progress, and for how much of that time a compaction has waited. */
+  stalledMs: number;
+  compactionMs: number;
+  /** Doubles each time, so that a slow client does not make the member read the same data again and again. */
+  setAsideMs: number;
+}
+
+/** The bytes of one client: see `ConnectionShare`. */
+export interface ClientBytes {
+  readonly key: string;
+  bytes: number;
+}
+
+/** The default of --grpc-keepalive-timeout, after which a silent client also loses its connection. */
+const PATIENCE_MS = 20_000;
+const SET_ASIDE_MS = 1_000;
+/** Stalls are measured in sweeps, so that a pause of this process does not count against clients. */
+const SWEEP_MS = 500;
+/** After so many waiters were asked in vain, they are asked again a millisecond later. */
+const WAITERS_PER_MS = 100;
+
+export class MemoryAccount {
+  readonly bytesMax: number;
+  bytes = 0;
+  /** The clients that have a large part of the bytes, by `clientOf`. */
+  readonly clients: Map<string, ClientBytes> = new Map();
+  readonly #patienceMs: number;
+  readonly #slowedAtBytes: number;
+  readonly #waiting = new FairQueue<Waiter>();
+  readonly #holders = new Map<Holder, Stall>();
+  /** How many waiters had no room when they were last asked, and whether all of them also waited for their own clients. */
+  #passedCount = 0;
+  #areAllAwaitingClients = false;
+  /** For how long the account has been needed without resuming a waiter. */
+  #stuckMs = 0;
+  #isWakeScheduled = false;
+  /** Runs only while there are waiters or holders. */
+  #sweeper: NodeJS.Timeout | null = null;
+
+  /** From `slowedAtBytes` on, the account's users slow clients down by flow control, so those clients wait for it too. */
+  constructor(
+    bytesMax: number,
+    patienceMs: number = PATIENCE_MS,
+    slowedAtBytes: number = Infinity,
+  ) {
+    this.#slowedAtBytes = slowedAtBytes;
+    this.bytesMax = bytesMax;
+    this.#patienceMs = patienceMs;
+  }
+
+  get freeBytes(): number {
+    return this.bytesMax - this.bytes;
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.size;
+  }
+
+  /** Whether a call waits for nothing but this account. */
+  get isNeeded(): boolean {
+    if (this.bytes >= this.#slowedAtBytes) return true;
+    return this.#waiting.size > 0 && !this.#areAllAwaitingClients;
+  }
+
+  heaviest(): Share | null {
+    return this.#waiting.heaviest();
+  }
+
+  /** Counts `bytes` more, even beyond the limit, or fewer if negative. It must be a whole number. */
+  add(bytes: number): void {
+    this.bytes += bytes;
+    if (bytes < 0) this.wake();
+  }
+
+  /** Resumes the waiter in a later turn of the event loop. */
+  wait(waiter: Waiter): void {
+    this.#waiting.push(waiter.caller, waiter);
+    this.#startSweeper();
+    this.wake();
+  }
+
+  /** Asks the waiters again. That is deferred, because the caller may be in the middle of another call. */
+  wake(): void {
+    if (this.#waiting.size === 0 || this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
+    if (this.#passedCount < WAITERS_PER_MS) setImmediate(this.#resumeWaiters);
+    else setTimeout(this.#resumeWaiters, this.#passedCount / WAITERS_PER_MS);
+  }
+
+  readonly #resumeWaiters = (): void => {
+    this.#isWakeScheduled = false;
+    const passed: Waiter[] = [];
+    for (let left = this.#waiting.size; left > 0; left--) {
+      const waiter = this.#waiting.peek();
+      if (waiter === undefined || (waiter.hasRoom === undefined && this.freeBytes <= 0)) break;
+      this.#waiting.shift();
+      if (waiter.caller.ended === true) waiter.resume();
+      else if (waiter.hasRoom?.() === false) passed.push(waiter);
+      else {
+        this.#stuckMs = 0;
+        waiter.resume();
+      }
+    }
+    for (const waiter of passed) this.#waiting.push(waiter.caller, waiter);
+    this.#passedCount = passed.length;
+    this.#areAllAwaitingClients =
+      passed.length > 0 && passed.every((waiter) => waiter.awaitsClient?.() === true);
+  };
+
+  addHolder(holder: Holder): void {
+    const stall = { progress: null, stalledMs: 0, compactionMs: 0, setAsideMs: SET_ASIDE_MS };
+    this.#holders.set(holder, stall);
+    this.#startSweeper();
+  }
+
+  removeHolder(holder: Holder): void {
+    this.#holders.delete(holder);
+  }
+
+  #startSweeper(): void {
+    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+  }
+
+  #sweep(): void {
+    for (const waiter of this.#waiting.remove(({ caller }) => caller.ended === true))
+      waiter.resume();
+    this.wake();
+    this.#stuckMs = this.isNeeded ? this.#stuckMs + SWEEP_MS : 0;
+    for (const [holder, stall] of this.#holders) this.#check(holder, stall);
+    if (this.#waiting.size > 0 || this.#holders.size > 0 || this.#sweeper === null) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = null;
+  }
+
+  #check(holder: Holder, stall: Stall): void {
+    if (holder.delaysCompaction === true) holder.onCompactionWaiting?.();
+    const { progress } = holder;
+    if (progress === null || progress !== stall.progress) {
+      Object.assign(stall, { progress, stalledMs: 0, compactionMs: 0 });
+      return;
+    }
+    stall.stalledMs += SWEEP_MS;
+    if (holder.delaysCompaction === true) stall.compactionMs += SWEEP_MS;
+    const { heldBytes } = holder;
+    const holdsUpCalls = this.isNeeded && heldBytes > 0;
+    if (holdsUpCalls && stall.stalledMs >= Math.min(stall.setAsideMs, this.#patienceMs)) {
+      holder.setAside?.();
+      if (holder.heldBytes < heldBytes) {
+        stall.setAsideMs *= 2;
+        this.#stuckMs = 0;
+      }
+    }
+    const callsMs = holdsUpCalls ? Math.min(stall.stalledMs, this.#stuckMs) : 0;
+    if (Math.max(callsMs, stall.compactionMs) < this.#patienceMs) return;
+    this.removeHolder(holder);
+    holder.giveWay();
+  }
+}

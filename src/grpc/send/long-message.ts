@@ -1,0 +1,49 @@
+/** Reads the parts of a `LongMessage` only when its call has room for them. */
+import type { LongMessage, StreamCall } from "../service.ts";
+
+/** The next part is read once at most half of this is still queued, so that the socket stays busy meanwhile. */
+const QUEUED_BYTES_MAX = 128 * 1024;
+
+/** Passes each part to `write`, as fast as the client reads. May never settle if the call ends. */
+export async function writeParts(
+  call: StreamCall,
+  { parts }: LongMessage,
+  write: (part: Uint8Array) => void,
+): Promise<void> {
+  for (const part of parts) {
+    await new Promise<void>((resolve) => call.onDrained(QUEUED_BYTES_MAX, resolve));
+    const bytes = await withRoom(call, part.bytes, () => part.read());
+    if (call.ended) return;
+    write(bytes);
+  }
+}
+
+/** Resolves with all parts, for a call that can only send whole messages. May never settle if the call ends. */
+export function readParts(call: StreamCall, { bytes, parts }: LongMessage): Promise<Uint8Array[]> {
+  return withRoom(call, bytes, async () => {
+    const all: Uint8Array[] = [];
+    for (const part of parts) all.push(await part.read());
+    return all;
+  });
+}
+
+async function withRoom<Result>(
+  call: StreamCall,
+  bytes: number,
+  read: () => Promise<Result>,
+): Promise<Result> {
+  // The room is taken in the callback itself, because all waiting calls would otherwise see the same room.
+  await new Promise<void>((resolve) => {
+    const take = (): void => {
+      if (call.roomBytes < bytes) return call.onRoom(bytes, take);
+      call.expectReply(bytes);
+      resolve();
+    };
+    take();
+  });
+  try {
+    return await read();
+  } finally {
+    call.expectReply(-bytes);
+  }
+}
