@@ -96,15 +96,25 @@ export class LocalCalls {
     signal: AbortSignal,
   ): Promise<Response> {
     const body = copyBytes(method.encodeRequest(request));
-    const reply = await this.unaryBytes(caller, method.path, body, signal);
-    if (reply instanceof Uint8Array) return method.decodeResponse(reply);
-    const parts: Uint8Array[] = [];
-    for await (const part of partsOf(reply)) parts.push(copyBytes(part));
-    return method.decodeResponse(Buffer.concat(parts));
+    return method.decodeResponse(await this.unaryBytes(caller, method.path, body, signal));
   }
 
   /** Like `unary`, with encoded messages. The caller owns the reply, and may reuse the request once this returns. */
-  unaryBytes(
+  async unaryBytes(
+    caller: Caller,
+    path: string,
+    request: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    const reply = await this.unaryReply(caller, path, request, signal);
+    if (reply instanceof Uint8Array) return reply;
+    const parts: Uint8Array[] = [];
+    for await (const part of partsOf(reply)) parts.push(copyBytes(part));
+    return Buffer.concat(parts);
+  }
+
+  /** Like `unaryBytes`, but does not join a reply that comes in parts. */
+  unaryReply(
     caller: Caller,
     path: string,
     request: Uint8Array,

@@ -27,8 +27,8 @@ async function besideStall(flags, body) {
     { ...CALM_THREE, flags: [...CALM_THREE.flags, ...flags] },
     async (sickness, cluster) => {
       const [leader, sick, other] = await roles(cluster);
-      await stall(sickness, sick, leader);
-      await withClient(sick, (client) => body(client, [leader, other], sick));
+      const bout = await stall(sickness, sick, leader);
+      await withClient(sick, (client) => body(client, [leader, other], sick, bout));
       assert.ok((await counterOf(sick, "forwarded")) > 0);
     },
   );
@@ -155,8 +155,8 @@ it("unread watches that fill the lane to the stand-in do not hold up another wat
   });
 });
 
-it("a stand-in cancels the watcher of a large revision, and the other watchers of its stream go on", async () => {
-  await besideStall([], async (client, [leader]) => {
+it("a stream with a large revision comes back from the stand-in, and loses no watcher", async () => {
+  await besideStall([], async (client, [leader, other], _sick, bout) => {
     const range = { key: Buffer.from("a/"), rangeEnd: Buffer.from("a0") };
     for (let at = 0; at < 12; at++) await putAt(leader, `a/${at}`, LARGE);
     const startRevision = (await putAt(leader, "a/last")) + 1;
@@ -164,30 +164,21 @@ it("a stand-in cancels the watcher of a large revision, and the other watchers o
     stream.write({ createRequest: { key: KEY } });
     await next();
     await withClient(leader, (writer) => writer.call("KV/DeleteRange", range));
-    const { cancelReason, compactRevision } = await next();
-    assert.match(cancelReason, /too large to be forwarded/);
-    assert.equal(Number(compactRevision), startRevision + 1);
+    const atPeers = async () => (await streamsAt(leader)) + (await streamsAt(other));
+    await until("the stream has left the peer", 60_000, async () => (await atPeers()) === 0);
+    bout.end();
+    assert.equal((await next()).events.length, 13);
     await putAt(leader, "k");
     assert.deepEqual((await next()).events[0].kv.key, KEY);
   });
 });
 
-it("a member with too much to forward rejects calls unexecuted, and ends streams as if the connection were lost", async () => {
+it("a member with too much to forward makes calls wait, and ends a stream only at its last limit", async () => {
   await besideStall(["--proposal-budget-bytes=2097152"], async (client) => {
-    const outcomes = [];
-    const put = () =>
-      client.call("KV/Put", { key: KEY, value: LARGE }, 60_000).then(
-        () => outcomes.push("written"),
-        ({ details }) => outcomes.push(details),
-      );
-    const REJECTED = "etcdserver: too many requests";
-    await until("a put is rejected", 60_000, async () => {
-      await Promise.all(Array.from({ length: BURST }, put));
-      return outcomes.includes(REJECTED);
-    });
-    assert.deepEqual(new Set(outcomes), new Set(["written", REJECTED]));
+    const put = () => client.call("KV/Put", { key: KEY, value: LARGE }, 60_000);
+    await Promise.all(Array.from({ length: BURST }, put));
     const { kvs } = await client.call("KV/Range", { key: KEY, keysOnly: true });
-    assert.equal(Number(kvs[0].version), outcomes.filter((each) => each === "written").length);
+    assert.equal(Number(kvs[0].version), BURST);
 
     // etcd's Go client opens a watch again after UNAVAILABLE, but gives it up after "too many requests".
     const watch = client.open("Watch/Watch").resume();

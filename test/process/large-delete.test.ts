@@ -12,8 +12,6 @@ const keyOf = (at: number): string => `k${100_000 + at}`.padEnd(100, "-");
 interface Response {
   readonly events: readonly { readonly kv: { readonly key: Buffer } }[];
   readonly fragment: boolean;
-  readonly cancelReason: string;
-  readonly compactRevision: string | number;
 }
 
 /** Creates a watcher. The returned function resolves with the fragments of its next response. */
@@ -33,7 +31,7 @@ async function watch(client: MemberClient, options: object): Promise<() => Promi
   };
 }
 
-it("a large delete arrives whole or in fragments, or ends a watch for which it is too large", async (t) => {
+it("a large delete arrives whole or in fragments, even if it exceeds the response budget", async (t) => {
   const flags = ["--response-budget-bytes=2000000", "--max-request-bytes=100000"];
   const cluster = await Cluster.start({ product: "quorate", members: 1, flags });
   const client = new MemberClient(cluster.member(0).endpoint);
@@ -49,17 +47,14 @@ it("a large delete arrives whole or in fragments, or ends a watch for which it i
     const requests = [{}, { fragment: true }, { prevKv: true }];
     const watchers = await Promise.all(requests.map(async (options) => watch(client, options)));
     await client.call("KV/DeleteRange", PREFIX, 30_000);
-    const [whole = [], fragments = [], [canceled] = []] = await Promise.all(
+    const [whole = [], fragments = [], tooLarge = []] = await Promise.all(
       watchers.map(async (next) => next()),
     );
-    for (const responses of [whole, fragments])
+    for (const responses of [whole, fragments, tooLarge])
       assert.deepEqual(
         responses.flatMap(({ events }) => events.map(({ kv }) => String(kv.key))),
         keys,
       );
-    assert.deepEqual([whole.length, fragments.length], [1, 3]);
-    assert.match(canceled?.cancelReason ?? "", /do not fit into --response-budget-bytes/);
-    const deleteRevision = 2 + KEYS / 100;
-    assert.equal(Number(canceled?.compactRevision), deleteRevision + 1);
+    assert.deepEqual([whole.length, fragments.length, tooLarge.length], [1, 3, 1]);
   });
 });

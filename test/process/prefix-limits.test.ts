@@ -154,9 +154,17 @@ describe("a prefix at its size limit", () => {
       const request = { method: "POST", body: JSON.stringify({ key, value }), signal: done.signal };
       const put = async (): Promise<string> =>
         await (await fetch(`${member.clientUrl}/v3/kv/put`, request)).text();
-      const first = await Promise.race(Array.from({ length: 20 }, put));
+      const puts = Promise.allSettled(Array.from({ length: 60 }, put));
+      const ofProposals = async (name: string): Promise<number> =>
+        valueOf((await scrape(`${member.clientUrl}/metrics`)).get(name), { budget: "proposals" });
+      await until(
+        "most wait",
+        30_000,
+        async () => (await ofProposals("quorate_budget_waiting")) > 30,
+      );
+      assert.ok((await ofProposals("quorate_budget_used_bytes")) < 36 * 2 ** 20);
       done.abort();
-      assert.match(first, /too many requests/);
+      await puts;
     });
   });
 

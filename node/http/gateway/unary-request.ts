@@ -108,7 +108,7 @@ export class UnaryRequest implements HttpReceiver, RequestListener {
   #call(text: string | null): void {
     const { options, caller } = this.#exchange;
     const request = encodeRequest(this.#method, text, options.messageBytesMax);
-    options.local.unaryBytes(caller, this.#method.path, request, this.#abort.signal).then(
+    options.local.unaryReply(caller, this.#method.path, request, this.#abort.signal).then(
       (reply) => this.#reply(reply),
       (error: unknown) => this.#fail(error),
     );

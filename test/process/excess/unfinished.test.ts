@@ -72,8 +72,8 @@ describe("memory for clients", () => {
         const [first] = clients;
         assert.ok(first !== undefined);
         const refusal = {
-          code: status.RESOURCE_EXHAUSTED,
-          text: "grpc: too many unfinished messages",
+          code: status.UNAVAILABLE,
+          text: "the client has stopped sending this request, and other calls wait for its memory",
         };
         assert.deepEqual(await rawOutcome(first, 1), refusal);
       });

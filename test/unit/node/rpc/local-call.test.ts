@@ -114,8 +114,8 @@ describe("LocalCalls.unary", () => {
         }),
       ),
     });
-    const method = { path: "/a/b", encodeRequest: bytes, decodeResponse: String };
-    assert.equal(await local.unary(CALLER, method, "", NEVER), "one message");
+    const reply = await local.unaryBytes(CALLER, "/a/b", new Uint8Array(0), NEVER);
+    assert.equal(Buffer.from(reply).toString(), "one message");
   });
 
   it("rejects with the code and the text that the method ended with", async () => {
