@@ -556,6 +556,7 @@ export class HealthMonitor {
       leader: this.#context.leader(),
       state: this.#context.states.own,
       takesTokenFacts: true,
+      applyLagMs: Math.ceil(this.#context.loop.applyLagMs(nowMs)),
       sentMs: Math.ceil(nowMs),
       echoMs: received?.report.sentMs ?? 0,
       heldMs: Math.round(nowMs - (received?.atMs ?? nowMs)),

@@ -177,6 +177,7 @@ export class Proposals {
     const taken: Proposal[] = [];
     this.#term = term;
     this.#wasRejected = false;
+    this.window.maybeEndPause(now);
     this.#takeOwn(now, taken);
     const ownCount = taken.length;
     if (admitted === "allClients" && this.#heldAgain.length > 0) this.#takeHeldAgain(now, taken);
@@ -219,7 +220,8 @@ export class Proposals {
       while (this.#fitsWindow(turns.peek()))
         this.#takeOfClient(turns.shift() as Waiting, now, taken);
       const next = turns.peek();
-      if (next !== undefined && this.#fitsBudget(next)) this.#wasWindowFull = true;
+      if (next !== undefined && !this.window.isPaused && this.#fitsBudget(next))
+        this.#wasWindowFull = true;
     }
     while (this.#fitsAsLight(turns.peekLight(LIGHT_COST))) {
       const waiting = turns.shiftLight(LIGHT_COST) as Waiting;
@@ -261,7 +263,7 @@ export class Proposals {
   }
 
   #fitsWindow(waiting: Waiting | undefined): boolean {
-    if (waiting === undefined) return false;
+    if (waiting === undefined || this.window.isPaused) return false;
     // An empty window takes any proposal, even beside those of light clients, which may never all be applied at once.
     if (this.#windowCost === 0) return true;
     return this.#fitsBudget(waiting) && this.#windowCost + waiting.cost <= this.window.cost;

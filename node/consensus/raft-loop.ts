@@ -137,6 +137,12 @@ export class RaftLoop {
     return this.#committed.length - this.#nextToApply;
   }
 
+  /** For how long the oldest of those entries has waited; 0 if there is none, or if that is not known any more. */
+  applyLagMs(now: number): number {
+    if (this.applyBacklog === 0) return 0;
+    return Math.max(0, now - (this.timeline.committed.passedAt(this.#applied + 1) ?? now));
+  }
+
   get softState(): SoftState {
     return this.#softState;
   }

@@ -5,6 +5,9 @@
  * The window shrinks while writes in flight take longer than the target, and grows while they are faster and the window holds
  * others back. The target allows for the disk and the network, so that slow disks and distant members keep their throughput.
  * It is lower while several clients wait, because each then waits for the entries of the others.
+ *
+ * A peer with less CPU time would still fall behind, and its clients with it, because the other members keep filling the log. So
+ * the window also closes for a moment when a peer reports that it lags. Commits do not wait for that peer, nor do light clients.
  */
 
 interface Target {
@@ -26,9 +29,15 @@ const TRIPS_PER_WRITE = 3;
 const STEP_MAX = 2;
 /** The fastest disk and network of this many heartbeats count. Slower samples include waits that the window itself causes. */
 const SAMPLES = 30;
+/** A peer may lag by this much without a pause. */
+const PEER_LAG_MS = 30;
+/** The longest pause. The window opens between two pauses, so that even a peer that is stuck only slows heavy clients down. */
+const PAUSE_MS_MAX = 200;
 
 export class WriteWindow {
   cost: number = WINDOW_COST_MIN;
+  /** Null while the window is open. */
+  #pausedUntilMs: number | null = null;
   readonly #diskMs: number[] = [];
   readonly #networkMs: number[] = [];
   /** The writes that were applied since the last `adjust`, and their total time in flight. */
@@ -37,6 +46,21 @@ export class WriteWindow {
   /** The fastest sync since the last `adjust`. */
   #syncMs = Infinity;
   #sharedHeartbeatsLeft = 0;
+
+  get isPaused(): boolean {
+    return this.#pausedUntilMs !== null;
+  }
+
+  /** Pauses for about as long as the peer needs to catch up. */
+  onPeerLag(lagMs: number, nowMs: number): void {
+    if (lagMs > PEER_LAG_MS)
+      this.#pausedUntilMs ??= nowMs + Math.min(lagMs - PEER_LAG_MS, PAUSE_MS_MAX);
+  }
+
+  /** Called before writes are submitted. */
+  maybeEndPause(nowMs: number): void {
+    if (nowMs >= (this.#pausedUntilMs ?? nowMs)) this.#pausedUntilMs = null;
+  }
 
   /** Called when writes of several clients wait. */
   onShared(): void {

@@ -4,7 +4,12 @@
  */
 import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { Peer } from "../../../src/api/gen/methods.ts";
-import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../../src/api/gen/peer.ts";
+import {
+  decodePeerMessages,
+  encodePeerMessages,
+  type HealthReport,
+  peerMessages,
+} from "../../../src/api/gen/peer.ts";
 import type {
   CondemnRequest,
   CondemnResponse,
@@ -173,7 +178,7 @@ class PeerStream implements StreamReceiver {
         else this.#context.loop.receive(received);
       }
       if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
-      if (batch.health !== null) this.#context.health.onReport(from, batch.health);
+      if (batch.health !== null) onHealthReport(this.#context, from, batch.health);
       const { peerBytesReceived } = this.#context.stats;
       peerBytesReceived.set(from, (peerBytesReceived.get(from) ?? 0) + message.length);
     } catch (error) {
@@ -332,4 +337,16 @@ function describe(
     raftAppliedIndex: machine.appliedIndex,
     padding,
   };
+}
+
+/** Heavy writers wait for a voter that lags, but only while it serves its own clients. A sick one forwards their calls instead. */
+function onHealthReport(
+  { health, loop, machine }: Pick<RpcContext, "health" | "loop" | "machine">,
+  peer: MemberId,
+  report: HealthReport,
+): void {
+  health.onReport(peer, report);
+  const { applyLagMs, state } = report;
+  if (applyLagMs > 0 && state === "serving" && machine.membership().voters.includes(peer))
+    loop.proposals.window.onPeerLag(applyLagMs, performance.now());
 }

@@ -189,14 +189,19 @@ export interface HealthReport {
   state: string;
   /** Since 0.4.0: the sender understands `ForwardHead.token_facts`. */
   takesTokenFacts: boolean;
+  /** Since 0.5.0: for how long the oldest committed entry has waited to be applied. */
+  applyLagMs: number;
 }
 
 export function healthReport(init: Partial<HealthReport> | null = null): HealthReport {
-  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n, state: "", takesTokenFacts: false };
+  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n, state: "", takesTokenFacts: false, applyLagMs: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendHealthReport(w: Writer, m: HealthReport): void {
+  if (m.applyLagMs !== 0) {
+    w.int(96, m.applyLagMs);
+  }
   if (m.takesTokenFacts) {
     w.bool(88, m.takesTokenFacts);
   }
@@ -238,7 +243,7 @@ export function encodeHealthReport(m: HealthReport): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 
 export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
   while (r.at < r.end) {
@@ -286,6 +291,10 @@ export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
       }
       case 88: {
         m.takesTokenFacts = r.bool();
+        break;
+      }
+      case 96: {
+        m.applyLagMs = r.uint32();
         break;
       }
       default:

@@ -1022,6 +1022,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"leader","property":"leader","number":9,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"state","property":"state","number":10,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"takes_token_facts","property":"takesTokenFacts","number":11,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"apply_lag_ms","property":"applyLagMs","number":12,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   Handshake: defineMessage("quorate.Handshake", handshake, encodeHandshake, decodeHandshake, [
     {"name":"cluster_id","property":"clusterId","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},

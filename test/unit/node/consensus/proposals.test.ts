@@ -66,8 +66,8 @@ class Writers {
     }
   }
 
-  submit(admitted: Admitted = "allClients"): string[] {
-    const taken = this.proposals.takeUnsent(0, admitted, 1);
+  submit(admitted: Admitted = "allClients", nowMs = 0): string[] {
+    const taken = this.proposals.takeUnsent(nowMs, admitted, 1);
     this.#inFlight.push(...taken);
     return taken.map(({ sequence }) => this.#names[sequence - 1] ?? "");
   }
@@ -166,6 +166,19 @@ it("a connection's writes keep their order when they are held, are rejected by R
     order,
     Array.from({ length: 8 }, (_, at) => `a/${at}`),
   );
+});
+
+it("a peer that lags pauses heavy clients, but no light one, and never without end", () => {
+  const writers = new Writers();
+  writers.add("heavy", 10, MIB);
+  writers.add("light", 1, 100);
+  const submitted = [];
+  for (let nowMs = 0; nowMs <= 500; nowMs += 100) {
+    writers.proposals.window.onPeerLag(60_000, nowMs);
+    submitted.push(writers.submit("allClients", nowMs));
+    writers.applyAll();
+  }
+  assert.deepEqual(submitted, [["light/0"], [], ["heavy/0"], [], [], ["heavy/1"]]);
 });
 
 it("a held write is dropped at the next heartbeat once its caller has left", () => {
