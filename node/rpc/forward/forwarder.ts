@@ -47,20 +47,25 @@ export class Forwarder {
     request: Uint8Array,
     dispatch: (request: Uint8Array) => void,
   ): void {
-    if (!facts.isRead && !facts.isBulky) return this.#send(facts, request, null);
+    const isShortWrite = !facts.isRead && !facts.isBulky;
+    if (isShortWrite && facts.hasWaitedForCancel) return this.#send(facts, request, null);
     const { call } = facts;
     const { responses } = this.#context.memory;
     const kept = copyBytes(request);
     const reroute = (): void => {
       try {
         // The server counts a canceled write as running until it is answered.
-        if (call.ended) fail(call, API_ERRORS.canceled);
+        if (call.ended || call.hasClientLeft === true) fail(call, API_ERRORS.canceled);
         else dispatch(kept);
       } catch (error) {
         failWith(call, error);
       }
     };
-    if (call.hasBackpressure) call.onConnectionDrained(reroute);
+    if (!facts.isRead && !facts.hasWaitedForCancel) {
+      // After a pause of this member, a write and its cancellation arrive together. The stand-in must not get such a write.
+      facts.hasWaitedForCancel = true;
+      setImmediate(reroute);
+    } else if (call.hasBackpressure) call.onConnectionDrained(reroute);
     else if (facts.isBulky && responses.freeBytes <= 0)
       responses.wait({ caller: call, resume: reroute });
     else this.#send(facts, kept, facts.isRead ? reroute : null);

@@ -339,7 +339,9 @@ function describe(
   };
 }
 
-/** Heavy writers wait for a voter that lags, but only while it serves its own clients. A sick one forwards their calls instead. */
+/**
+ * Heavy writers wait for a voter that lags, but only while it serves its own clients. A sick one forwards their calls instead.
+ */
 function onHealthReport(
   { health, loop, machine }: Pick<RpcContext, "health" | "loop" | "machine">,
   peer: MemberId,

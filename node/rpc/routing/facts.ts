@@ -91,6 +91,8 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   replyBytes: number;
   /** Whether a stand-in has lost this read once. */
   wasLost = false;
+  /** Whether a write that is to be forwarded has waited until the sockets were read. */
+  hasWaitedForCancel = false;
   readonly #context: RpcContext;
 
   /** `request` is null for a stream, unless its row has `reads`. It is not kept. */

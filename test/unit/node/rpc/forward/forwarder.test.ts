@@ -14,7 +14,7 @@ it("a write that is canceled while it waits for room for its reply is answered, 
     hasBackpressure: false,
     end: (status) => outcomes.push(status),
   };
-  const write = { call, isRead: false, isBulky: true };
+  const write = { call, isRead: false, isBulky: true, hasWaitedForCancel: true };
   new Forwarder({ memory: { responses } }).unary(write, Buffer.alloc(0), () =>
     outcomes.push("routed"),
   );
@@ -22,4 +22,14 @@ it("a write that is canceled while it waits for room for its reply is answered, 
   responses.add(-1);
   await new Promise(setImmediate);
   assert.deepEqual(outcomes, [Status.cancelled]);
+});
+
+it("a write that is canceled in the turn in which it arrives is not forwarded", async () => {
+  const outcomes = [];
+  const call = { ended: false, end: (status) => outcomes.push(status) };
+  const forwarder = new Forwarder({ memory: {} });
+  forwarder.unary({ call, isRead: false }, Buffer.alloc(0), () => outcomes.push("routed"));
+  call.ended = true;
+  await new Promise(setImmediate);
+  assert.deepEqual([outcomes, forwarder.forwardedCount], [[Status.cancelled], 0]);
 });
