@@ -2,12 +2,11 @@
  * Reads the chunks of `PackedEvents` that are not kept in memory. It reads one chunk at a time, so that its memory does not grow
  * with the number of streams.
  */
-import { assert } from "../../base/assert.ts";
 import type { Change, ChangeSlice, EventRecord, History } from "../change.ts";
 import type { Revision } from "../revision.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { EventMemory } from "./event-memory.ts";
-import { type Chunk, encodeField } from "./packed-events.ts";
+import { type Chunk, encodeField, fieldBytes } from "./packed-events.ts";
 import { WatchEvent } from "./watch-event.ts";
 import type { Watcher } from "./watcher.ts";
 
@@ -17,6 +16,12 @@ export interface Origin {
   readonly revision: number;
   readonly standIn: Watcher;
 }
+
+/**
+ * Ends the read of a chunk that the history no longer has as it was measured, for example because a snapshot has replaced the
+ * store. Only its stream has to end, because the client then asks for the revision again.
+ */
+export class ChunkLost extends Error {}
 
 export class ChunkReader {
   readonly #scheduler: Scheduler;
@@ -60,7 +65,7 @@ export class ChunkReader {
     const fields = Buffer.allocUnsafe(chunk.bytes);
     let at = 0;
     for (let sub: number | undefined = chunk.sliceSub; at < chunk.bytes;) {
-      assert(sub !== undefined, "a held revision keeps its events");
+      if (sub === undefined) throw new ChunkLost();
       await this.#scheduler.turn();
       check();
       const slice: ChangeSlice = await this.#sliceAt(origin, sub);
@@ -75,13 +80,16 @@ export class ChunkReader {
           await WatchEvent.loadPrevious(history, events, index, isWanted);
           check();
         }
+        if (at + fieldBytes({ length: event.sizeWith(standIn.prevKv) }) > chunk.bytes) {
+          await this.#memory.read(history, revision);
+          throw new ChunkLost();
+        }
         at = encodeField(fields, at, event, standIn.prevKv, this.#memory);
       }
       await this.#memory.read(history, revision);
       sub = slice.nextSub;
     }
     check();
-    assert(at === chunk.bytes, "a held revision keeps the sizes of its events");
     return fields;
   }
 

@@ -6,7 +6,7 @@
 import { MemoryAccount } from "../../base/memory-account.ts";
 import type { History } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { ChunkReader, type Origin } from "./chunk-reader.ts";
+import { ChunkLost, ChunkReader, type Origin } from "./chunk-reader.ts";
 import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
 import { type Chunk, PackedEvents } from "./packed-events.ts";
@@ -24,9 +24,6 @@ export interface LargeRevisionOptions {
   readonly deliverPacked: (watcher: Watcher, events: PackedEvents) => void;
   readonly onFatal: (error: unknown) => void;
 }
-
-/** Ends the read of a chunk whose response was released, or whose history was replaced. */
-class ChunkLost extends Error {}
 
 export class LargeRevisions {
   readonly #options: LargeRevisionOptions;
@@ -127,7 +124,7 @@ export class LargeRevisions {
     const read = (chunk: Chunk): Promise<Uint8Array> =>
       this.#reader.read(origin, chunk, check).catch((error: unknown) => {
         check();
-        this.#options.onFatal(error);
+        if (!(error instanceof ChunkLost)) this.#options.onFatal(error);
         throw error;
       });
     const release = (): void => {

@@ -47,12 +47,14 @@ export class RevisionPass {
   }
 
   add(watcher: Watcher): void {
-    const { key, end, prevKv, noPut, noDelete } = watcher;
+    const { key, end, noPut, noDelete } = watcher;
+    // A compaction at the revision has removed its previous records. Some may still be cached, but not until they are read again.
+    const prevKv = watcher.prevKv && this.#options.history.keptRevision < this.#options.revision;
     const request = JSON.stringify([key, end, prevKv, noPut, noDelete]);
     const shared = this.#byRequest.get(request);
     shared?.watchers.push(watcher);
     if (shared !== undefined) return;
-    const standIn = new Watcher(watcher.stream, watcher.id, watcher.requestFrom(0));
+    const standIn = new Watcher(watcher.stream, watcher.id, { ...watcher.requestFrom(0), prevKv });
     const response = { watchers: [watcher], events: this.#options.open(standIn) };
     this.#byRequest.set(request, response);
     this.#byStandIn.set(standIn, response);

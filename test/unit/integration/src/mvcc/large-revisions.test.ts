@@ -48,8 +48,13 @@ class World {
   flushes = true;
 
   /** Puts the keys at revision 2. */
-  static async open(keptBytesMax = 2 ** 30, keys = KEYS, valueBytes = 20): Promise<World> {
-    const world = new World(await Fixture.open({ cacheBytesMax: 0 }), keptBytesMax);
+  static async open(
+    keptBytesMax = 2 ** 30,
+    keys = KEYS,
+    valueBytes = 20,
+    cacheBytesMax = 0,
+  ): Promise<World> {
+    const world = new World(await Fixture.open({ cacheBytesMax }), keptBytesMax);
     world.write((txn) => {
       for (const key of keys) txn.put(k(key), Buffer.alloc(valueBytes, key), 0n);
     });
@@ -185,6 +190,24 @@ describe("a large revision", () => {
     await compacted;
     assert.deepEqual(eventsOf(frozen.responses[0]), eventsOf(other.responses[0]));
     assert.deepEqual([world.account.bytes, world.fixture.store.pinCount], [0, 0]);
+  });
+
+  it("at which a compaction has just begun has the same events when it is read again", async () => {
+    const keys = KEYS.slice(0, 5_000);
+    const world = await World.open(0, keys, 20, 2 ** 24);
+    for (const bytes of [30, 40])
+      world.write((txn) => {
+        for (const key of keys) txn.put(k(key), Buffer.alloc(bytes), 0n);
+      });
+    const compacted = world.fixture.compacted(4);
+    const client = Object.assign(world.client("k", { prevKv: true, startRevision: 4 }), {
+      isFrozen: true,
+    });
+    await world.catchUp();
+    await compacted;
+    await world.fixture.buffer.drain();
+    await readAll(client.responses[0].packed);
+    assert.deepEqual(received(client), [keys]);
   });
 
   it("ends the watcher of a forwarded stream that cannot take it", async () => {
