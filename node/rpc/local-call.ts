@@ -4,11 +4,9 @@
  * permission).
  */
 import type { PeerCertificate } from "node:tls";
-import { codeOfStatus } from "../../src/api/api-errors.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
-import { QuorateError } from "../../src/base/errors.ts";
-import { readParts } from "../../src/grpc/send/long-message.ts";
+import { readParts, takeRoom } from "../../src/grpc/send/long-message.ts";
 import { type UnsentShare, StreamShare } from "../../src/grpc/send/unsent-share.ts";
 import {
   Status,
@@ -23,6 +21,7 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
+import { PartedReply, toCallError } from "./local-parts.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
 export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect"> & {
@@ -31,23 +30,6 @@ export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate"
   /** Counts the messages of a stream until they are consumed. */
   readonly unsent?: UnsentShare;
 };
-
-/** A reply that is produced while it is read. Its reader must take all parts, or call `source.onDropped`. */
-export interface PartedReply {
-  readonly size: number;
-  readonly source: ReplySource;
-}
-
-/** Yields the parts of a reply, each valid until the next. Throws the source's failure if it gives the reply up. */
-export async function* partsOf({ size, source }: PartedReply): AsyncGenerator<Uint8Array, void> {
-  for (let left = size; left > 0;) {
-    const part = await source.next();
-    if (part === null) throw toCallError(source.failure.status, source.failure.text);
-    left -= part.length;
-    yield part;
-    source.onSent(part);
-  }
-}
 
 /** Receives the responses of a local call. Nothing is called after `onEnd`. */
 export interface LocalListener {
@@ -79,6 +61,8 @@ export interface LocalCallsOptions {
   readonly onError: (error: unknown, where: string) => void;
 }
 
+/** A longer reply counts as unsent until it is written, which takes several turns. */
+export const SHORT_BYTES_MAX: number = 48 * 1024;
 const UNKNOWN_METHOD = { status: Status.unimplemented, text: "unknown method" } as const;
 
 export class LocalCalls {
@@ -109,7 +93,7 @@ export class LocalCalls {
     const reply = await this.unaryReply(caller, path, request, signal);
     if (reply instanceof Uint8Array) return reply;
     const parts: Uint8Array[] = [];
-    for await (const part of partsOf(reply)) parts.push(copyBytes(part));
+    for await (const part of reply.parts()) parts.push(copyBytes(part));
     return Buffer.concat(parts);
   }
 
@@ -153,11 +137,6 @@ export class LocalCalls {
   #begin(caller: Caller, path: string, listener: LocalListener): LocalCall {
     return new LocalCall(this.#options, caller, path, listener);
   }
-}
-
-/** `status` must not be OK. */
-export function toCallError(status: Status, text: string): QuorateError {
-  return new QuorateError(codeOfStatus(status) ?? "internal", text);
 }
 
 /**
@@ -289,8 +268,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   replyParts(size: number, source: ReplySource): void {
     if (this.ended) return source.onDropped();
-    this.#listener.onParts?.({ size, source });
-    this.end(Status.ok, "");
+    this.#replyInParts(size, source);
   }
 
   send(message: Uint8Array): void {
@@ -307,7 +285,20 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
       return this.sendParts(await readParts(this, message));
     if (this.messages !== null) this.messages.sent++;
     this.#isSendingLong = true;
-    await this.#listener.onLongMessage(message);
+    let heldBytes = 0;
+    // Each part counts as unsent until the listener asks for the next.
+    const parts = message.parts.map((part) => {
+      const read = async (): Promise<Uint8Array> => {
+        this.expectReply(-heldBytes);
+        this.#isSendingLong = false;
+        await takeRoom(this, (heldBytes = part.bytes));
+        this.#isSendingLong = true;
+        return await part.read();
+      };
+      return { bytes: part.bytes, read };
+    });
+    await this.#listener.onLongMessage({ bytes: message.bytes, parts });
+    this.expectReply(-heldBytes);
     this.#isSendingLong = false;
   }
 
@@ -366,9 +357,15 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   /** Ends the call with a reply. The listener keeps `message`, so nothing else may use those bytes. */
   #replyWithoutCopy(message: Uint8Array): void {
+    if (message.length > SHORT_BYTES_MAX && this.#share !== null)
+      return this.#replyInParts(message.length, message);
     this.#listener.onMessage(message);
-    this.#close(Status.ok);
-    this.#listener.onEnd(Status.ok, "");
+    this.end(Status.ok, "");
+  }
+
+  #replyInParts(size: number, source: ReplySource | Uint8Array): void {
+    this.#listener.onParts?.(new PartedReply(size, source, this.#caller, this.#caller.unsent));
+    this.end(Status.ok, "");
   }
 
   #close(status: Status, text: string = ""): void {

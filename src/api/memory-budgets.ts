@@ -60,11 +60,10 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
   },
   lockWaiters: {
     label: "lock-waiters",
-    holds: "calls of `Lock` and `Campaign`, which wait for other clients",
+    holds: "calls of `Lock` and `Campaign`, which wait for other clients, with 8 KiB each",
     bytesOf: (sizes) => Math.max(8 * sizes.proposalBudgetBytes, 96 * MIB),
     size: "eight times `--proposal-budget-bytes`, and at least 96 MiB",
-    whenFull:
-      "This is a last limit, which one connection reaches with 10,000 calls or more. They get `etcdserver: too many requests`",
+    whenFull: "This is a last limit, at which calls get `etcdserver: too many requests`",
   },
   diskReads: {
     label: "disk-reads",

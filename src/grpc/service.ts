@@ -82,6 +82,15 @@ export interface ServerCall {
    * Otherwise many such reads could begin before any of them causes backpressure. A negative number takes bytes back.
    */
   expectReply(bytes: number): void;
+  /**
+   * The largest message that the service should send now. There is no limit while the connection has room in the account for
+   * unsent bytes. Otherwise it is what the client can receive at once.
+   */
+  readonly roomBytes: number;
+  /** Whether nothing more can be sent until the client reads. */
+  readonly awaitsClient: boolean;
+  /** Calls back once, in a later turn, when `roomBytes` has reached `bytes`. Other calls may take that room first. */
+  onRoom(bytes: number, callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;
   /**
@@ -156,15 +165,6 @@ export interface StreamCall extends ServerCall {
   readonly queuedBytes: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
   onDrained(limitBytes: number, callback: () => void): void;
-  /**
-   * The largest message that the service should send now. There is no limit while the connection has room in the account for
-   * unsent bytes. Otherwise it is what the client can receive at once.
-   */
-  readonly roomBytes: number;
-  /** Whether nothing more can be sent until the client reads. */
-  readonly awaitsClient: boolean;
-  /** Calls back once, in a later turn, when `roomBytes` has reached `bytes`. Other calls may take that room first. */
-  onRoom(bytes: number, callback: () => void): void;
 }
 
 /** Receives what the client sends on a streaming call. Nothing is called after `onClose`. */

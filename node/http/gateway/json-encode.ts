@@ -10,6 +10,8 @@ import type { AnyMessage, FieldSpec } from "../../../src/api/method.ts";
 
 /** A part of the JSON is yielded once it has at least this many characters. */
 const PART_CHARACTERS = 64 * 1024;
+/** So many bytes make a part in base64. They are a multiple of three, so the slices of a value need no padding. */
+const SLICE_BYTES = (PART_CHARACTERS / 4) * 3;
 /** The protobuf wire type of integers, booleans, and enums. */
 const VARINT = 0;
 /** The protobuf wire type of strings, bytes, messages, and packed lists. */
@@ -105,13 +107,28 @@ class MessageWriter {
       if (field.type === "message") {
         const inner = assertDefined(MESSAGES[field.typeName ?? ""], "a message");
         yield* this.message(inner, size ?? 0);
-      } else this.#scalar(field, size);
+      } else if (field.type === "bytes" && (size ?? 0) > SLICE_BYTES)
+        yield* this.#longBytes(size ?? 0);
+      else this.#scalar(field, size);
       if (this.text.length < PART_CHARACTERS) continue;
       const part = this.text;
       this.text = "";
       yield part;
     }
     this.text += openList === null ? "}" : "]}";
+  }
+
+  /** Converts a long value in slices, because its whole text would stay in the heap while the client reads. */
+  *#longBytes(size: number): Generator<string, void> {
+    this.text += '"';
+    for (const end = this.#offset + size; this.#offset < end;) {
+      const from = this.#offset;
+      this.#offset = Math.min(end, from + SLICE_BYTES);
+      const part = this.text + this.#bytes.toString("base64", from, this.#offset);
+      this.text = "";
+      yield part;
+    }
+    this.text = '"';
   }
 
   /** Skips the field and returns true if it has the default value, which counts as unset. Some encoders write such fields. */

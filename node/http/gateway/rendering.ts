@@ -11,8 +11,6 @@ import { QUEUED_BYTES_MAX } from "./reply.ts";
 
 const LINE_PREFIX = '{"result":';
 const LINE_SUFFIX = "}\n";
-/** A longer message is written in parts, so that it does not block the event loop. */
-export const SHORT_BYTES_MAX: number = 48 * 1024;
 
 /** A message that is not short. `parts` is called twice for a line. */
 export interface LongJson {

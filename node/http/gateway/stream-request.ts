@@ -12,13 +12,13 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import type { Timer } from "../../../src/base/timer.ts";
 import { Status, type HttpReceiver, type LongMessage } from "../../../src/grpc/service.ts";
 import { UNFINISHED } from "../../../src/grpc/send/lost-reply.ts";
-import type { LocalStream } from "../../rpc/local-call.ts";
+import { type LocalStream, SHORT_BYTES_MAX } from "../../rpc/local-call.ts";
 import { startDeadline } from "./deadline.ts";
 import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
 import { failureJson, OK_HEADERS, QUEUED_BYTES_MAX, respondWith, toFailure } from "./reply.ts";
 import type { Failure } from "./reply.ts";
-import { SHORT_BYTES_MAX, shortLine, toLongJson, writeLongLine } from "./rendering.ts";
+import { shortLine, toLongJson, writeLongLine } from "./rendering.ts";
 import { RequestMemory } from "./request-memory.ts";
 import { encodeRequest, textSizeMax } from "./request-message.ts";
 

@@ -10,14 +10,14 @@ import type { Timer } from "../../../src/base/timer.ts";
 import type { HttpReceiver } from "../../../src/grpc/service.ts";
 import { ASSURED_CALLS_BYTES } from "../../../src/grpc/limits.ts";
 import { UNFINISHED } from "../../../src/grpc/send/lost-reply.ts";
-import { type PartedReply, partsOf, toCallError } from "../../rpc/local-call.ts";
+import { type PartedReply, toCallError } from "../../rpc/local-parts.ts";
 import { startDeadline } from "./deadline.ts";
 import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
 import { type RequestListener, RequestMemory } from "./request-memory.ts";
 import { encodeRequest, textSizeMax } from "./request-message.ts";
 import { encodeJson } from "./json-encode.ts";
-import { SHORT_BYTES_MAX, toLongJson, writeLongBody } from "./rendering.ts";
+import { writeLongBody } from "./rendering.ts";
 import { OK_HEADERS, respondWith, toFailure } from "./reply.ts";
 
 export class UnaryRequest implements HttpReceiver, RequestListener {
@@ -75,7 +75,7 @@ export class UnaryRequest implements HttpReceiver, RequestListener {
 
   onClose(): void {
     this.#memory.close();
-    this.#parted?.source.onDropped();
+    this.#parted?.drop();
     this.#ignoresBody = true;
     this.#timer?.cancel();
     // Abort only an unanswered call: an abort creates an error with a stack trace, which is too slow to do for every request.
@@ -125,20 +125,18 @@ export class UnaryRequest implements HttpReceiver, RequestListener {
 
   #reply(reply: Uint8Array | PartedReply): void {
     const isWhole = reply instanceof Uint8Array;
-    if (this.#answered) return isWhole ? undefined : reply.source.onDropped();
+    if (this.#answered) return isWhole ? undefined : reply.drop();
     this.#answered = true;
     this.#memory.close();
     const { stream } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
     const headers = { ...this.#exchange.headers, ...OK_HEADERS };
-    if (isWhole && reply.length <= SHORT_BYTES_MAX) {
+    if (isWhole) {
       const body = encodeJson(type, reply, /* escapeHtml */ false);
       return stream.respond({ status: 200, headers, body });
     }
-    if (!isWhole) this.#parted = reply;
-    const message = isWhole
-      ? toLongJson(type, reply)
-      : { type, size: reply.size, parts: () => partsOf(reply) };
+    this.#parted = reply;
+    const message = { type, size: reply.size, parts: () => reply.parts() };
     stream.writeHead(200, headers);
     writeLongBody(this.#exchange, message).then(
       () => stream.end(),

@@ -178,7 +178,10 @@ export class RangeReply implements Holder, ReplySource {
     if (this.#isReleased) return;
     const { rows } = this;
     const call = this.#call;
-    const isSentAtOnce = rows.areAllTaken && !call.hasBackpressure;
+    const isSentAtOnce =
+      rows.areAllTaken &&
+      !call.hasBackpressure &&
+      rows.bytes <= Math.max(COPIED_BYTES_MAX, call.roomBytes);
     const isSmall = isSentAtOnce && rows.bytes <= COPIED_BYTES_MAX;
     const { ids, raftTerm } = this.#context.header(revision);
     const writer = openWriter();

@@ -220,6 +220,13 @@ function waitBeforeRead(
   const { memory, diskReads } = context;
   // Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
   if (call.hasBackpressure) return call.onConnectionDrained.bind(call);
+  // The value of a get is in memory as a whole, and many connections can ask for it at once.
+  const isRoomShort =
+    query.end === null && call.roomBytes < Infinity && !query.countOnly && !query.keysOnly;
+  const valueBytes = isRoomShort
+    ? (context.machine.store.sizeOf(query.key) ?? diskReads.expectedBytes)
+    : 0;
+  if (valueBytes > Math.max(PART_BYTES, call.roomBytes)) return call.onRoom.bind(call, valueBytes);
   const mayRead = isLarge
     ? memory.responses.freeBytes > 0
     : diskReads.mayRead(call) || isInMemory(context, query);

@@ -37,7 +37,8 @@ export function replyOp(context: KvContext, call: UnaryCall, result: OpResult): 
   const { store } = context.machine;
   try {
     const reads = readsOf(store, op);
-    const byOp = reads.length > 0 && call.hasBackpressure ? null : rowsAtHand(store, reads);
+    const lacksRoom = reads.length > 0 && (call.hasBackpressure || call.roomBytes < Infinity);
+    const byOp = lacksRoom ? null : rowsAtHand(store, reads);
     if (byOp === null) {
       replyLikeList(context, call, result, reads, expectedBytesOfAll(context, reads));
       return;

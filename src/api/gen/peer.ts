@@ -488,9 +488,7 @@ export interface Standing {
   appliedIndex: number;
   /** The sender takes part in Raft. Until then the receiver does not record its run. */
   admitted: boolean;
-  /**
-   * The following fields exist since protocol 5. The history has the last leaderships that wrote the sender's log, oldest first.
-   */
+  /** The following fields exist since protocol 5. The history has the last leaderships that wrote the sender's log, oldest first. */
   history: readonly Leadership[];
   commit: number;
   voters: readonly bigint[];
@@ -1125,9 +1123,7 @@ export interface RaftAppend {
   previousTerm: number;
   entries: readonly LogEntry[];
   commit: number;
-  /**
-   * The receiver replies only if it rejects the entries. An older build ignores the field and always replies, which does no harm.
-   */
+  /** The receiver replies only if it rejects the entries. An older build ignores the field and always replies, which does no harm. */
   quiet: boolean;
 }
 

@@ -32,8 +32,18 @@ async function withRoom<Result>(
   bytes: number,
   read: () => Promise<Result>,
 ): Promise<Result> {
+  await takeRoom(call, bytes);
+  try {
+    return await read();
+  } finally {
+    call.expectReply(-bytes);
+  }
+}
+
+/** Resolves once `bytes` count as an expected reply of the call. Never settles if the call ends while it waits. */
+export function takeRoom(call: StreamCall, bytes: number): Promise<void> {
   // The room is taken in the callback itself, because all waiting calls would otherwise see the same room.
-  await new Promise<void>((resolve) => {
+  return new Promise((resolve) => {
     const take = (): void => {
       if (call.roomBytes < bytes) return call.onRoom(bytes, take);
       call.expectReply(bytes);
@@ -41,9 +51,4 @@ async function withRoom<Result>(
     };
     take();
   });
-  try {
-    return await read();
-  } finally {
-    call.expectReply(-bytes);
-  }
 }

@@ -42,6 +42,7 @@ import {
   NEVER_ABORTED,
   awaitPredecessors,
   type Session,
+  WAITER_BYTES,
 } from "./lock-queue.ts";
 import type { LocalCalls } from "../../local-call.ts";
 
@@ -49,6 +50,7 @@ type Header = ResponseHeader | null;
 
 export function campaign(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const request = decodeCampaignRequest(copyBytes(message));
+  call.countKept?.(WAITER_BYTES);
   const session = sessionOf(local, call);
   replyWith(call, encodeCampaignResponse, (signal) => runForLeader(session, request, signal));
 }

@@ -34,11 +34,14 @@ import { fromKey, copyBytes, prefixEnd, toKey } from "../../../../src/base/bytes
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { Status, type ServerCall, type UnaryCall } from "../../../../src/grpc/service.ts";
 import { NO_LEASE } from "../../../../src/lease/lessor.ts";
-import { toCallError, type Caller, type LocalCalls } from "../../local-call.ts";
+import type { Caller, LocalCalls } from "../../local-call.ts";
+import { toCallError } from "../../local-parts.ts";
 
 const WATCH_LOST = "lost watcher waiting for delete";
 /** TTL of the lease that is granted to a request without one, in seconds. It is never renewed. */
 const LEASE_TTL_SECONDS = 60;
+/** The memory of a waiter's own calls and its watcher. */
+export const WAITER_BYTES: number = 5 * 1024;
 /**
  * The signal for calls that must run to their end, because their outcome decides what to clean up. The request timeout still
  * limits them.

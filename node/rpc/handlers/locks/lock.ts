@@ -29,11 +29,13 @@ import {
   NEVER_ABORTED,
   awaitPredecessors,
   type Session,
+  WAITER_BYTES,
 } from "./lock-queue.ts";
 import type { LocalCalls } from "../../local-call.ts";
 
 export function lock(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const request = decodeLockRequest(copyBytes(message));
+  call.countKept?.(WAITER_BYTES);
   const session = sessionOf(local, call);
   replyWith(call, encodeLockResponse, (signal) => acquire(session, request, signal));
 }

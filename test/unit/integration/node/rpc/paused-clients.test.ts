@@ -189,3 +189,29 @@ it("lists that turn out larger than expected do not wait for their own reservati
   for (const { count } of await Promise.all(lists)) assert.equal(count, "4");
   await assertAllFree();
 });
+
+for (const [what, path, body] of [
+  ["gets", "kv/range", { key: Buffer.from("value/") }],
+  ["lists", "kv/range", prefix("value")],
+  ["transactions", "kv/txn", { success: [{ requestRange: { key: Buffer.from("value/") } }] }],
+] as const) {
+  it(`JSON ${what} of one large value on many connections count while they are sent`, async (t) => {
+    const { unsent } = member.running.member.memory;
+    const value = Buffer.alloc(1_400_001, "abcdefg");
+    await client.call("KV/Put", { key: Buffer.from("value/"), value });
+    const add = unsent.add.bind(unsent);
+    let mostBytes = 0;
+    t.mock.method(unsent, "add", (bytes) => {
+      add(bytes);
+      mostBytes = Math.max(mostBytes, unsent.bytes);
+    });
+    const read = async () => {
+      const reply = await parse(await post(path, body));
+      const { kvs } = reply.responses?.[0].response_range ?? reply;
+      assert.ok(value.equals(Buffer.from(kvs[0].value, "base64")));
+    };
+    await Promise.all(Array.from({ length: 60 }, read));
+    assert.ok(mostBytes > value.length && mostBytes < unsent.bytesMax, `${mostBytes} bytes`);
+    await assertAllFree();
+  });
+}
