@@ -105,6 +105,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     socket.on("data", (chunk: Buffer) => this.receive(chunk));
     socket.on("close", () => this.#onSocketClosed());
     writeGreeting(this.#writer.output, limits);
+    engine.intake.open(this.#streams.intake);
     this.#writer.scheduleFlush();
   }
 
@@ -363,7 +364,8 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     // The mask clears the reserved highest bit.
     const increment = readUint32(bytes, from) & WINDOW_MAX;
     const writer = this.#writer;
-    // The client may send one WINDOW_UPDATE for each frame that the server has sent. Any more count as abuse.
+    // The client may send one WINDOW_UPDATE for each frame that the server has sent, and two for each stream. Any more count as
+    // abuse.
     if (writer.updateCredit > 0) writer.updateCredit--;
     else this.#abuse.note(Abuse.windowUpdate, this.engine.clock.now());
     if (streamId === 0) {

@@ -379,6 +379,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#streams.set(stream.id, stream);
     this.engine.counters.streams++;
     this.openedCount++;
+    // gRPC's C core widens the window of each new stream before it has any reply.
+    this.#writer.allowUpdates(2);
   }
 
   onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
@@ -449,8 +451,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       throw new ConnectionError(ErrorCode.protocolError, "RST_STREAM on an idle stream");
     }
     // A reset counts toward the limits on abuse if its stream is closed already, or has no reply yet. Once the reply has begun, a
-    // reset is how clients end a streaming call.
-    if (stream === undefined || !stream.headersSent) {
+    // reset is how clients end a streaming call. A call that still waits has cost nothing, and a client may cancel all at once.
+    if (stream === undefined || (!stream.headersSent && stream.need === null)) {
       this.#abuse.note(stream === undefined ? Abuse.unknown : Abuse.reset, this.engine.clock.now());
     }
     if (stream !== undefined) this.#lose(stream);

@@ -7,7 +7,7 @@
  *
  * | size | when | what waits for its turn |
  * | --- | --- | --- |
- * | `STREAM_WINDOW_BYTES` | there is enough memory | nothing |
+ * | `Intake.usualWindowBytes` | there is enough memory | nothing, or with many connections, messages beyond that size |
  * | `SMALL_WINDOW_BYTES` | the server or the connection is short of memory | large messages |
  * | 0 | many of the connection's calls wait | all unary requests |
  *
@@ -48,6 +48,8 @@ const PROGRESS_BYTES = 4_096;
 const SHRINK_AT_HELD_BYTES = 8 * 1024 * 1024;
 /** If this many of its streams wait, new streams get no window. */
 const CLOSE_AT_WAITING = 256;
+/** Windows grow only once they would suit more connections, so that they do not change with each one that comes and goes. */
+const RAISE_LEEWAY = 1.25;
 /** An admitted message gives up its room when none of its bytes have arrived for this time. */
 const STALL_MS = 1_000;
 
@@ -98,7 +100,6 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     this.#engine = engine;
     this.#writer = writer;
     this.#streams = streams;
-    engine.intake.open(this);
   }
 
   get isWaiting(): boolean {
@@ -131,7 +132,6 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
 
   onSettingsAcknowledged(): void {
     if (this.#unacknowledgedSettings > 0) this.#unacknowledgedSettings--;
-    if (this.#engine.intake.isMemoryShort) this.shrinkWindows();
     if (this.#unacknowledgedSettings > 0 || !this.#seemsPaused) return;
     this.#seemsPaused = false;
     this.share.account.wake();
@@ -148,7 +148,8 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
       this.#uncheckedBytes = 0;
       const { intake } = this.#engine;
       if (intake.isMemoryShort) intake.shrinkWindows();
-      else if (heldBytes >= SHRINK_AT_HELD_BYTES || !this.share.hasRoom) this.shrinkWindows();
+      else if (heldBytes >= SHRINK_AT_HELD_BYTES || !this.share.hasRoom)
+        this.lowerWindows(SMALL_WINDOW_BYTES);
     }
     if (this.#usedConnectionWindowBytes >= CONNECTION_WINDOW_BYTES / 4)
       this.#returnConnectionWindow();
@@ -223,7 +224,7 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     this.#waitingCount += Number(need !== null) - Number(stream.need !== null);
     laneOf(stream).setNeed(stream, need);
     if (this.#waitingCount > 0) this.#scheduleTurnEnd();
-    if (this.#waitingCount >= CLOSE_AT_WAITING) this.#lowerWindows(0);
+    if (this.#waitingCount >= CLOSE_AT_WAITING) this.lowerWindows(0);
   }
 
   #scheduleTurnEnd(): void {
@@ -296,7 +297,7 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
       return;
     const isMemoryShort =
       heldBytes >= SHRINK_AT_HELD_BYTES / 2 || intake.isMemoryShort || !this.share.hasRoom;
-    const bytes = isMemoryShort ? SMALL_WINDOW_BYTES : STREAM_WINDOW_BYTES;
+    const bytes = isMemoryShort ? SMALL_WINDOW_BYTES : intake.usualWindowBytes(RAISE_LEEWAY);
     if (bytes > this.#initialWindowBytes) this.#setInitialWindow(bytes);
   }
 
@@ -341,12 +342,8 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     this.share.account.wake();
   }
 
-  shrinkWindows(): void {
-    this.#lowerWindows(SMALL_WINDOW_BYTES);
-  }
-
   /** Lowers the initial window, and checks for each open stream whether its message still fits. */
-  #lowerWindows(bytes: number): void {
+  lowerWindows(bytes: number): void {
     if (bytes >= this.#initialWindowBytes || !this.#engine.intake.isLimited) return;
     this.#setInitialWindow(bytes);
     for (const stream of this.#streams.values())

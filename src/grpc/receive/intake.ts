@@ -1,5 +1,6 @@
 /** Tells when the server as a whole is short of memory for requests. `connection-intake.ts` then slows each connection down. */
 import { MemoryAccount } from "../../base/memory-account.ts";
+import { SMALL_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../limits.ts";
 import type { UnaryCall } from "../service.ts";
 
 /** Memory is short once the running calls use this share of their account. One connection alone stays below it. */
@@ -17,7 +18,7 @@ export interface RequestLimits {
 }
 
 interface Sender {
-  shrinkWindows(): void;
+  lowerWindows(bytes: number): void;
 }
 
 /** The last limit for requests that arrive or wait: whether `bytes` more fit. Light clients reach it after the heavy ones. */
@@ -47,8 +48,24 @@ export class Intake {
     return requests.isNeeded || calls.bytes >= calls.bytesMax * SHORT_CALLS_SHARE;
   }
 
+  /**
+   * The initial window while there is enough memory. An idle connection can use its window before it learns of a smaller one. So
+   * one message on each connection must fit into half of the account `requests`. `leeway` counts more connections than there are.
+   */
+  usualWindowBytes(leeway: number = 1): number {
+    const bytes = this.limits.requests.bytesMax / 2 / (this.#connections.size * leeway);
+    return Math.max(
+      SMALL_WINDOW_BYTES,
+      Math.min(STREAM_WINDOW_BYTES, 2 ** Math.floor(Math.log2(bytes))),
+    );
+  }
+
   open(connection: Sender): void {
+    const bytesBefore = this.usualWindowBytes();
     this.#connections.add(connection);
+    const bytes = this.usualWindowBytes();
+    if (bytes < bytesBefore) for (const each of this.#connections) each.lowerWindows(bytes);
+    connection.lowerWindows(this.isMemoryShort ? SMALL_WINDOW_BYTES : bytes);
   }
 
   close(connection: Sender): void {
@@ -60,6 +77,6 @@ export class Intake {
    * little need as much memory as one that sends much.
    */
   shrinkWindows(): void {
-    for (const connection of this.#connections) connection.shrinkWindows();
+    for (const connection of this.#connections) connection.lowerWindows(SMALL_WINDOW_BYTES);
   }
 }

@@ -308,8 +308,12 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (!this.#isFlushScheduled) this.scheduleFlush();
     // After the server has sent something, the next PING of the client does not count as abuse.
     this.#pings.onHeadersOrDataSent();
-    if (this.updateCredit < UPDATE_CREDIT_MAX) this.updateCredit++;
+    this.allowUpdates(1);
     if (this.output.size > PUSH_BYTES) this.#push();
+  }
+
+  allowUpdates(count: number): void {
+    if (this.updateCredit < UPDATE_CREDIT_MAX) this.updateCredit += count;
   }
 
   /** Calls back once everything that is in `output` now has left the socket. Never calls back if the connection is lost. */

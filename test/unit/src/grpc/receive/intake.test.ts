@@ -6,7 +6,14 @@ import { FrameType, readUint32 } from "../../../../../src/grpc/frame.ts";
 import { SMALL_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
 import { Status } from "../../../../../src/grpc/service.ts";
 import { startEcho, type EchoServer } from "../support/echo-server.ts";
-import { frame, message, RawClient, requestBlock, unaryRequest } from "../support/raw-client.ts";
+import {
+  frame,
+  message,
+  RawClient,
+  requestBlock,
+  unaryRequest,
+  windowUpdate,
+} from "../support/raw-client.ts";
 
 const SETTINGS_ACK = frame(FrameType.settings, 1, 0);
 const FRAME_BYTES = 16_384;
@@ -27,7 +34,7 @@ async function start({ slowedAtBytes = Infinity, requestsBytes = 2 ** 30 } = {})
   calls.add(CALLS_BYTES);
   const lockWaiters = new MemoryAccount(300_000);
   const reject = (call) => call.end(Status.unknown, "too many");
-  const limits = { keepaliveTimeoutMs: 200, keepaliveMinTimeMs: 0 };
+  const limits = { keepaliveTimeoutMs: 200, keepaliveMinTimeMs: 0, abusiveFramesPerSecondMax: 100 };
   echo = await startEcho(limits, null, { requests, calls, lockWaiters, reject });
 }
 
@@ -39,11 +46,15 @@ const windowsOf = (client) =>
     .slice(2)
     .map(({ payload }) => readUint32(payload, 2));
 
-/** A client that has acknowledged the server's SETTINGS. */
+/** A client that has connected while there was enough memory, and has acknowledged the server's SETTINGS. */
 async function join(): Promise<RawClient> {
+  const { bytes } = calls;
+  calls.add(-bytes);
   const client = await RawClient.open(echo.port);
   clients.push(client);
   await client.next(FrameType.settings, 0);
+  await client.until(() => client.of(FrameType.settings, 0).length >= 2, "an acknowledgment");
+  calls.add(bytes);
   client.write(SETTINGS_ACK);
   return client;
 }
@@ -202,6 +213,17 @@ describe("a connection with more small calls than fit into memory", () => {
       assert.equal((await client.trailers(id)).get("grpc-status"), "0");
   });
 
+  it("may widen the window of each of them, and cancel them all", async () => {
+    await start();
+    const client = await flood();
+    client.write(...IDS.map((id) => windowUpdate(id, 5)));
+    client.write(
+      ...IDS.toReversed().map((id) => frame(FrameType.rstStream, 0, id, Buffer.alloc(4))),
+    );
+    await sync(client);
+    assert.deepEqual([client.of(FrameType.goaway, 0), echo.server.counters.streams], [[], 0]);
+  });
+
   for (const method of ["Echo", "Chat"]) {
     it(`can still call ${method}`, async () => {
       await start();
@@ -234,4 +256,14 @@ it("calls that await other clients take no room from others, and have their own 
   assert.equal((await client.trailers(ids.at(-1))).get("grpc-message"), "too many");
   assert.ok(echo.held.length > 30);
   assert.equal(calls.bytes, 0);
+});
+
+it("one message on each of many idle connections fits into half of the account", async () => {
+  await start({ requestsBytes: 32 * 2 ** 20 });
+  makeRoom();
+  for (let count = 0; count < 30; count++) await join();
+  for (const client of clients) await sync(client);
+  const lastWindowOf = (client) =>
+    readUint32(client.of(FrameType.settings, 0).findLast(({ flags }) => flags === 0).payload, 2);
+  assert.deepEqual(new Set(clients.map(lastWindowOf)), new Set([2 ** 19]));
 });
