@@ -48,13 +48,8 @@ class World {
   flushes = true;
 
   /** Puts the keys at revision 2. */
-  static async open(
-    keptBytesMax = 2 ** 30,
-    keys = KEYS,
-    valueBytes = 20,
-    cacheBytesMax = 0,
-  ): Promise<World> {
-    const world = new World(await Fixture.open({ cacheBytesMax }), keptBytesMax);
+  static async open(keptBytesMax = 2 ** 30, keys = KEYS, valueBytes = 20): Promise<World> {
+    const world = new World(await Fixture.open({ cacheBytesMax: 0 }), keptBytesMax);
     world.write((txn) => {
       for (const key of keys) txn.put(k(key), Buffer.alloc(valueBytes, key), 0n);
     });
@@ -192,20 +187,17 @@ describe("a large revision", () => {
     assert.deepEqual([world.account.bytes, world.fixture.store.pinCount], [0, 0]);
   });
 
-  it("at which a compaction has just begun has the same events when it is read again", async () => {
+  it("at which a compaction has just begun has the same events when it is read again", async (t) => {
     const keys = KEYS.slice(0, 5_000);
-    const world = await World.open(0, keys, 20, 2 ** 24);
-    for (const bytes of [30, 40])
-      world.write((txn) => {
-        for (const key of keys) txn.put(k(key), Buffer.alloc(bytes), 0n);
-      });
-    const compacted = world.fixture.compacted(4);
-    const client = Object.assign(world.client("k", { prevKv: true, startRevision: 4 }), {
-      isFrozen: true,
-    });
+    const world = await World.open(0, keys);
+    world.deleteKeys();
+    await world.fixture.compacted(3);
+    // Until its write is committed, a change still has its cached previous record.
+    const cached = t.mock.method(world.fixture.store, "previousRecord", () => Buffer.alloc(30));
+    const options = { prevKv: true, startRevision: 3 };
+    const client = Object.assign(world.client("k", options), { isFrozen: true });
     await world.catchUp();
-    await compacted;
-    await world.fixture.buffer.drain();
+    cached.mock.restore();
     await readAll(client.responses[0].packed);
     assert.deepEqual(received(client), [keys]);
   });
