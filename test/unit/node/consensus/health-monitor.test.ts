@@ -37,7 +37,7 @@ function follower(t: TestContext) {
       alarms: { isCorrupt: () => false },
     },
     stats: new MemberStats(),
-    loop: { proposals: new Proposals(1, 1) },
+    loop: { applyLagMs: () => 0, proposals: new Proposals(1, 1) },
     wal: { writeBeganMs: null },
     logger: { warn: () => {}, info: () => {} },
     leader: () => leader,
