@@ -174,7 +174,7 @@ it("a stream with a large revision comes back from the stand-in, and loses no wa
 });
 
 it("a member with too much to forward makes calls wait, and ends a stream only at its last limit", async () => {
-  await besideStall(["--proposal-budget-bytes=2097152"], async (client) => {
+  await besideStall(["--proposal-budget-bytes=2097152"], async (client, healthy) => {
     const put = () => client.call("KV/Put", { key: KEY, value: LARGE }, 60_000);
     await Promise.all(Array.from({ length: BURST }, put));
     const { kvs } = await client.call("KV/Range", { key: KEY, keysOnly: true });
@@ -184,13 +184,21 @@ it("a member with too much to forward makes calls wait, and ends a stream only a
     const watch = client.open("Watch/Watch").resume();
     let failure = null;
     watch.on("error", (error) => (failure = error));
-    await until("the watch ends", 60_000, () => {
-      if (failure !== null) return true;
-      if (watch.writableLength > 0) return false;
-      for (let at = 0; at < BURST; at++) watch.write({ createRequest: { key: LARGE } });
-      return false;
-    });
+    watch.write({ createRequest: { key: KEY } });
+    await once(watch, "data");
+    for (const member of healthy) member.signal("SIGSTOP");
+    try {
+      await until("the watch ends", 60_000, () => {
+        if (failure !== null) return true;
+        if (watch.writableLength > 0) return false;
+        for (let at = 0; at < BURST; at++) watch.write({ createRequest: { key: LARGE } });
+        return false;
+      });
+    } finally {
+      for (const member of healthy) member.signal("SIGCONT");
+    }
     assert.equal(failure.code, status.UNAVAILABLE);
+    assert.match(failure.details, /too many messages of this stream/);
     await client.call("KV/Put", { key: KEY, value: LARGE }, 60_000);
   });
 });
