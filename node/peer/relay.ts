@@ -12,6 +12,7 @@ import {
   type ForwardResponse,
 } from "../../src/api/gen/peer.ts";
 import type { MemoryAccount } from "../../src/base/memory-account.ts";
+import { cancelCall } from "../../src/client/cancel.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 export interface RelayListener {
@@ -92,21 +93,13 @@ export class Relay {
 
   /** Cancels the call, and makes the peer drop the responses that it has queued. */
   reset(): void {
-    if (this.#release()) this.#cancel();
+    if (this.#release()) cancelCall(this.#stream);
   }
 
   /** Gives up on a peer that does not answer. Unlike `reset`, this calls the listener's `onLost`. */
   abort(): void {
     this.#onEnd();
-    this.#cancel();
-  }
-
-  /**
-   * Cancels in the next turn. grpc-js starts a call in a microtask, even if the call was canceled before that. The peer would
-   * then get no reset, and would keep a reply that nothing reads.
-   */
-  #cancel(): void {
-    setImmediate(() => this.#stream.cancel());
+    cancelCall(this.#stream);
   }
 
   /**

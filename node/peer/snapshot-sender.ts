@@ -19,6 +19,7 @@ import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { cancelCall } from "../../src/client/cancel.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
 import { packedBytesOf, packRows } from "./snapshot-format.ts";
@@ -89,7 +90,7 @@ export async function sendSnapshot(
     clearTimeout(retry);
     const last = current;
     current = undefined;
-    last?.cancel();
+    if (last !== undefined) cancelCall(last);
   }
 }
 

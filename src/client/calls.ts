@@ -22,6 +22,7 @@ import { REDIRECT_HEADER, type RedirectConsent, REDIRECTED } from "../api/impair
 import type { MethodSpec } from "../api/method.ts";
 import { assert } from "../base/assert.ts";
 import { Timer } from "../base/timer.ts";
+import { cancelCall } from "./cancel.ts";
 import {
   BOOLEAN,
   type Fields,
@@ -385,13 +386,13 @@ async function callOnce<Request, Response>(
       removeAbortListener = deadline.onAbort((signal) => {
         const outcomeUnknown = kind === "write";
         aborted = abortedError(signal, { outcomeUnknown, endpoint: endpoint.name });
-        call.cancel();
+        cancelCall(call);
       });
       if (Number.isFinite(attemptTimeoutMs)) {
         healthCheck = new Timer(allowedMs * HEALTH_CHECK_AT, () => {
           void endpoint.probe().then((isAlive) => {
             // A write continues to wait, because a later reply would still tell its outcome.
-            if (!isAlive && kind !== "write") call.cancel();
+            if (!isAlive && kind !== "write") cancelCall(call);
           });
         }).unref();
       }
@@ -509,6 +510,6 @@ function openStream<Request, Response>(
     send: (request) => void duplex?.write(request),
     pause: () => void stream.pause(),
     resume: () => void stream.resume(),
-    cancel: () => stream.cancel(),
+    cancel: () => cancelCall(stream),
   };
 }

@@ -20,6 +20,7 @@ import {
 import { Health } from "../api/gen/methods.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import { withoutLastDot } from "../base/urls.ts";
+import { type Cancelable, cancelCall } from "./cancel.ts";
 import { type Route, routeTo } from "./route.ts";
 import { readCredentials } from "./tls.ts";
 
@@ -55,10 +56,6 @@ const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   // retry.ts decides about retries.
   "grpc.enable_retries": 0,
 };
-
-export interface Cancelable {
-  cancel(): void;
-}
 
 export class Endpoint {
   /** The text in the client's options. */
@@ -201,7 +198,7 @@ export class Endpoint {
   close(): void {
     this.#closed = true;
     this.#stopMonitoring();
-    for (const stream of Array.from(this.#streams)) stream.cancel();
+    for (const stream of Array.from(this.#streams)) cancelCall(stream);
     this.#client.close();
   }
 
@@ -297,7 +294,7 @@ export class Endpoint {
     this.failed();
     // A time in the past, so that no call waits for the new connection to this member.
     this.#expectedUntilMs = 0;
-    for (const stream of Array.from(this.#streams)) stream.cancel();
+    for (const stream of Array.from(this.#streams)) cancelCall(stream);
     this.#replaceConnection();
   }
 
