@@ -35,7 +35,7 @@ for (const [name, begin] of Object.entries(CALLS)) {
       attemptTimeoutMs: 600_000,
     });
     t.after(async () => {
-      await client.close();
+      client.close();
       await server.close();
     });
     const abortAfter = async (wait) => {
@@ -53,7 +53,7 @@ for (const [name, begin] of Object.entries(CALLS)) {
     await abortAfter(abortOnceItArrives);
     for (let microtasks = 0; microtasks < MICROTASKS_MAX; microtasks++) {
       await abortAfter(async (controller) => {
-        for (let count = 0; count < microtasks; count++) await null;
+        for (let count = 0; count < microtasks; count++) await Promise.resolve();
         controller.abort();
       });
     }
