@@ -147,9 +147,7 @@ export function proposeCall<Context extends Replica>(
   answer: Answer<Context>,
   user: Origin | null,
 ): void {
-  const { following } = context.machine;
-  const isAllowed = !following.isActive || following.errorFor(commandName(field)) === null;
-  if (isAllowed) {
+  if (followingError(context, field) === null) {
     proposeAdmitted(context, call, field, body, answer, user, null);
     return;
   }
@@ -164,6 +162,14 @@ export function proposeCall<Context extends Replica>(
     },
     (error: unknown) => failWith(call, error),
   );
+}
+
+/** Returns the error for a command that a cluster rejects while it follows another one, or null. */
+export function followingError(
+  { machine: { following } }: Replica,
+  field: CommandField,
+): ApiError | null {
+  return following.isActive ? following.errorFor(commandName(field)) : null;
 }
 
 /** Like `proposeCall`, for a request that may enter the log. For a write of keys, `write` is the decoded request. */

@@ -4,9 +4,9 @@
  */
 import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
 import type { RequestOp } from "../../../src/api/gen/kv.ts";
-import { CommandField, commandName, type Origin } from "../../../src/state-machine/command.ts";
+import { CommandField, type Origin } from "../../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
-import { linearize } from "../../consensus/propose.ts";
+import { followingError, linearize } from "../../consensus/propose.ts";
 import type { Principal } from "../access/principal.ts";
 import type { KvContext } from "../context.ts";
 
@@ -38,7 +38,7 @@ export function admitWrite(
   const isCertain =
     !context.prefixLimits.mayReject(write) &&
     isPortable(context.machine, write, principal) &&
-    followingError(context, write) === null;
+    followingError(context, CommandField[write.kind]) === null;
   return isCertain ? ADMITTED : null;
 }
 
@@ -53,13 +53,9 @@ export async function admitAfterCatchUp(
   const converted = toPortable(context.machine, write, principal);
   if ("error" in converted) return { kind: "rejected", error: converted.error, lacksSpace: false };
   if (exceedsLimit) return { kind: "rejected", error: API_ERRORS.noSpace, lacksSpace: true };
-  const error = followingError(context, write);
+  const error = followingError(context, CommandField[write.kind]);
   if (error !== null) return { kind: "rejected", error, lacksSpace: false };
   return { kind: "converted", ...converted };
-}
-
-function followingError({ machine: { following } }: KvContext, { kind }: Write): ApiError | null {
-  return following.isActive ? following.errorFor(commandName(CommandField[kind])) : null;
 }
 
 /** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */
