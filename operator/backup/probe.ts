@@ -1,6 +1,9 @@
 /**
  * Checks whether the bucket of a QuorateBackupStore can be read, by sending one request with the credentials from its Secret.
  * `reconcile-store.ts` reports the result in the store's status.
+ *
+ * A user of one namespace chooses the endpoint, and one operator serves all namespaces. So a probe reads little, and does not
+ * pass on the text of a response, which may come from a server that only the operator can reach.
  */
 import { decodeLoosely } from "../../src/base/text.ts";
 import { SECRET } from "../kube/resources.ts";
@@ -32,18 +35,33 @@ export type Probe = (target: ProbeTarget, signal: AbortSignal, prefix?: string) 
  * Allows two attempts. If the bucket rejects the first because the operator's clock is wrong, the second corrects for that. Both
  * attempts end before the caller's timeout, so that the error has the real cause.
  */
-const LIMITS: StoreLimits = { connectMs: 3_000, idleMs: 3_000, attempts: 2, pauseMs: 100 };
+const LIMITS: StoreLimits = {
+  connectMs: 3_000,
+  idleMs: 3_000,
+  attempts: 2,
+  pauseMs: 100,
+  // A probe asks for one object. This leaves room for a server that ignores that, and lists a thousand.
+  responseBytesMax: 1024 * 1024,
+};
 
 export async function probeStore(
   target: ProbeTarget,
   signal: AbortSignal,
   prefix?: string,
 ): Promise<void> {
-  const store = await openTarget(target);
+  let store: ObjectStore | undefined;
   try {
+    store = await openTarget(target);
     await store.probe(signal, prefix);
+  } catch (thrown) {
+    // The new errors have no cause, because a log would print it.
+    if (thrown instanceof StoreError) throw new StoreError(thrown.kind, thrown.brief);
+    if (store === undefined) throw thrown;
+    throw signal.aborted
+      ? new StoreError("aborted", `${store.uri("")}: the store does not answer in time`)
+      : new StoreError("failed", `${store.uri("")}: no valid response was received`);
   } finally {
-    store.close();
+    store?.close();
   }
 }
 

@@ -7,7 +7,7 @@ import { sleep, systemTime } from "../process/time.ts";
 import { backoffMs } from "../base/backoff.ts";
 import { chunksOf } from "./chunks.ts";
 import { partsOf } from "./parts.ts";
-import { Attempt, type Deadlines, networkError, untilAborted } from "./store-attempt.ts";
+import { Attempt, type AttemptLimits, networkError, untilAborted } from "./store-attempt.ts";
 import type { Checksum, Download, StoreDriver, StoredObject } from "./store-driver.ts";
 import {
   type ObjectInfo,
@@ -18,7 +18,7 @@ import {
   nullIfNotFound,
 } from "./store.ts";
 
-export interface StoreLimits extends Deadlines {
+export interface StoreLimits extends AttemptLimits {
   /** The most attempts for one request. A read that has made progress starts counting again. */
   readonly attempts: number;
   /** The pause before the second attempt. It doubles with each further attempt. */

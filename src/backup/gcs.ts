@@ -56,14 +56,19 @@ const KINDS_BY_REASON: ErrorKinds = {
   objectUnderActiveHold: "immutable",
   retentionPolicyNotMet: "immutable",
 };
-/** Matches a URL, to remove its query from messages. With its query, the URL of an upload accepts data without credentials. */
-const URL_WITH_QUERY = /(https?:\/\/[^\s?"]+)\?[^\s"]*/g;
+/**
+ * Matches a URL, to remove its query from messages. With its query, the URL of an upload accepts data without credentials. The
+ * query is optional, because the search would otherwise take quadratic time in a response that repeats "http://".
+ */
+const URL_WITH_QUERY = /(https?:\/\/[^\s?"]+)(?:\?[^\s"]*)?/g;
 /** The status of an upload that expects more data. */
 const STATUS_INCOMPLETE = 308;
 
 /** Opens a store in the bucket, without sending a request. Rejects with "credentials" if the key is invalid. */
 export async function openGcs(settings: GcsSettings, limits?: StoreLimits): Promise<ObjectStore> {
-  return new BucketStore(new GcsDriver(await import("@google-cloud/storage"), settings), limits);
+  const sdk = await import("@google-cloud/storage");
+  const isBounded = limits?.responseBytesMax !== undefined;
+  return new BucketStore(new GcsDriver(sdk, settings, isBounded), limits);
 }
 
 function libraryCredentials(credentials: GcsCredentials): { readonly credentials?: object } {
@@ -125,9 +130,12 @@ interface Response {
 class GcsDriver implements StoreDriver {
   readonly #sdk: typeof Google;
   readonly #settings: GcsSettings;
+  /** Whether responses have a size limit. It counts the bytes that arrive, so they must not be decompressed. */
+  readonly #isBounded: boolean;
   #storage: Google.Storage;
 
-  constructor(sdk: typeof Google, settings: GcsSettings) {
+  constructor(sdk: typeof Google, settings: GcsSettings, isBounded: boolean) {
+    this.#isBounded = isBounded;
     this.#sdk = sdk;
     this.#settings = settings;
     this.#storage = this.#newStorage();
@@ -139,10 +147,10 @@ class GcsDriver implements StoreDriver {
 
   explain(thrown: unknown, key: string | null, signal: AbortSignal): StoreError {
     const where = key === null ? `gs://${this.#settings.bucket}` : this.uri(key);
-    const { kind, message } = toStoreError(thrown, where, KINDS_BY_REASON, signal, (found) =>
+    const { kind, message, brief } = toStoreError(thrown, where, KINDS_BY_REASON, signal, (found) =>
       found === "denied" ? MISSING_ROLE_ADVICE : null,
     );
-    return new StoreError(kind, message.replaceAll(URL_WITH_QUERY, "$1"));
+    return new StoreError(kind, message.replaceAll(URL_WITH_QUERY, "$1"), undefined, brief);
   }
 
   async head(key: string, signal: AbortSignal): Promise<StoredObject> {
@@ -315,6 +323,9 @@ class GcsDriver implements StoreDriver {
     const client = await this.#logIn(signal);
     const options = {
       ...request,
+      ...(this.#isBounded
+        ? { compress: false, headers: { ...request.headers, "accept-encoding": "identity" } }
+        : {}),
       signal,
       responseType: "stream",
       validateStatus: () => true,

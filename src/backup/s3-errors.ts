@@ -31,6 +31,8 @@ const KINDS: ErrorKinds = {
   QuotaExceeded: "full",
   XMinioStorageFull: "full",
 };
+/** The form of a region's name. The advice quotes the name from a header, which could have any text. */
+const REGION = /^[\w.-]{1,63}$/;
 const WRONG_CLOCK = "the clock of this node is wrong: correct it";
 
 export interface S3Place {
@@ -80,5 +82,6 @@ function bucketRegionOf(thrown: Error): string | null {
   const response: unknown = "$response" in thrown ? thrown.$response : null;
   if (typeof response !== "object" || response === null || !("headers" in response)) return null;
   const headers = response.headers as Readonly<Record<string, string | undefined>>;
-  return headers["x-amz-bucket-region"] ?? null;
+  const region = headers["x-amz-bucket-region"] ?? "";
+  return REGION.test(region) ? region : null;
 }

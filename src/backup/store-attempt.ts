@@ -8,12 +8,18 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
 import type { ClientRequest } from "node:http";
+import { ResponseGuard } from "./response-guard.ts";
 
-export interface Deadlines {
+export interface AttemptLimits {
   /** Longest time to resolve a name and open a connection. */
   readonly connectMs: number;
   /** Longest time without a byte in either direction. */
   readonly idleMs: number;
+  /**
+   * Set if the endpoint is not trusted: the most bytes that all responses of one attempt may have together. The attempt then
+   * also leaves no connection open.
+   */
+  readonly responseBytesMax?: number;
 }
 
 /** Number of progress checks within the shorter of the two deadlines. */
@@ -29,15 +35,21 @@ subscribe("http.client.request.created", (message) => {
 
 /** Every attempt must be ended with `finish` or `abandon`. */
 export class Attempt {
-  readonly #deadlines: Deadlines;
+  readonly #limits: AttemptLimits;
+  readonly #guard: ResponseGuard | null;
   readonly #callerSignal: AbortSignal;
   readonly #abandoned = new AbortController();
   readonly #requests = new Set<ClientRequest>();
   readonly #onAbort = (): void => this.abandon(this.#callerSignal.reason);
   #isFinished = false;
 
-  constructor(deadlines: Deadlines, signal: AbortSignal) {
-    this.#deadlines = deadlines;
+  constructor(limits: AttemptLimits, signal: AbortSignal) {
+    this.#limits = limits;
+    const { responseBytesMax } = limits;
+    this.#guard =
+      responseBytesMax === undefined
+        ? null
+        : new ResponseGuard(responseBytesMax, (error) => this.abandon(error));
     this.#callerSignal = signal;
     if (signal.aborted) this.#onAbort();
     else signal.addEventListener("abort", this.#onAbort);
@@ -61,11 +73,12 @@ export class Attempt {
     }
   }
 
-  /** Ends the attempt, and leaves the connections open for reuse. */
+  /** Ends the attempt, and leaves the connections to a trusted endpoint open for reuse. */
   finish(): void {
     this.#callerSignal.removeEventListener("abort", this.#onAbort);
     this.#isFinished = true;
     for (const request of this.#requests) this.#release(request);
+    this.#guard?.close();
   }
 
   /** Closes the connections of all unfinished requests. */
@@ -81,6 +94,7 @@ export class Attempt {
       this.#release(request);
       return;
     }
+    this.#guard?.watch(request);
     this.#requests.add(request);
     request.once("close", () => this.#requests.delete(request));
     request.once("response", (response) => {
@@ -95,14 +109,14 @@ export class Attempt {
   }
 
   /**
-   * Disposes of a request that is still open when the attempt has ended. If the attempt was abandoned, the request is destroyed.
-   * Otherwise it only gets an idle timeout: such a request refreshes a token in the background, and later attempts may wait for
-   * that token.
+   * Disposes of a request that is still open when the attempt has ended. If the attempt was abandoned, or the endpoint is not
+   * trusted, the request is destroyed. Otherwise it only gets an idle timeout: such a request refreshes a token in the
+   * background, and later attempts may wait for that token.
    */
   #release(request: ClientRequest): void {
     const destroy = (): void => void request.destroy(networkError("ETIMEDOUT", "abandoned"));
-    if (this.#abandoned.signal.aborted) destroy();
-    else request.setTimeout(this.#deadlines.idleMs, destroy);
+    if (this.#abandoned.signal.aborted || this.#guard !== null) destroy();
+    else request.setTimeout(this.#limits.idleMs, destroy);
   }
 
   /**
@@ -110,7 +124,7 @@ export class Attempt {
    * process does not count as a stall.
    */
   #watchProgress(): NodeJS.Timeout {
-    const { connectMs, idleMs } = this.#deadlines;
+    const { connectMs, idleMs } = this.#limits;
     const everyMs = Math.min(connectMs, idleMs) / CHECKS_PER_DEADLINE;
     let lastBytes = this.#transferredBytes();
     let quietMs = 0;

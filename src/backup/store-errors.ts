@@ -3,6 +3,7 @@
  * statuses, and causes.
  */
 import { inspect } from "node:util";
+import { adviceForCodes, quoteCodes } from "./error-codes.ts";
 import { COLD_ADVICE, StoreError, type StoreErrorKind } from "./store.ts";
 
 export type ErrorKinds = Readonly<Record<string, StoreErrorKind>>;
@@ -65,7 +66,7 @@ function isErrorLike(thrown: unknown): thrown is ErrorLike {
 
 /**
  * Converts any thrown value to a `StoreError`. `where` names the object or bucket in the message. `advise` returns what the user
- * can do, for cases in which the store's own message does not say it.
+ * can do, for cases in which the store's own message does not say it. Its text must not quote the response.
  */
 export function toStoreError(
   thrown: unknown,
@@ -79,18 +80,23 @@ export function toStoreError(
   const text = describeError(thrown);
   const kind = IMMUTABLE.test(text) ? "immutable" : kindOf(thrown, kinds);
   const advice = ADVICE[kind] ?? advise(kind);
-  return new StoreError(kind, `${where}: ${text}${advice === null ? "" : `; ${advice}`}`, thrown);
+  const sentence = (what: string, todo: string | null): string =>
+    `${where}: ${what}${todo === null ? "" : `; ${todo}`}`;
+  const status = isErrorLike(thrown) ? statusOf(thrown) : 0;
+  const brief = sentence(quoteCodes(thrown, status), advice ?? adviceForCodes(thrown, kind));
+  return new StoreError(kind, sentence(text, advice), thrown, brief);
 }
 
 /** Converts an error of a login service. A rejected request means bad credentials, unless the service is overloaded or broken. */
 export function toLoginError(thrown: unknown, where: string, advice: string | null): StoreError {
-  const { kind, message } = toStoreError(thrown, where, {}, undefined, () => advice);
-  if (kind === "unreachable") return new StoreError(kind, message, thrown);
+  const { kind, message, brief } = toStoreError(thrown, where, {}, undefined, () => advice);
+  if (kind === "unreachable") return new StoreError(kind, message, thrown, brief);
   const status = isErrorLike(thrown) ? statusOf(thrown) : 0;
   return new StoreError(
     status === 429 || status >= 500 ? "failed" : "credentials",
     message,
     thrown,
+    brief,
   );
 }
 
@@ -101,7 +107,9 @@ export function toLoginError(thrown: unknown, where: string, advice: string | nu
 function kindOf(thrown: unknown, kinds: ErrorKinds, depth = 0): StoreErrorKind {
   if (!isErrorLike(thrown) || depth > CAUSE_DEPTH_MAX) return "failed";
   const names = [String(thrown.name), String(thrown.code)];
-  const known = names.map((name) => kinds[name] ?? NETWORK[name]).find(Boolean);
+  // A Map, because the response chooses the name, and an object would also have a value for "constructor".
+  const table = new Map(Object.entries({ ...NETWORK, ...kinds }));
+  const known = names.map((name) => table.get(name)).find(Boolean);
   const kind = known ?? BY_STATUS[statusOf(thrown)];
   if (kind !== undefined) return kind;
   const parts = [thrown.cause, ...(thrown instanceof AggregateError ? thrown.errors : [])];

@@ -35,10 +35,18 @@ export const COLD_ADVICE =
 export class StoreError extends Error {
   override readonly name = "StoreError";
   readonly kind: StoreErrorKind;
+  readonly #brief: string;
 
-  constructor(kind: StoreErrorKind, message: string, cause?: unknown) {
+  /** `brief` must be given if `message` quotes a response. */
+  constructor(kind: StoreErrorKind, message: string, cause?: unknown, brief = message) {
     super(message, cause === undefined ? undefined : { cause });
     this.kind = kind;
+    this.#brief = brief;
+  }
+
+  /** The message with only the codes and the status of a response, for readers who may not see what the endpoint serves. */
+  get brief(): string {
+    return this.#brief;
   }
 }
 

@@ -1,0 +1,60 @@
+/**
+ * Protects the process from the responses of a store that is not trusted. The libraries of the cloud providers read each response
+ * into memory, whatever its size. They all use `node:http`, so the guard works on their requests, which `Attempt` passes to it.
+ */
+import type { ClientRequest, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import { StoreError } from "./store.ts";
+
+export class ResponseGuard {
+  readonly #bytesMax: number;
+  readonly #onExcess: (error: StoreError) => void;
+  readonly #sockets = new Set<Socket>();
+  #bytes = 0;
+
+  /** Calls `onExcess` when all responses together have more than `bytesMax`, including their headers. */
+  constructor(bytesMax: number, onExcess: (error: StoreError) => void) {
+    this.#bytesMax = bytesMax;
+    this.#onExcess = onExcess;
+  }
+
+  /** Must be called before the request is sent. */
+  watch(request: ClientRequest): void {
+    // Azure's library would keep the connection in a pool that the whole process shares, for as long as the server likes.
+    request.shouldKeepAlive = false;
+    request.once("socket", (socket) => {
+      this.#sockets.add(socket);
+      const count = (chunk: Buffer): void => this.#count(chunk.length);
+      socket.on("data", count);
+      // Google's library takes a listener that remains after the response for a sign that the response was cut short.
+      request.prependOnceListener("response", (response) => {
+        response.prependOnceListener("end", () => socket.off("data", count));
+        dropOddRedirect(request, response);
+      });
+    });
+  }
+
+  close(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes <= this.#bytesMax) return;
+    const message = `the store's response is longer than ${this.#bytesMax} bytes: check the endpoint`;
+    this.#onExcess(new StoreError("failed", message));
+  }
+}
+
+/** The start of a URL with an ordinary host, and without a user or a password. */
+const PLAIN_URL = /^https?:\/\/([\w.-]+|\[[\da-f:]+\])(:\d+)?\//;
+
+/**
+ * Removes the target of a redirect unless it is a plain URL. Google's library parses the target in an event listener, where an
+ * exception, such as that for `http://%ff@host/`, would end the process.
+ */
+function dropOddRedirect({ protocol }: ClientRequest, { headers }: IncomingMessage): void {
+  if (headers.location === undefined) return;
+  const target = URL.parse(headers.location, `${protocol}//host/`);
+  if (!PLAIN_URL.test(target?.href ?? "")) delete headers.location;
+}
