@@ -373,7 +373,7 @@ async function callOnce<Request, Response>(
       const call = endpoint.client.makeUnaryRequest(
         method.path,
         (encoded: Buffer) => encoded,
-        (encoded: Buffer) => method.decodeResponse(encoded),
+        (encoded: Buffer) => endpoint.decode(method, encoded),
         bytes,
         metadata,
         { deadline: allowedMs > GRPC_TIMEOUT_MS_MAX ? Infinity : Date.now() + allowedMs },
@@ -469,7 +469,7 @@ function openStream<Request, Response>(
   metadata: Metadata,
 ): Omit<OpenStream<Request>, "maybeDiscardToken"> {
   const encode = (request: Request): Buffer => Buffer.from(method.encodeRequest(request));
-  const decode = (encoded: Buffer): Response => method.decodeResponse(encoded);
+  const decode = (encoded: Buffer): Response => endpoint.decode(method, encoded);
   const bidi = method.kind === "bidiStream";
   let duplex: ClientDuplexStream<Request, Response> | null = null;
   let stream: AnyStream;

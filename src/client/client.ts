@@ -27,7 +27,7 @@ import {
 import { Cluster } from "./cluster.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
 import { Election, type ElectionOptions } from "./election.ts";
-import type { EndpointSettings } from "./endpoint.ts";
+import type { EndpointSettings, ResponseLimits } from "./endpoint.ts";
 import { Endpoints } from "./endpoints.ts";
 import { ClientError } from "./error.ts";
 import { Kv } from "./kv.ts";
@@ -101,6 +101,10 @@ export interface ClientOptions {
    * this time, the client sends it a health check. If that gets no answer within another third, the client uses another member.
    */
   readonly attemptTimeoutMs?: number | undefined;
+  /** The largest message that is accepted from a member, after decompression. The default is no limit. */
+  readonly responseBytesMax?: number | undefined;
+  /** Replaces `responseBytesMax` for the methods with these paths, such as `/etcdserverpb.KV/Range`. */
+  readonly responseBytesMaxByMethod?: Readonly<Record<string, number>> | undefined;
 }
 
 // The rules below check arguments at run time, for callers in JavaScript. A rule returns null for a valid value, and otherwise
@@ -152,6 +156,13 @@ const TLS: Rule<TlsOptions | undefined> = nullable((value) =>
 const SENSITIVE =
   /^(user_?name|user|pass(w(or)?d)?|pwd|auth_?(token)?|login|credentials?|token|jwt|(use_?)?(tls|ssl).*|secure|(ca|cert|key)_?(cert|file)?|server_?name|(key_?)?prefix|namespace)$/i;
 
+const isSize = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) > 0;
+const SIZE = rule<number>("an integer above 0", isSize);
+const SIZES = rule<Readonly<Record<string, number>>>(
+  "an object with integers above 0",
+  (value) => isRecord(value) && Object.values(value).every(isSize),
+);
+
 /** A program may pass its whole configuration, so most unknown fields are ignored. `SENSITIVE` ones are rejected instead. */
 const CLIENT_OPTIONS = object<ClientOptions>(
   {
@@ -162,6 +173,8 @@ const CLIENT_OPTIONS = object<ClientOptions>(
     timeoutMs: nullable(MILLISECONDS),
     attemptTimeoutMs: nullable(MILLISECONDS),
     useHttpsProxy: nullable(BOOLEAN),
+    responseBytesMax: nullable(SIZE),
+    responseBytesMaxByMethod: nullable(SIZES),
   },
   isUnsafeToIgnore,
 );
@@ -198,6 +211,7 @@ export class Client implements AsyncDisposable {
   readonly #closer = new AbortController();
   readonly #defaults: CallDefaults;
   readonly #useHttpsProxy: boolean;
+  readonly #responseLimits: ResponseLimits;
   readonly #hasLogin: boolean;
   #tls: TlsOptions | null;
 
@@ -218,6 +232,10 @@ export class Client implements AsyncDisposable {
     }
     this.#tls = options.tls || null;
     this.#useHttpsProxy = options.useHttpsProxy ?? true;
+    this.#responseLimits = {
+      bytesMax: options.responseBytesMax ?? Infinity,
+      byMethod: { ...options.responseBytesMaxByMethod },
+    };
     this.#endpoints = new Endpoints(options.endpoints, this.#settings());
     const { user = null, token } = options;
     const identity = token ? { token } : user;
@@ -346,6 +364,7 @@ export class Client implements AsyncDisposable {
       dialTimeoutMs: attemptTimeoutMs,
       probeTimeoutMs,
       silenceMs: attemptTimeoutMs,
+      responseLimits: this.#responseLimits,
     };
   }
 }

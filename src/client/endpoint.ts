@@ -18,6 +18,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { Health } from "../api/gen/methods.ts";
+import type { MethodSpec } from "../api/method.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import { withoutLastDot } from "../base/urls.ts";
 import { type Cancelable, cancelCall } from "./cancel.ts";
@@ -37,7 +38,17 @@ export interface EndpointSettings {
   readonly probeTimeoutMs: number;
   /** If nothing was received for this time, a member with open streams gets a health check, in milliseconds. */
   readonly silenceMs: number;
+  readonly responseLimits?: ResponseLimits;
 }
+
+export interface ResponseLimits {
+  /** The size of the largest message that is accepted; Infinity for no limit. */
+  readonly bytesMax: number;
+  /** Replaces `bytesMax` for the methods with these paths. */
+  readonly byMethod: Readonly<Record<string, number>>;
+}
+
+const NO_LIMITS: ResponseLimits = { bytesMax: Infinity, byMethod: {} };
 
 /** After a failure, other endpoints are preferred for this time. It doubles with each further failure. */
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 5_000 };
@@ -50,7 +61,6 @@ const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.min_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 1_000,
-  "grpc.max_receive_message_length": -1,
   "grpc.max_send_message_length": -1,
   "grpc.use_local_subchannel_pool": 1,
   // retry.ts decides about retries.
@@ -126,6 +136,15 @@ export class Endpoint {
   /** The time since anything was received from the member. */
   get silentMs(): number {
     return performance.now() - this.#heardAtMs;
+  }
+
+  /** Decodes a message of the member. Throws if it is larger than the method's limit, which makes grpc-js fail the call. */
+  decode<Request, Response>(method: MethodSpec<Request, Response>, encoded: Buffer): Response {
+    const { bytesMax, byMethod } = this.#settings.responseLimits ?? NO_LIMITS;
+    const limit = byMethod[method.path] ?? bytesMax;
+    if (encoded.length > limit)
+      throw new Error(`the response has ${encoded.length} bytes, but at most ${limit} are allowed`);
+    return method.decodeResponse(encoded);
   }
 
   /** Called when something was received from the member. */
@@ -229,7 +248,16 @@ export class Endpoint {
     if (secure === true && configured === null) chosen = readCredentials({});
     const nameOverride =
       serverName === null ? {} : { "grpc.ssl_target_name_override": withoutLastDot(serverName) };
-    return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...nameOverride });
+    // grpc-js stops receiving at one limit for all methods. `decode` checks the lower ones.
+    const { bytesMax, byMethod } = this.#settings.responseLimits ?? NO_LIMITS;
+    const largest = Math.max(bytesMax, ...Object.values(byMethod));
+    const limit = { "grpc.max_receive_message_length": largest === Infinity ? -1 : largest };
+    return new Client(address, chosen, {
+      ...CHANNEL_OPTIONS,
+      ...limit,
+      ...options,
+      ...nameOverride,
+    });
   }
 
   /** Opens a new connection in place of the current one. Calls that have begun continue on the old connection. */
