@@ -1,14 +1,35 @@
 /** The report that the archiver's pod serves at `/status`, and that `quorate archive status` prints. */
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
+import type { LeftBehind } from "../../src/backup/succession.ts";
+import { type Rule, STRING, arrayOf, nullable, object, optional } from "../../src/client/check.ts";
+import { NUMBER, parsePodReport } from "../members/pod-report.ts";
 
 export type ArchiveReport = Omit<ArchiveStatus, "index">;
 
+const LEFT_BEHIND = object<LeftBehind>({
+  clusterID: STRING,
+  time: STRING,
+  revision: NUMBER,
+  key: optional(STRING),
+});
+
+/** Any field may be absent, except `restorableTo`, by which a report is recognized. */
+const REPORT: Rule<Partial<ArchiveReport>> = object<Partial<ArchiveReport>>({
+  restorableFrom: nullable(STRING),
+  restorableTo: (value) => (value === null ? null : STRING(value)),
+  revision: nullable(NUMBER),
+  lagSeconds: nullable(NUMBER),
+  gaps: nullable(arrayOf(object<ArchiveReport["gaps"][number]>({ from: STRING, to: STRING }))),
+  provedAt: nullable(STRING),
+  leftBehind: nullable(arrayOf(LEFT_BEHIND)),
+  problem: nullable(
+    object<NonNullable<ArchiveReport["problem"]>>({ reason: STRING, message: STRING }),
+  ),
+});
+
 /** Parses a report. Throws an Error if the text is not one. */
 export function parseReport(text: string): ArchiveReport {
-  const parsed: unknown = JSON.parse(text);
-  if (typeof parsed !== "object" || parsed === null || !("restorableTo" in parsed))
-    throw new Error("the archiver pod returned a status that this operator cannot parse");
-  const given = parsed as Partial<ArchiveReport>;
+  const given = parsePodReport(text, REPORT, "the archiver pod");
   return {
     restorableFrom: given.restorableFrom ?? null,
     restorableTo: given.restorableTo ?? null,

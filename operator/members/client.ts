@@ -28,8 +28,10 @@ import type {
 import { toFollowReport } from "./follow-report.ts";
 import { LargestPrefixCache, RECOUNT_MS } from "./largest-prefix.ts";
 import { removeUser, setUser } from "./users.ts";
+import { parseBootReport } from "./boot-report.ts";
 import { digestOf } from "../base/digest.ts";
 import { fetchText } from "../base/fetch-text.ts";
+import { MEMBER_RESPONSE_LIMITS } from "./response-limits.ts";
 
 /** Deadline of a call with all its attempts. One silent member delays the whole reconcile by this time. */
 const CALL_MS = 4_000;
@@ -313,7 +315,7 @@ export class MemberAdmin implements Admin {
     const address = this.#access.members.find(({ name }) => name === member);
     if (address === undefined) throw new ClientError("unavailable", `pod ${member} has no address`);
     const text = await fetchText(new URL("/boot", address.probe));
-    return JSON.parse(text) as BootReport;
+    return parseBootReport(text);
   }
 
   #endpoint(member: string): string {
@@ -357,6 +359,7 @@ export class MemberAdmin implements Admin {
       useHttpsProxy: false,
       timeoutMs: CALL_MS,
       attemptTimeoutMs: ATTEMPT_MS,
+      ...MEMBER_RESPONSE_LIMITS,
     });
   }
 }
