@@ -47,6 +47,7 @@ import { LeaseManager } from "../consensus/lease-manager.ts";
 import { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
+import { authChangeLog } from "../auth/change-log.ts";
 import { RaftLoop } from "../consensus/raft-loop.ts";
 import type { LoopEvents } from "../consensus/loop-options.ts";
 import type { MemberStats } from "../stats/stats.ts";
@@ -473,6 +474,9 @@ export class Member implements Replica {
 
   /** Passes the events of `machine` to the other parts. While an entry is being applied, its index is `loop.applied + 1`. */
   #listenTo(machine: StateMachine): void {
+    const logAuthChange = authChangeLog(this.logger, machine, (at) =>
+      this.restartGate.isReplay(at),
+    );
     machine.buffer.onCommitted(() => this.loop.onStored());
     machine.connect({
       isWaiting: (sequence) => this.loop.proposals.isWaiting(sequence),
@@ -487,9 +491,8 @@ export class Member implements Replica {
         this.#onMembers();
       },
       onApplied: (kind, succeeded) => this.stats.applies.onApplied(kind, succeeded),
-      onAuth: () => {
-        const { enabled, revision: authRevision } = this.#machine.auth;
-        this.logger.info({ enabled, authRevision }, "users, roles or permissions changed");
+      onAuth: (command) => {
+        logAuthChange(command);
         this.authenticator.openStreams.recheck();
       },
       onFollowState: () => this.#onFollowState(),

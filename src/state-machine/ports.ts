@@ -59,8 +59,11 @@ export interface StateMachineEvents {
   onRevoking(lease: bigint, origin: Origin, request: RequestId): void;
   /** Called when a member was added, removed or changed. */
   onMembers(): void;
-  /** Called when users, roles or permissions have changed. */
-  onAuth(): void;
+  /**
+   * Called when a command for users, roles, or permissions has succeeded. For an entry of a followed cluster, `command` is the
+   * one from its log. It is null if all users and roles were replaced by those of a followed etcd.
+   */
+  onAuth(command: Command | null): void;
   /**
    * Called when this cluster starts or stops following another, or when their data diverge. If the cause is the promotion of this
    * standby, the store's revision may have been raised too.

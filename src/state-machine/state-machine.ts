@@ -333,7 +333,7 @@ export class StateMachine {
       case "error":
         return this.#error(outcome.error);
       case "changed":
-        this.#events?.onAuth();
+        this.#events?.onAuth(command);
         return this.#done();
       case "granted":
         return { kind: "authenticated", index, revision: this.store.revision };
@@ -455,7 +455,7 @@ export class StateMachine {
       records.map(({ key, value }) => [key, value] as const),
     );
     this.auth.replace({ auth: authPairs, users: userPairs, roles: rolePairs });
-    this.#events?.onAuth();
+    this.#events?.onAuth(null);
     return this.#done();
   }
 

@@ -54,6 +54,11 @@ export class RestartGate {
     return this.#state;
   }
 
+  /** Whether the member may have applied the entry at `index` before this start. */
+  isReplay(index: number): boolean {
+    return this.#state !== "open" && index <= (this.#appliedMax ?? Infinity);
+  }
+
   /**
    * Called after a linearizable read. Such a read waits for everything that any member had applied when it began, so what this
    * member has applied by now is enough.
