@@ -157,7 +157,8 @@ export class PeerCalls {
     const url = this.#urlOf(peer);
     let clients = this.#clients.get(peer);
     if (clients?.url !== url || clients.route !== route) {
-      this.#closeClientsOf(peer);
+      // Closing a client fails the calls that still wait for its connection. After a renewal, they are about to get one.
+      this.#closeClientsOf(peer, route?.isRenewed === true ? DEADLINE_MS : 0);
       clients = { lanes: new Map(), url, route };
       this.#clients.set(peer, clients);
     }
@@ -167,8 +168,11 @@ export class PeerCalls {
     return client;
   }
 
-  #closeClientsOf(peer: MemberId): void {
-    for (const client of this.#clients.get(peer)?.lanes.values() ?? []) client.close();
+  #closeClientsOf(peer: MemberId, delayMs: number = 0): void {
+    for (const client of this.#clients.get(peer)?.lanes.values() ?? []) {
+      if (delayMs === 0) client.close();
+      else setTimeout(() => client.close(), delayMs).unref();
+    }
     this.#clients.delete(peer);
   }
 

@@ -12,6 +12,7 @@ import { addressesOf } from "../../src/client/lookups.ts";
 import { grpcTarget, LOCATE, type Locate, optionsFor } from "../../src/client/resolver.ts";
 import { flawOf, isSecure, toWrittenUrl } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
+import { HANDSHAKE_MS_MAX } from "../tls/handshake.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 /**
@@ -23,9 +24,13 @@ export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof USES) 
 
 /**
  * Connects to the first of a member's peer URLs, for HTTP/2, and resolves with the socket after the TLS handshake. After the name
- * lookup, the connection may take two seconds, and the handshake may take ten.
+ * lookup, the connection may take two seconds, and the handshake may take ten. `onDistrusted` is called if this member
+ * stops trusting the peer's certificate, a few seconds before it closes the socket.
  */
-export type PeerConnector = (peerUrls: readonly string[]) => Promise<Socket>;
+export type PeerConnector = (
+  peerUrls: readonly string[],
+  onDistrusted?: () => void,
+) => Promise<Socket>;
 
 export const RETRY_FIRST_MS = 50;
 export const RETRY_MAX_MS = 1_000;
@@ -103,10 +108,10 @@ export function peerDialer(tls: Credentials, locate: Locate = addressesOf): Peer
 }
 
 export function peerConnector(tls: Credentials, locate: Locate = addressesOf): PeerConnector {
-  return async (peerUrls) => {
+  return async (peerUrls, onDistrusted) => {
     const url = hostUrl(peerUrls[0] ?? "");
     const socket = await connectToAny(await locate(dialHost(url.hostname)), portOf(url));
-    return isSecure(url) ? await tls.connect(url.hostname, socket) : socket;
+    return isSecure(url) ? await tls.connect(url.hostname, socket, onDistrusted) : socket;
   };
 }
 
@@ -144,6 +149,17 @@ export function isRefused(error: NodeJS.ErrnoException): boolean {
   return error instanceof AggregateError
     ? error.errors.some(isRefused)
     : error.code === "ECONNREFUSED";
+}
+
+/**
+ * Resolves once the peer has sent its first bytes over TLS, which stay unread. Only they show that it has accepted this member's
+ * certificate, since a client's handshake ends before the server's.
+ */
+export async function awaitGreeting(socket: Socket): Promise<void> {
+  await waitFor(socket, "readable", "the peer does not answer", HANDSHAKE_MS_MAX);
+  if (socket.readableLength > 0) return;
+  socket.destroy();
+  throw new Error("the connection was closed after its handshake");
 }
 
 /** Resolves when the socket emits `event`. Rejects, and destroys the socket, on an error or after `ms`. */

@@ -10,7 +10,11 @@
  * - Down (`#down`), after a stream has ended. The link opens new streams, with pauses, until the peer accepts one.
  * - Retiring (`retire`), after the peer was removed from the cluster. The current stream is used for a little longer.
  * - Closed (`close`), which is final.
+ *
+ * If either end stops trusting the certificate with which a connection was made, the link replaces the connection (`#renew`),
+ * and stays connected meanwhile.
  */
+import type { Socket } from "node:net";
 import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, HealthReport, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
@@ -25,6 +29,7 @@ import { Absence } from "./absence.ts";
 import { toWire } from "./codec.ts";
 import {
   arePeerUrls,
+  awaitGreeting,
   isRefused,
   type PeerConnector,
   RETRY_FIRST_MS,
@@ -41,6 +46,8 @@ const BACKOFF: Backoff = { firstMs: RETRY_FIRST_MS, longestMs: RETRY_MAX_MS };
  */
 export interface Route {
   readonly url: string;
+  /** Set if the connection has replaced one that still worked. */
+  readonly isRenewed?: true;
 }
 
 export interface LinkEvents {
@@ -87,6 +94,8 @@ export class Link {
   #url = "";
   #route: Route | null = null;
   #stream: ClientStream | null = null;
+  /** Whether `#renew` was called for the current stream. */
+  #isRenewing = false;
   /**
    * The number of retries in a row, from which the pause before the next one grows. It returns to 0 when the peer accepts a
    * stream, and when the peer cuts a pause short by opening a stream of its own.
@@ -316,19 +325,9 @@ export class Link {
     if (this.#closed) return;
     this.#retryTimer = null;
     this.#url = url;
-    const scheme = isTls(url) ? "https" : "http";
-    const { hostname, port } = hostUrl(url);
     let wasRefused = false;
-    const stream: ClientStream = new ClientStream(
-      { scheme, authority: withoutZone(`${hostname}:${port}`), path: Peer.stream.path },
-      {
-        onMessage: (message) => this.#onMessage(stream, message),
-        onEnd: (reason) => this.#onEnd(stream, reason, wasRefused),
-      },
-    );
-    this.#stream = stream;
-    this.#sendProbe(stream);
-    this.#connect([url]).then(
+    const stream = this.#beginStream(() => wasRefused);
+    this.#connect([url], () => void this.#renew(stream)).then(
       (socket) => {
         this.connectError = "";
         stream.attach(socket);
@@ -340,6 +339,52 @@ export class Link {
         stream.fail(error.message);
       },
     );
+  }
+
+  /** Makes a new stream the current one. It queues messages, after its handshake, until it gets a socket. */
+  #beginStream(wasRefused: () => boolean): ClientStream {
+    const scheme = isTls(this.#url) ? "https" : "http";
+    const { hostname, port } = hostUrl(this.#url);
+    const stream: ClientStream = new ClientStream(
+      { scheme, authority: withoutZone(`${hostname}:${port}`), path: Peer.stream.path },
+      {
+        onMessage: (message) => this.#onMessage(stream, message),
+        onEnd: (reason) => this.#onEnd(stream, reason, wasRefused()),
+        onGoingAway: () => void this.#renew(stream),
+      },
+    );
+    this.#stream = stream;
+    this.#isRenewing = false;
+    this.#sendProbe(stream);
+    return stream;
+  }
+
+  /**
+   * Moves the link to a new connection without losing a message, because a lost one fails the writes of clients. The old stream
+   * is used until the new connection is ready. The new stream then holds its messages until the peer has completed the old one,
+   * so that they stay in order. If no new connection can be made, the old stream is used for as long as it lasts.
+   */
+  async #renew(old: ClientStream): Promise<void> {
+    const url = this.#url;
+    if (old !== this.#stream || this.#isRenewing || !isTls(url)) return;
+    this.#isRenewing = true;
+    let next: ClientStream | null = null;
+    let socket: Socket;
+    try {
+      socket = await this.#connect([url], () => void (next !== null && this.#renew(next)));
+      await awaitGreeting(socket);
+    } catch {
+      return; // The attempts after the old stream's end report the reason.
+    }
+    if (old !== this.#stream) {
+      socket.destroy();
+      return;
+    }
+    next = this.#beginStream(() => false);
+    if (this.#connected) this.#route = { url, isRenewed: true };
+    const isComplete = await old.finish(SILENCE_MS_MAX);
+    if (!isComplete && next === this.#stream) this.#reportLoss();
+    next.attach(socket);
   }
 
   /**

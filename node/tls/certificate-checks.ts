@@ -4,11 +4,12 @@ import type { PeerCertificate } from "node:tls";
 import { WRONG_SOURCE_ADDRESS } from "../../src/api/event-kinds.ts";
 import { withoutZone } from "../../src/base/urls.ts";
 import { plainAddress } from "../../src/grpc/peer.ts";
-import type { SecureSocket } from "../../src/grpc/tls.ts";
+import { descendsFrom } from "../../src/x509/ancestry.ts";
 import { isFor } from "../../src/x509/hosts.ts";
 import { chainOf } from "../../src/x509/shown.ts";
 import { toSerial } from "../../src/x509/revocation.ts";
 import type { TlsSettings } from "../config/tls.ts";
+import type { Material } from "./material.ts";
 import { addressesOf, namesOf } from "../../src/client/lookups.ts";
 
 /** If a DNS lookup has no answer after this long, the next lookup starts in parallel. */
@@ -40,29 +41,46 @@ export function findCertificateError(
     if (!allowedHosts.some((host) => isFor(certificate, host)))
       return "its certificate is not valid for any allowed host name";
   }
-  const serial = revoked.size === 0 ? null : findRevokedSerial(leaf, revoked);
-  return serial === null ? null : `its certificate with serial ${serial} is revoked`;
+  return findRevocation(leaf, revoked);
 }
 
 /**
- * Returns the first revoked serial in a chain, or null. As in etcd, the revocation list applies to every certificate of the
- * chain.
+ * Returns why a certificate that a handshake has accepted is no longer trusted, or null. Its dates play no part. A removed CA
+ * counts only for peers, and only if the member's own certificates are from the remaining CAs. Otherwise the file is probably a
+ * mistake, and the open connections keep the cluster alive.
  */
-function findRevokedSerial(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
+export function findLostTrust(
+  { side }: TlsSettings,
+  { revoked, trusted, trustsItself }: Material,
+  leaf: PeerCertificate,
+): string | null {
+  const revocation = findRevocation(leaf, revoked);
+  if (revocation !== null || side === "client" || !trustsItself) return revocation;
+  const chain = chainOf(leaf).map(({ raw }) => new X509Certificate(raw));
+  return descendsFrom(chain, trusted) ? null : "its CA is no longer trusted";
+}
+
+/** Names the first revoked serial in a chain, or returns null. As in etcd, the list applies to every certificate of the chain. */
+function findRevocation(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
+  if (revoked.size === 0) return null;
   const serials = chainOf(leaf).map(({ serialNumber }) => toSerial(serialNumber));
-  return serials.find((serial) => revoked.has(serial)) ?? null;
+  const serial = serials.find((each) => revoked.has(each));
+  return serial === undefined ? null : `its certificate with serial ${serial} is revoked`;
 }
 
 /** Checks a client after its handshake. Returns null to accept it, or the reason against it. */
 export function checkClient(
   settings: TlsSettings,
-  revoked: ReadonlySet<string>,
-  socket: SecureSocket,
+  material: Material,
+  leaf: PeerCertificate,
+  remoteAddress: string,
 ): string | null | Promise<string | null> {
-  const leaf = socket.getPeerCertificate(true);
-  const reason = findCertificateError(settings, revoked, leaf);
+  // A handshake that began before a reload was verified with the former CAs.
+  const reason =
+    findCertificateError(settings, material.revoked, leaf) ??
+    findLostTrust(settings, material, leaf);
   if (reason !== null || !settings.checkAddress || leaf.raw === undefined) return reason;
-  return findAddressError(new X509Certificate(leaf.raw), socket.remoteAddress ?? "");
+  return findAddressError(new X509Certificate(leaf.raw), remoteAddress);
 }
 
 /**

@@ -1,24 +1,25 @@
 /**
  * Holds the certificates for client connections or for peer connections, and reloads them when their files change. New handshakes
- * use the new certificates, and open connections stay as they are. If the new files are invalid, the member logs why and keeps
- * the old certificates.
+ * use the new certificates, and open connections stay unless their other end has lost its trust (`open-connections.ts`). If the
+ * new files are invalid, the member logs why and keeps the old certificates.
  *
  * The material is the parsed content of the files. A flaw is a reason why a peer or a client would reject certificates that can
  * be parsed. Most flaws are found by a trial: a handshake of the member with itself (`trial.ts`).
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
-import { createSecureContext, type TLSSocket } from "node:tls";
+import { createSecureContext, type PeerCertificate, type TLSSocket } from "node:tls";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { dialHost, withoutPort } from "../../src/base/urls.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import { SENT_NOTHING, type TlsListenerOptions } from "../../src/grpc/tls.ts";
+import { type SecureSocket, SENT_NOTHING, type TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
 import { findNameError } from "../../src/x509/hosts.ts";
-import { findCertificateError, checkClient } from "./certificate-checks.ts";
+import { checkClient, findCertificateError, findLostTrust } from "./certificate-checks.ts";
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
+import { LogLimit } from "./log-limit.ts";
 import {
   areFilesEqual,
   buildMaterial,
@@ -27,6 +28,7 @@ import {
   type Material,
   readFiles,
 } from "./material.ts";
+import { type AskToLeave, OpenConnections } from "./open-connections.ts";
 import { PlaintextUse } from "./plaintext.ts";
 import type { TlsSettings } from "../config/tls.ts";
 import { findFlaws, type Flaw, flawOf } from "./trial.ts";
@@ -36,9 +38,6 @@ import { watchFiles } from "./watch-files.ts";
 const SETTLE_MS = 100;
 /** Files that do not match are an error only after this time. Until then they may be half written. */
 const HALF_WRITTEN_MS = 1_000;
-/** At most LOGGED_MAX rejected connections are logged within this time. The metric counts all. */
-const LOG_WINDOW_MS = 60_000;
-const LOGGED_MAX = 30;
 /** At most this many hosts are recorded between two calls of `takeFailedHandshakes`. */
 const REJECTED_HOSTS_MAX = 8;
 
@@ -53,6 +52,9 @@ export class Credentials {
   readonly #logger: Logger;
   readonly #servers: Set<GrpcServer> = new Set();
   readonly #expiry: ExpiryWatch;
+  readonly #connections: OpenConnections;
+  /** Limits the lines about rejected connections. The metric counts all. */
+  readonly #logLimit: LogLimit = new LogLimit();
   #material: Material;
   #files: FileSet;
   /** The flaws that a trial handshake (`trial.ts`) has found in the current certificates. */
@@ -63,8 +65,6 @@ export class Credentials {
   #needsAnotherReload = false;
   /** Why the current files cannot be used, and since when; null if they can. */
   #invalid: { readonly reason: string; readonly sinceMs: number; logged: boolean } | null = null;
-  #logWindowStartMs = Number.NEGATIVE_INFINITY;
-  #rejectionsInLogWindow = 0;
   #failedHandshakes = new Map<string, FailedHandshakes>();
   /** Plaintext connections to listeners that also accept TLS. */
   readonly plaintext: PlaintextUse;
@@ -97,6 +97,7 @@ export class Credentials {
     this.#material = material;
     this.#files = files;
     this.plaintext = new PlaintextUse(settings.side, logger);
+    this.#connections = new OpenConnections(settings.side, logger);
     this.#expiry = new ExpiryWatch(logger);
     this.#expiry.check(material.loaded, new Date());
   }
@@ -138,22 +139,36 @@ export class Credentials {
       throw new QuorateError("configuration", `the ${settings.side} side has no certificate`);
     }
     this.#servers.add(server);
+    const askToLeave: AskToLeave = (socket) => server.drainConnection(socket);
     const requireClientCertificate = { requestCert: true, rejectUnauthorized: true };
     return {
       options: { ...context, ...(settings.clientsMustProve ? requireClientCertificate : {}) },
       checkClient: settings.clientsMustProve
-        ? (socket) => checkClient(settings, this.#material.revoked, socket)
+        ? (socket) => this.#checkClient(socket, askToLeave)
         : null,
       onRejected: (remoteAddress, reason) => {
         this.rejectedConnections++;
         if (reason !== SENT_NOTHING) this.#countFailedHandshake(withoutPort(remoteAddress), reason);
-        if (!this.#mayLog()) return;
+        if (!this.#logLimit.admits()) return;
         const fields = { side: settings.side, remoteAddress, reason };
         this.#logger.warn(fields, "rejected a TLS connection");
       },
       allowPlaintext,
       onPlaintext: (remoteAddress) => this.plaintext.begin(remoteAddress),
     };
+  }
+
+  #checkClient(socket: SecureSocket, askToLeave: AskToLeave): ReturnType<typeof checkClient> {
+    const leaf = socket.getPeerCertificate(true);
+    // Tracking begins before the check ends, because a reload may come while the check waits for DNS.
+    this.#track(socket, leaf, askToLeave);
+    return checkClient(this.settings, this.#material, leaf, socket.remoteAddress ?? "");
+  }
+
+  #track(socket: SecureSocket, leaf: PeerCertificate, askToLeave: AskToLeave): void {
+    const { side, revocations } = this.settings;
+    // Only a revocation list can close a client's connection.
+    if (side === "peer" || revocations !== null) this.#connections.add(socket, leaf, askToLeave);
   }
 
   /**
@@ -172,10 +187,14 @@ export class Credentials {
       this.#failedHandshakes.set(host, { count: count + 1, reason });
   }
 
-  /** Makes a TLS connection over `socket`, with the current certificates. Resolves once `host` has proved its identity. */
-  connect(host: string, socket: Duplex): Promise<TLSSocket> {
+  /**
+   * Makes a TLS connection over `socket`, with the current certificates. Resolves once `host` has proved its identity. If a
+   * reload ends the trust in `host`'s certificate, `onDistrusted` is called, and the connection is closed a few seconds later.
+   */
+  connect(host: string, socket: Duplex, onDistrusted: () => void = ignore): Promise<TLSSocket> {
     const { settings } = this;
-    const { client, trusted, revoked } = this.#material;
+    const material = this.#material;
+    const { client, trusted, revoked } = material;
     const bareHost = dialHost(host);
     const context = client ?? createSecureContext({ ...settings.protocol });
     return shakeHands(socket, bareHost, context, (secure) => {
@@ -184,9 +203,11 @@ export class Credentials {
       const rejection = findRejection(secure, trusted, "server");
       if (rejection !== null) return rejection.reason;
       const leaf = secure.getPeerCertificate(true);
+      this.#track(secure, leaf, onDistrusted);
       return (
         findNameError(new X509Certificate(leaf.raw), bareHost) ??
-        findCertificateError(settings, revoked, leaf)
+        findCertificateError(settings, revoked, leaf) ??
+        (material === this.#material ? null : findLostTrust(settings, this.#material, leaf))
       );
     });
   }
@@ -195,16 +216,6 @@ export class Credentials {
     this.#stopWatching();
     if (this.#settleTimer !== null) clearTimeout(this.#settleTimer);
     this.#servers.clear();
-  }
-
-  /** Whether another rejection may be logged. The limit keeps a port scan or a client in a loop from filling the log. */
-  #mayLog(): boolean {
-    const nowMs = performance.now();
-    if (nowMs - this.#logWindowStartMs >= LOG_WINDOW_MS) {
-      this.#logWindowStartMs = nowMs;
-      this.#rejectionsInLogWindow = 0;
-    }
-    return ++this.#rejectionsInLogWindow <= LOGGED_MAX;
   }
 
   #onMaybeChanged(): void {
@@ -292,6 +303,7 @@ export class Credentials {
         "reloaded certificates",
       );
     }
+    this.#connections.review((leaf) => findLostTrust(this.settings, material, leaf));
   }
 
   /** Logs invalid files once the same reason has lasted for `HALF_WRITTEN_MS`. Until then, schedules another reload. */
@@ -307,3 +319,5 @@ export class Credentials {
     }
   }
 }
+
+function ignore(): void {}

@@ -10,6 +10,7 @@ import type { TlsInUse } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { decodePemFile } from "../../src/base/text.ts";
 import { rereadUserBytes } from "../../src/base/user-file.ts";
+import { descendsFrom } from "../../src/x509/ancestry.ts";
 import { openSslReason } from "../../src/x509/chain.ts";
 import { decodePem } from "../../src/x509/pem.ts";
 import { readRevocationList } from "../../src/x509/revocation.ts";
@@ -37,6 +38,8 @@ export interface Material {
   readonly leaf: X509Certificate | null;
   /** The CAs of the trusted file; empty without one. */
   readonly trusted: readonly X509Certificate[];
+  /** Whether `trusted` has the CAs of all the member's own certificates, whatever their dates. */
+  readonly trustsItself: boolean;
   /** Serials as `toSerial` writes them. */
   readonly revoked: ReadonlySet<string>;
   readonly loaded: readonly LoadedCertificate[];
@@ -97,7 +100,20 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
   const trustedCertificates = (authorities ?? []).map((text) => new X509Certificate(text));
   const inUse = presented === null ? null : toInUse(presented.leaf, trustedCertificates);
   const leaf = presented?.leaf ?? null;
-  return { server, client, leaf, trusted: trustedCertificates, revoked, loaded, inUse, warnings };
+  const trustsItself = [presented, presentedToPeers].every(
+    (own) => own !== null && descendsFrom(own.chain, trustedCertificates),
+  );
+  return {
+    server,
+    client,
+    leaf,
+    trusted: trustedCertificates,
+    trustsItself,
+    revoked,
+    loaded,
+    inUse,
+    warnings,
+  };
 }
 
 /** Returns the TLS options of the listeners, or null if they have no certificate. Throws if OpenSSL rejects the options. */
@@ -162,6 +178,8 @@ interface PresentedCertificate {
   readonly text: string;
   readonly keyText: string;
   readonly leaf: X509Certificate;
+  /** All certificates of the file, the leaf first. */
+  readonly chain: readonly X509Certificate[];
 }
 
 function readPair(
@@ -171,7 +189,8 @@ function readPair(
   loaded: LoadedCertificate[],
 ): PresentedCertificate {
   const text = textOf(pair.certificate, files);
-  const [leaf] = readCertificates(pair.certificate, text);
+  const chain = readCertificates(pair.certificate, text);
+  const [leaf] = chain;
   if (leaf === undefined) throw fileError(pair.certificate, "holds no certificate (PEM)");
   const keyText = textOf(pair.key, files);
   let key: KeyObject;
@@ -196,7 +215,7 @@ function readPair(
     throw fileError(pair.certificate, `is not valid before ${entry.notBefore.toISOString()}`);
   }
   loaded.push(entry);
-  return { text, keyText, leaf };
+  return { text, keyText, leaf, chain };
 }
 
 /** The CAs in the file, as PEM. Some may have expired, but not all. */

@@ -58,6 +58,8 @@ export interface ClientStreamEvents {
   onMessage(message: Uint8Array): void;
   /** Called once, unless `close` ended the stream. Nothing is called after it. */
   onEnd(reason: string): void;
+  /** The server asks the client to leave, but keeps serving the call. May be called several times. */
+  onGoingAway?(): void;
 }
 
 /** The connection has only this stream. */
@@ -91,6 +93,10 @@ export class ClientStream
   #receivedBytes = 0;
   #lastReceivedAtMs: number = performance.now();
   #ended = false;
+  /** Whether the server has ended the call with the status OK. */
+  #isCompleted = false;
+  /** Set by `finish`. */
+  #onEnded: (() => void) | null = null;
   /** Always 0. Only a server uses it, to decide how much more a client may send. */
   readonly missingBytes = 0;
 
@@ -124,6 +130,7 @@ export class ClientStream
     const inPlace = readInPlace(connected, (chunk) => this.#receive(chunk));
     const socket = inPlace ?? connected;
     this.#socket = socket;
+    if (socket.destroyed) return this.fail("the connection was closed");
     this.#lastReceivedAtMs = performance.now();
     if (inPlace === null) joinLargeWrites(socket);
     if (inPlace === null) socket.on("data", (chunk: Buffer) => this.#receive(chunk));
@@ -165,6 +172,25 @@ export class ClientStream
     this.congested = socket.writableLength > SOCKET_QUEUE_BYTES;
   }
 
+  /**
+   * Ends the client's half of the call after the queued messages. Resolves when the stream has ended, or after `timeoutMs`, with
+   * whether the server has completed the call, and so has received every message.
+   */
+  async finish(timeoutMs: number): Promise<boolean> {
+    if (this.#ended) return false;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onEnded = resolve;
+    const timer = setTimeout(
+      () => this.fail("the peer does not end the stream"),
+      timeoutMs,
+    ).unref();
+    this.#stream.finish("data");
+    this.flush();
+    await promise;
+    clearTimeout(timer);
+    return this.#isCompleted;
+  }
+
   /** Cancels the call, and closes the connection after its output. `onEnd` is not called. */
   close(): void {
     if (this.#ended) return;
@@ -186,6 +212,7 @@ export class ClientStream
     this.#messageReader.release(this);
     this.output.discard();
     this.#socket?.destroySoon();
+    this.#onEnded?.();
   }
 
   #receive(chunk: Buffer): void {
@@ -254,8 +281,8 @@ export class ClientStream
         // After a GOAWAY without an error, the peer still completes its open streams.
         const code = readUint32(bytes, from + 4);
         const text = bytes.toString("latin1", from + 8, end);
-        if (code !== ErrorCode.noError)
-          this.fail(`the peer closed the connection (${code}): ${text}`);
+        if (code === ErrorCode.noError) this.#events.onGoingAway?.();
+        else this.fail(`the peer closed the connection (${code}): ${text}`);
         break;
       }
       case FrameType.pushPromise:
@@ -337,6 +364,7 @@ export class ClientStream
     if (endStream) {
       const code = this.#decodedHeader("grpc-status") ?? `HTTP ${status}`;
       const text = this.#decodedHeader("grpc-message") ?? "";
+      this.#isCompleted = code === "0";
       this.fail(`the peer ended the stream: ${code} ${text}`.trimEnd());
     } else if (status !== "200") {
       this.fail(`the peer answered with HTTP ${status}`);
@@ -394,7 +422,8 @@ export class ClientStream
   onQueued(): void {}
 
   onFinished(_stream: Stream, reset: ErrorCode | null): void {
-    if (reset !== null) writeReset(this.output, STREAM_ID, reset);
+    // A server resets a stream without an error once it has ended its half. A client waits for the server's half instead.
+    if (reset !== null && reset !== ErrorCode.noError) writeReset(this.output, STREAM_ID, reset);
   }
 }
 

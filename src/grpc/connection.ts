@@ -114,6 +114,10 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     return this.#streams.isFull;
   }
 
+  uses(socket: object): boolean {
+    return this.#socket === socket;
+  }
+
   get secure(): boolean {
     return isSecure(this.#socket);
   }

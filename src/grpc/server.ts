@@ -40,6 +40,7 @@ import {
   admitClient,
   createTlsListener,
   HandshakeQueue,
+  type SecureSocket,
   setCertificates,
   type TlsListenerOptions,
 } from "./tls.ts";
@@ -173,6 +174,11 @@ export class GrpcServer {
   setSecureContext(context: SecureContextOptions): void {
     for (const listener of this.#tlsListeners) setCertificates(listener, context);
     this.#threads?.setCertificates(context);
+  }
+
+  /** Asks the HTTP/2 client of a TLS socket to leave. Its open calls continue. */
+  drainConnection(socket: SecureSocket): void {
+    for (const connection of this.#connections) if (connection.uses(socket)) connection.drain();
   }
 
   /** Stops listening, asks clients to leave, and waits up to `graceMs` for their calls. Then it closes all connections. */

@@ -22,9 +22,10 @@ import type { Crowding } from "./crowding.ts";
 import { addressOf } from "./peer.ts";
 import { joinLargeWrites } from "./send/joined-writes.ts";
 
-/** What a check of a client needs to know. */
-export interface SecureSocket {
+/** A socket after its handshake, of the event loop or of a network thread. */
+export interface SecureSocket extends Duplex {
   readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
   getPeerCertificate(detailed: true): DetailedPeerCertificate;
 }
 
@@ -265,7 +266,7 @@ interface SocketInternals {
 }
 
 /** Runs `checkClient` after a handshake, and passes the socket to `onSocket` or to `reject`. */
-export function admitClient<S extends SecureSocket & Duplex>(
+export function admitClient<S extends SecureSocket>(
   { checkClient }: TlsListenerOptions,
   deadlineMs: number,
   socket: S,

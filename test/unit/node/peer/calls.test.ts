@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { PeerCalls } from "../../../../node/peer/calls.ts";
 import { peerDialer } from "../../../../node/peer/dialer.ts";
+import type { Route } from "../../../../node/peer/link.ts";
 import { storedMember } from "../../../../src/api/gen/command.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
 import { decodeLeaseRenewRequest, encodeLeaseRenewResponse } from "../../../../src/api/gen/peer.ts";
@@ -17,7 +18,10 @@ beforeEach(() => (scene = new Scene()));
 afterEach(() => scene.close());
 
 /** A leader with a lease for each id except 13, whose TTL is its id. Records the calls. */
-async function leaders(count: number): Promise<{ calls: PeerCalls; asked: number[][] }> {
+async function leaders(
+  count: number,
+  routeTo: (url: string) => Route | null = () => null,
+): Promise<{ calls: PeerCalls; asked: number[][] }> {
   const asked: number[][] = [];
   const urls: string[] = [];
   const renew: Method = {
@@ -46,7 +50,7 @@ async function leaders(count: number): Promise<{ calls: PeerCalls; asked: number
   const calls = new PeerCalls(
     (id) => storedMember({ id, peerUrls: [urls[Number(id)] ?? ""] }),
     dial,
-    () => null,
+    (id) => routeTo(urls[Number(id)] ?? ""),
   );
   scene.open.push(calls);
   return { calls, asked };
@@ -82,5 +86,17 @@ describe("lease renewals that a follower forwards", () => {
     );
     const failed = [12n, 13n].map((id) => calls.renewLease(0n as MemberId, id));
     for (const one of failed) await assert.rejects(one, { code: "unavailable" });
+  });
+});
+
+describe("a call that waits for its connection", () => {
+  it("is still made if the link is renewed meanwhile", async () => {
+    // Each call finds another route.
+    const { calls } = await leaders(1, (url) => ({ url, isRenewed: true }));
+    const renew = async (id: bigint): Promise<unknown> => {
+      const request = { ids: [id], tellsHolders: true, checkedUser: "" };
+      return (await calls.ask(0n as MemberId, Peer.leaseRenew, request)).ttls;
+    };
+    assert.deepEqual(await Promise.all([renew(1n), renew(2n)]), [[1], [2]]);
   });
 });
