@@ -1408,7 +1408,7 @@ spec:
                       message: "archive.window must be at least archive.baseEvery, since every restore begins with a full snapshot: raise it, or lower baseEvery"
                       rule: "!self.window.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || !self.baseEvery.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.window) >= duration(self.baseEvery)"
                 auth:
-                  description: Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's authentication settings unchanged.
+                  description: Turns on etcd authentication, with users and roles, and keeps it on. The Services for clients select no member of a new or restored cluster until it is on. If omitted, the operator leaves the cluster's authentication settings unchanged.
                   properties:
                     rootSecretRef:
                       description: A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.
@@ -2015,7 +2015,7 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                 layoutRevision:
-                  description: "Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
+                  description: "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
                   maxLength: 8
                   type: string
                   x-kubernetes-validations:
@@ -2524,7 +2524,7 @@ spec:
                   properties:
                     authorityOverlap:
                       default: 24h
-                      description: How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
+                      description: How long each of the two waits lasts when a certificate authority (CA) of the client port is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. For a CA that you supply, the first wait takes at most half of the time until the certificate in use expires. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2666,7 +2666,7 @@ spec:
                                 - message: renewBefore must be shorter than duration, which is 2160h if absent
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
+                              description: Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
                               type: object
                             secretRef:
                               description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
@@ -2702,6 +2702,36 @@ spec:
                             - Services
                             - ExtraNames
                           type: string
+                        trustedCAs:
+                          description: The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. With an empty list, only the certificates that the operator issues are accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+                          items:
+                            description: A CA that vouches for clients. Set exactly one of issuer and secretRef.
+                            properties:
+                              issuer:
+                                description: The CA of tls.client.issuer. To choose it, set this field to {}.
+                                type: object
+                              secretRef:
+                                description: A Secret with CA certificates in the key ca.crt.
+                                properties:
+                                  name:
+                                    description: Name of the referenced object, which must be in the same namespace.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
+                                        rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                required:
+                                  - name
+                                type: object
+                                x-kubernetes-map-type: atomic
+                            type: object
+                            x-kubernetes-validations:
+                              - message: "exactly one of issuer and secretRef must be set: use one item for each of them"
+                                rule: "[has(self.issuer), has(self.secretRef)].filter(given, given).size() == 1"
+                          maxItems: 8
+                          type: array
+                          x-kubernetes-list-type: atomic
                       type: object
                       x-kubernetes-validations:
                         - message: "names is ExtraNames, and there are none: add extraNames"
@@ -2824,7 +2854,7 @@ spec:
                                 - message: renewBefore must be shorter than duration, which is 2160h if absent
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
+                              description: Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
                               type: object
                             secretRef:
                               description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
@@ -3058,7 +3088,7 @@ spec:
                   maxLength: 253
                   type: string
                 conditions:
-                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
+                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, AccessAtRisk, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
                   items:
                     description: One condition of the object.
                     properties:
@@ -4020,7 +4050,7 @@ spec:
                   type: string
                 deletionPolicy:
                   default: Delete
-                  description: What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
+                  description: What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it, and revokes its certificates. Retain keeps all of them, so the user can still log in. Defaults to "Delete".
                   enum:
                     - Delete
                     - Retain

@@ -167,7 +167,7 @@ spec:
                 layoutRevision:
                   type: string
                   maxLength: 8
-                  description: "Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
+                  description: "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
                   x-kubernetes-validations:
                     - rule: self.matches('^v[1-9][0-9]*$')
                       message: must be a layout that the operator knows, such as "v1"
@@ -402,7 +402,7 @@ spec:
                           properties:
                             operatorCA:
                               type: object
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
+                              description: Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
                             certManager:
                               type: object
                               required:
@@ -533,6 +533,36 @@ spec:
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                               message: "exactly one of operatorCA, certManager and secretRef must be set: keep one issuer and remove the others"
+                        trustedCAs:
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          maxItems: 8
+                          items:
+                            type: object
+                            properties:
+                              issuer:
+                                type: object
+                                description: The CA of tls.client.issuer. To choose it, set this field to {}.
+                              secretRef:
+                                type: object
+                                x-kubernetes-map-type: atomic
+                                required:
+                                  - name
+                                properties:
+                                  name:
+                                    type: string
+                                    minLength: 1
+                                    maxLength: 253
+                                    description: Name of the referenced object, which must be in the same namespace.
+                                    x-kubernetes-validations:
+                                      - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                        message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
+                                description: A Secret with CA certificates in the key ca.crt.
+                            description: A CA that vouches for clients. Set exactly one of issuer and secretRef.
+                            x-kubernetes-validations:
+                              - rule: "[has(self.issuer), has(self.secretRef)].filter(given, given).size() == 1"
+                                message: "exactly one of issuer and secretRef must be set: use one item for each of them"
+                          description: The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. With an empty list, only the certificates that the operator issues are accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
                         names:
                           type: string
                           enum:
@@ -569,7 +599,7 @@ spec:
                           properties:
                             operatorCA:
                               type: object
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
+                              description: Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
                             certManager:
                               type: object
                               required:
@@ -704,7 +734,7 @@ spec:
                     authorityOverlap:
                       type: string
                       maxLength: 32
-                      description: How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
+                      description: How long each of the two waits lasts when a certificate authority (CA) of the client port is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. For a CA that you supply, the first wait takes at most half of the time until the certificate in use expires. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
                       default: 24h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -732,7 +762,7 @@ spec:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                       description: A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.
-                  description: Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's authentication settings unchanged.
+                  description: Turns on etcd authentication, with users and roles, and keeps it on. The Services for clients select no member of a new or restored cluster until it is on. If omitted, the operator leaves the cluster's authentication settings unchanged.
                 scheduling:
                   type: object
                   properties:
@@ -2230,7 +2260,7 @@ spec:
                         maxLength: 32768
                         description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
+                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, AccessAtRisk, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
               description: The observed state of the cluster.
               default:
                 observedGeneration: 0

@@ -189,7 +189,7 @@ spec:
                   enum:
                     - Delete
                     - Retain
-                  description: What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
+                  description: What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it, and revokes its certificates. Retain keeps all of them, so the user can still log in. Defaults to "Delete".
                   default: Delete
               description: The user and its permissions.
               x-kubernetes-validations:

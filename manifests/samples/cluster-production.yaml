@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: 5
   version: 0.5.0
-  layoutRevision: v2
+  layoutRevision: v3
   storage:
     size: 65Gi # four times the quota plus 1Gi, so that a full cluster can restore its own backup
     storageClassName: fast
@@ -29,6 +29,7 @@ spec:
           issuerRef:
             name: company
             kind: ClusterIssuer
+      trustedCAs: [] # otherwise, whoever can use the issuer can get a certificate for root
       extraNames:
         - orders.example.com
   auth:

@@ -18,6 +18,8 @@ spec:
       issuer:
         secretRef:
           name: kube-stores-tls
+      trustedCAs:
+        - issuer: {} # it signs kube-apiserver's certificate too, and nothing else
   podTemplate:
     spec:
       containers:
@@ -45,6 +47,8 @@ spec:
       issuer:
         secretRef:
           name: kube-stores-tls
+      trustedCAs:
+        - issuer: {} # it signs kube-apiserver's certificate too, and nothing else
   podTemplate:
     spec:
       containers:
@@ -72,6 +76,8 @@ spec:
       issuer:
         secretRef:
           name: kube-stores-tls
+      trustedCAs:
+        - issuer: {} # it signs kube-apiserver's certificate too, and nothing else
   podTemplate:
     spec:
       containers:

@@ -25,6 +25,19 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     means: "A new value replaces the certificate authority of the cluster.",
   },
   {
+    name: "quorate.io/skip-overlap",
+    kind: "annotation",
+    on: "QuorateCluster",
+    means: "A new value ends the current wait for clients while a CA that you supply changes.",
+  },
+  {
+    name: "quorate.io/revoke-credentials",
+    kind: "annotation",
+    on: "QuorateUser, and its Secret",
+    means:
+      "On the QuorateUser, a new value revokes all its certificates, and replaces a generated password. The Secret has the last value that was handled.",
+  },
+  {
     name: "quorate.io/fenced-members",
     kind: "annotation",
     on: "QuorateCluster",
@@ -68,6 +81,13 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "label",
     on: "pod of a surge member",
     means: '"true". From layout v2 on, such a pod does not count when members are spread.',
+  },
+  {
+    name: "quorate.io/awaits-authentication",
+    kind: "label",
+    on: "no object",
+    means:
+      "The Services for clients select it until a new or restored cluster has authentication on.",
   },
   {
     name: "quorate.io/backup",
@@ -154,6 +174,12 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "annotation",
     on: "pods of members",
     means: "The pod's CPU and memory are being changed to those of this revision.",
+  },
+  {
+    name: "quorate.io/trust",
+    kind: "annotation",
+    on: "Secrets with certificates for the client port",
+    means: "Where each supplied CA comes from, and when the waits for clients began.",
   },
   {
     name: "quorate.io/applied",

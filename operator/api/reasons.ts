@@ -409,6 +409,35 @@ export const CLUSTER_CONDITIONS = {
       ),
     },
   },
+  AccessAtRisk: {
+    means: "Someone may have more access than the spec suggests. The message names each cause.",
+    reasons: {
+      None: NO_PROBLEM,
+      AuthenticationOff: info(
+        "The spec has auth, but someone has turned authentication off.",
+        "The operator turns it on again. If it was off before the upgrade to 0.5.0, run the command in the message.",
+      ),
+      ClientsArePeers: info(
+        "The peer port still accepts the certificates of applications, as before 0.5.0. This ends once every member has loaded new files.",
+      ),
+      SharedAuthority: info(
+        "A CA that you supply serves both the client port and the peer port.",
+        "Remove tls.peer.issuer, or give it a CA that signs nothing else.",
+      ),
+      IssuerVouchesForClients: info(
+        "Whoever can use the issuer of the members' certificate can log in as any user.",
+        "Set tls.client.trustedCAs, as the message shows.",
+      ),
+      RevocationNotEnforced: info(
+        "Certificates of QuorateUsers are revoked, but some members do not read the list.",
+        "Set layoutRevision to v3, and remove your own client-crl-file.",
+      ),
+      RevocationListFull: info(
+        "The record of users' certificates was full, and has dropped some that are still valid.",
+        "Replace the CA, and then delete the Secret that the message names.",
+      ),
+    },
+  },
   MemoryPressure: {
     means: "Members need more memory than they have, or soon will.",
     reasons: {

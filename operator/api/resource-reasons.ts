@@ -101,6 +101,10 @@ export const USER_REASONS = {
   ClusterNotReady: info("The cluster has not started yet, or hibernates."),
   NotIssued: info("The certificate authority of the cluster cannot sign yet."),
   MembersRefused: info("The members do not answer, or refuse the change. The message says why."),
+  NotRevoked: info(
+    "Certificates that the user should no longer have cannot be put on the revocation list.",
+    "The message says why.",
+  ),
   NameTaken: info("Two QuorateUsers manage the same user.", "Delete one of them."),
   NoCertificates: info(
     "The cluster does not request client certificates.",

@@ -6,7 +6,7 @@ import { timeText } from "../../src/base/time-text.ts";
 import { withBackupDefaults, withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedBackupSpec, QuorateCluster } from "../api/gen/types.ts";
 import { quantityOf } from "../api/quantity.ts";
-import { serverNamesOf } from "../cluster/model/certificates.ts";
+import { serverNamesOf } from "../cluster/model/managed-certificates.ts";
 import { isOwned } from "../cluster/model/drift.ts";
 import { isTerminating } from "../cluster/model/kube-types.ts";
 import { podName } from "../cluster/model/names.ts";
@@ -95,7 +95,7 @@ function planStart(observed: ObservedBackup, spec: DefaultedBackupSpec): BackupD
       name: cluster.metadata.name,
       namespace: backup.metadata.namespace ?? "",
       // With mutual TLS, the operator's client certificate logs the Job in as root.
-      certificateIsRoot: tls?.client.mode === "Mutual",
+      certificateIsRoot: tls?.client.mode === "Mutual" && observed.access?.needsPassword !== true,
       // With ExtraNames, the members' certificates lack the host names in their URLs, so the Job must expect other names.
       serverNames:
         tls?.client.names === "ExtraNames" ? serverNamesOf(cluster.metadata, { tls }) : [],

@@ -50,6 +50,8 @@ export interface MemberAccess {
    * now and after the member's next restart.
    */
   readonly schemes: ReadonlyMap<string, Scheme>;
+  /** Whether some member runs without client certificates, or will after a restart, whatever the spec says by now. */
+  readonly needsPassword?: boolean;
 }
 
 export interface ObservedJob {

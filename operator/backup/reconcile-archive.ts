@@ -7,7 +7,7 @@ import type { QuorateCluster } from "../api/gen/types.ts";
 import { digestOf } from "../base/digest.ts";
 import type { AppliedObject } from "../cluster/model/action.ts";
 import type { BackupStorage } from "../cluster/model/backup-port.ts";
-import { serverNamesOf } from "../cluster/model/certificates.ts";
+import { serverNamesOf } from "../cluster/model/managed-certificates.ts";
 import { belongsTo, changedField, needsApply } from "../cluster/model/drift.ts";
 import type { StatefulSet } from "../cluster/model/kube-types.ts";
 import { podName } from "../cluster/model/names.ts";
@@ -179,7 +179,7 @@ function buildSourceCluster(cluster: QuorateCluster, access: MemberAccess | null
     name,
     namespace,
     // With mutual TLS, the operator's client certificate logs the archiver in as root.
-    certificateIsRoot: tls?.client.mode === "Mutual",
+    certificateIsRoot: tls?.client.mode === "Mutual" && access?.needsPassword !== true,
     serverNames: tls?.client.names === "ExtraNames" ? serverNamesOf(cluster.metadata, { tls }) : [],
     members,
     version: null,

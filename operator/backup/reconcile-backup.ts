@@ -23,7 +23,12 @@ import { CLUSTER_LABEL, CONTAINER, ordinalOf } from "../cluster/model/names.ts";
 import type { Claim, Pod, StatefulSet } from "../cluster/model/kube-types.ts";
 import { assignsJobIds } from "../cluster/objects/pod-security.ts";
 import { JOB_NAME_LABEL } from "../cluster/model/transfer-pod.ts";
-import { type Scheme, clientScheme, transportOf } from "../cluster/model/transport.ts";
+import {
+  type Scheme,
+  clientScheme,
+  isRootByCertificate,
+  transportOf,
+} from "../cluster/model/transport.ts";
 import {
   type BackupAction,
   type ObservedBackup,
@@ -149,7 +154,8 @@ export async function readAccess(kube: KubeApi, cluster: ObjectRef): Promise<Mem
     // The scheme must work in both TLS modes, because the pod may restart while a Job uses it.
     return [[pod.metadata.name, clientScheme(tlsNow, tlsAfterRestart ?? tlsNow)]];
   });
-  return schemes.length === 0 ? null : { schemes: new Map(schemes) };
+  const needsPassword = !isRootByCertificate([...members, statefulSet?.spec.template]);
+  return schemes.length === 0 ? null : { schemes: new Map(schemes), needsPassword };
 }
 
 /** The Job with its pods; null if there is no such Job. */

@@ -204,7 +204,8 @@ export class MemberAdmin implements Admin {
 
   async linearizableRead(member: string): Promise<number> {
     const endpoint = this.#endpoint(member);
-    return (await this.#call(({ kv }) => kv.range(CANARY_KEY, { endpoint }))).revision;
+    return (await this.#call(({ kv }) => kv.range(CANARY_KEY, { endpoint, countOnly: true })))
+      .revision;
   }
 
   async hashKv(member: string, revision: number): ReturnType<Admin["hashKv"]> {
@@ -249,7 +250,12 @@ export class MemberAdmin implements Admin {
   }
 
   async authEnabled(): Promise<boolean> {
-    return (await this.#call(({ auth }) => auth.status())).enabled;
+    try {
+      return (await this.#call(({ auth }) => auth.status())).enabled;
+    } catch (thrown) {
+      if (thrown instanceof ClientError && thrown.is("authFailed")) return true;
+      throw thrown;
+    }
   }
 
   async rootPasswordAmong(passwords: readonly string[]): Promise<string | null> {

@@ -169,6 +169,7 @@ export interface Admin {
   /** Compacts the history. Also succeeds if the history was already compacted to this revision. */
   compact(revision: number): Promise<void>;
   defragment(member: string): Promise<void>;
+  /** Whether authentication is on. The read is linearizable, and does not need the right password. */
   authEnabled(): Promise<boolean>;
   /** Resolves to the first password with which root can log in, or to null if none works. Without authentication, any works. */
   rootPasswordAmong(passwords: readonly string[]): Promise<string | null>;

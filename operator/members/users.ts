@@ -31,9 +31,6 @@ export async function setUser(
 ): Promise<void> {
   const { name, ownRole, password } = user;
   const existingRoles = await auth.roles();
-  const missing = user.roles.filter((role) => !existingRoles.includes(role));
-  if (missing.length > 0)
-    throw new Error(`the cluster has no role ${missing.join(", ")}: create it, or remove it here`);
   if (!existingRoles.includes(ownRole)) await auth.addRole(ownRole);
   await setPermissions(auth, ownRole, user.permissions);
   const exists = (await auth.users()).includes(name);

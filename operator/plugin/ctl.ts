@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { QuorateCluster } from "../api/gen/types.ts";
-import { textOf } from "../cluster/model/certificates.ts";
+import { textOf } from "../cluster/model/pem.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 import { clusterNames } from "../cluster/model/names.ts";
 import { givenPassword, passwordsIn } from "../cluster/model/passwords.ts";

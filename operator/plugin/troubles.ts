@@ -12,6 +12,7 @@ const PROBLEM_STATUS: Readonly<Record<ClusterConditionType, ConditionStatus | nu
   Updated: "False",
   BackupHealthy: "False",
   TLSReady: "False",
+  AccessAtRisk: "True",
   TopologySatisfied: "False",
   QuorumLost: "True",
   MemoryPressure: "True",

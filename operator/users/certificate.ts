@@ -1,29 +1,33 @@
-/** Issues the client certificate of a QuorateUser. reconcile-user.ts stores it in the Secret with which applications log in. */
+/** Issues the client certificate of a QuorateUser. login.ts stores it in the Secret with which applications log in. */
 import type { X509Certificate } from "node:crypto";
 import { CertificateAuthority } from "../../src/x509/authority.ts";
+import { signingCas } from "../cluster/model/authorities.ts";
+import type { Secret } from "../cluster/model/kube-types.ts";
 import {
   BACKDATE_MS,
   type Pair,
+  certificatesIn,
   isSignedBy,
+  leadsTo,
   parse,
   renewalTime,
-  splitBundle,
-  textOf,
-} from "../cluster/model/certificates.ts";
-import type { Secret } from "../cluster/model/kube-types.ts";
+} from "../cluster/model/pem.ts";
 
 const VALID_MS = 365 * 86_400_000;
 
+/** A Secret is null if it does not exist. */
 export interface CertificateSources {
-  /** The Secret with the cluster's certificate authority (CA); null if it does not exist. */
+  /** The Secret with the cluster's certificate authority (CA). */
   readonly authority: Secret | null;
+  /** The Secret that members mount for their client port. Its `ca.crt` has the CAs that vouch for clients. */
+  readonly serverTls: Secret | null;
   /**
-   * The Secret with the client certificate that all applications may share. Its `ca.crt` has the trusted CAs. During a rotation
-   * of the CA, the signer of its certificate shows which CA is to sign for clients now.
+   * The Secret with the client certificate that all applications may share. During a rotation of the CA, the signer of that
+   * certificate shows which CA is to sign for clients now.
    */
-  readonly clientTls: Secret;
-  /** The user's Secret, with the certificate that was issued earlier; null if it does not exist. */
-  readonly userSecret: Secret | null;
+  readonly clientTls: Secret | null;
+  /** The certificate that the user was issued earlier; null if there is none, or if it is revoked. */
+  readonly held: Pair | null;
 }
 
 /**
@@ -32,27 +36,21 @@ export interface CertificateSources {
  * @param commonName The user's name. Null if the user logs in with a password, so that the certificate names no user.
  */
 export function certificateFor(
-  { authority, clientTls, userSecret: held }: CertificateSources,
+  { authority, serverTls, clientTls, held }: CertificateSources,
   commonName: string | null,
   now: number,
 ): Pair | null {
-  const heldPair = pairIn(held);
-  const heldCertificate = parse(heldPair?.certificate ?? "");
-  const trustedCas = splitBundle(textOf(clientTls, "ca.crt") ?? "");
-  const isUsable =
-    heldCertificate !== null &&
-    hasCommonName(heldCertificate, commonName) &&
-    now < Date.parse(heldCertificate.validTo) &&
-    trustedCas.some((pem) => isSignedBy(heldCertificate, pem));
-  const signer = signerOf(authority, clientTls);
-  if (signer === null) return isUsable ? heldPair : null;
-  if (
-    isUsable &&
-    isSignedBy(heldCertificate, signer.certificate) &&
-    now < renewalTime(heldCertificate)
-  )
-    return heldPair;
-  return signer.issue({
+  const parsed = parse(held?.certificate ?? "");
+  const isValid =
+    parsed !== null && commonNameOf(parsed) === commonName && now < parsed.validToDate.getTime();
+  const shared = certificatesIn(clientTls, "tls.crt");
+  const signer = signingCas(authority).find(({ certificate }) => leadsTo(shared, [certificate]));
+  if (signer === undefined) {
+    const trustedCas = certificatesIn(serverTls, "ca.crt");
+    return isValid && trustedCas.some((pem) => isSignedBy(parsed, pem)) ? held : null;
+  }
+  if (isValid && isSignedBy(parsed, signer.certificate) && now < renewalTime(parsed)) return held;
+  return new CertificateAuthority(signer.certificate, signer.key).issue({
     commonName,
     organizations: ["quorate"],
     names: [],
@@ -62,34 +60,7 @@ export function certificateFor(
   });
 }
 
-/** Returns when the certificate expires, in milliseconds since 1970. */
-export function expiryOf({ certificate }: Pair): number {
-  return Date.parse(parse(certificate)?.validTo ?? "");
-}
-
-function pairIn(secret: Secret | null): Pair | null {
-  if (secret === null) return null;
-  const [certificate, key] = [textOf(secret, "tls.crt"), textOf(secret, "tls.key")];
-  return certificate === null || key === null ? null : { certificate, key };
-}
-
-function hasCommonName({ subject }: X509Certificate, commonName: string | null): boolean {
+export function commonNameOf({ subject }: X509Certificate): string | null {
   const line = subject.split("\n").find((each) => each.startsWith("CN="));
-  return (line?.slice("CN=".length) ?? null) === commonName;
-}
-
-/**
- * Returns the CA that has signed the shared client certificate, or null if the operator does not have that CA's key. The CA's
- * Secret has the current CA in `tls.*` and, during a rotation, the new CA in `next.*`.
- */
-function signerOf(authority: Secret | null, clientTls: Secret): CertificateAuthority | null {
-  const sharedCertificate = parse(textOf(clientTls, "tls.crt") ?? "");
-  if (authority === null || sharedCertificate === null) return null;
-  for (const prefix of ["tls", "next"]) {
-    const certificate = textOf(authority, `${prefix}.crt`);
-    const key = textOf(authority, `${prefix}.key`);
-    if (certificate !== null && key !== null && isSignedBy(sharedCertificate, certificate))
-      return new CertificateAuthority(certificate, key);
-  }
-  return null;
+  return line?.slice("CN=".length) ?? null;
 }

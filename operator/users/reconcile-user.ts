@@ -1,6 +1,7 @@
 /**
  * Reconciles one QuorateUser. For each, the operator keeps a user and a role in the cluster, and a Secret with which applications
- * log in. The Secret is written first, so that the members never require a password that has been lost.
+ * log in. A QuorateUser gets its first credential only once the user in the cluster matches its spec, because a user of that name
+ * may exist with other rights. From then on, the Secret is written first, and is renewed whatever else goes wrong.
  *
  * The members do not reveal a user's password. So each password has a random ID, and `status.credentialID` records which one was
  * set in which cluster, as `PASSWORD_ID/CLUSTER_ID`. The password is set again when either part changes.
@@ -9,20 +10,11 @@
  * `waiting` if the problem may pass by itself, and `blocked` if a person has to solve it.
  */
 import { QUORATE_CLUSTER, QUORATE_USER, SECRET } from "../kube/resources.ts";
-import { withUserDefaults } from "../api/apply-defaults.ts";
 import { findCondition } from "../api/conditions.ts";
-import type {
-  DefaultedUserPermission,
-  DefaultedUserSpec,
-  QuorateCluster,
-  QuorateUser,
-} from "../api/gen/types.ts";
+import type { DefaultedUserPermission, QuorateCluster, QuorateUser } from "../api/gen/types.ts";
 import { NOTHING_MORE } from "../backup/context.ts";
-import { isSameJson } from "../base/json.ts";
-import { textOf } from "../cluster/model/certificates.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
-import { clusterNames } from "../cluster/model/names.ts";
-import { givenPassword, verbatimPassword } from "../cluster/model/passwords.ts";
+import { expiryOf } from "../cluster/model/pem.ts";
 import { connectAsRoot } from "../cluster/observe/connect.ts";
 import { type KubeApi, KubeError, type ObjectRef } from "../kube/api.ts";
 import { setFinalizer } from "../kube/finalizer.ts";
@@ -30,11 +22,12 @@ import type { ReconcileResult } from "../kube/queue.ts";
 import type { Admin, AdminPool, StorePermission, StoreUser } from "../members/port.ts";
 import { roleOf } from "../members/users.ts";
 import type { Recorder } from "../runtime/context.ts";
-import { specOf } from "../cluster/model/observed-state.ts";
-import { certificateFor, expiryOf } from "./certificate.ts";
 import { forgetDeletion, recordDeletion } from "./deletions.ts";
-import { type Login, buildSecret, isOrphanOfUser, isOwnedBy, passwordFor } from "./secret.ts";
+import { LoginSecret } from "./login.ts";
+import { updateRecord } from "./revocation.ts";
+import { type Login, isOrphanOfUser, isOwnedBy } from "./secret.ts";
 import { type Outcome, blocked, reportOutcome, waiting } from "./status.ts";
+import { type Subject, subjectOf } from "./subject.ts";
 
 export interface UserContext {
   readonly kube: KubeApi;
@@ -57,14 +50,6 @@ const RETRY_MS = 10_000;
 /** The time between reconciles while the cluster has authentication off. Authentication may be turned on soon. */
 const NOT_ENFORCED_MS = 60_000;
 
-/** The QuorateUser that is being reconciled, with the defaults of its spec and its names filled in. */
-interface Subject {
-  readonly user: QuorateUser;
-  readonly spec: DefaultedUserSpec;
-  readonly userName: string;
-  readonly secretName: string;
-}
-
 export async function reconcileUser(
   context: UserContext,
   ref: ObjectRef,
@@ -72,14 +57,9 @@ export async function reconcileUser(
   const { kube } = context;
   const user = await kube.get<QuorateUser>(QUORATE_USER, ref);
   if (user === null) return NOTHING_MORE;
-  const spec = withUserDefaults(user.spec);
-  const { name, namespace = "", finalizers = [], deletionTimestamp } = user.metadata;
-  const subject = {
-    user,
-    spec,
-    userName: spec.userName ?? name,
-    secretName: spec.secretName ?? name,
-  };
+  const subject = subjectOf(user);
+  const { spec } = subject;
+  const { namespace = "", finalizers = [], deletionTimestamp } = user.metadata;
   const clusterRef = { namespace, name: spec.clusterRef.name };
   const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, clusterRef);
   const hasFinalizer = finalizers.includes(FINALIZER);
@@ -108,74 +88,182 @@ async function provide(
   subject: Subject,
   cluster: QuorateCluster | null,
 ): Promise<Outcome | null> {
-  const { kube, admins } = context;
-  const { user, spec, userName } = subject;
+  const { kube, wall } = context;
+  const { user, spec, userName, secretName } = subject;
   const { name } = spec.clusterRef;
   if (cluster === null) return waiting("ClusterNotFound", `there is no QuorateCluster ${name}`);
-  // If several QuorateUsers name the same user, the oldest one manages it.
   const others = await namesakes(kube, subject);
-  const olderNamesake = others.find((other) => isOlder(other, user));
-  if (olderNamesake !== undefined)
-    return blocked(
-      "NameTaken",
-      `the QuorateUser ${olderNamesake.metadata.name} already manages the user ${userName}: delete one of the two QuorateUsers`,
-    );
+  const nameTaken = whyNameIsTaken(subject, others);
+  const existing = await readSecret(kube, subject);
+  // A Secret of this user that has lost its owner, as in a restored namespace, is taken over. A foreign one is left alone.
+  const isForeign =
+    existing !== null && !isOwnedBy(existing, user) && !isOrphanOfUser(existing, cluster, userName);
+  const grantee = { kube, user, userName, cluster, hasNamesakes: others.length > 0, now: wall() };
+  const secret = new LoginSecret(grantee, subject, cluster, isForeign ? null : existing);
+  await secret.applyRequest();
   const { endpoint, clusterID } = cluster.status ?? {};
   if (endpoint === undefined || clusterID === undefined)
-    return waiting("ClusterNotReady", `the cluster ${name} has not started yet`);
-  const login = await ensureSecret(context, subject, cluster, endpoint);
-  // Only an `Outcome` has a reason.
+    return nameTaken ?? waiting("ClusterNotReady", `the cluster ${name} has not started yet`);
+  if (isForeign)
+    return (
+      nameTaken ??
+      blocked(
+        "ForeignObject",
+        `the Secret ${secretName} belongs to another owner: delete it, or set spec.secretName`,
+      )
+    );
+  const outcome = await provideLogin(context, subject, secret, {
+    cluster,
+    endpoint,
+    clusterID,
+    nameTaken,
+  });
+  return secret.revocationProblem === null ? outcome : notRevoked(secret.revocationProblem);
+}
+
+/** If several QuorateUsers name the same user, the oldest one manages it. */
+function whyNameIsTaken(
+  { user, userName }: Subject,
+  others: readonly QuorateUser[],
+): Outcome | null {
+  const older = others.find((other) => isOlder(other, user));
+  if (older === undefined) return null;
+  return blocked(
+    "NameTaken",
+    `the QuorateUser ${older.metadata.name} already manages the user ${userName}: delete one of the two QuorateUsers`,
+  );
+}
+
+function notRevoked(problem: string): Outcome {
+  return blocked("NotRevoked", `the user's earlier certificates cannot be revoked: ${problem}`);
+}
+
+interface StartedCluster {
+  readonly cluster: QuorateCluster;
+  readonly endpoint: string;
+  readonly clusterID: string;
+  readonly nameTaken: Outcome | null;
+}
+
+/** In the results of the steps, only an `Outcome` has a reason. */
+async function provideLogin(
+  context: UserContext,
+  subject: Subject,
+  secret: LoginSecret,
+  started: StartedCluster,
+): Promise<Outcome | null> {
+  const { cluster, endpoint, nameTaken } = started;
+  const wanted = nameTaken ?? (await secret.wanted());
+  const hasPassedChecks = subject.user.status?.credentialID !== undefined && !("reason" in wanted);
+  if (!hasPassedChecks && secret.held !== null) {
+    const renewed = await secret.prepare(secret.held, endpoint);
+    if (!("reason" in renewed)) await secret.store(renewed);
+  }
+  if ("reason" in wanted) return wanted;
+  const login = await secret.prepare(wanted, endpoint);
   if ("reason" in login) return login;
+  if (hasPassedChecks) await secret.store(login);
   // A cluster that is scaled to 0 members keeps its users, so the user stays ready. Otherwise tools that wait for the user would
   // wait forever.
-  if (cluster.spec.replicas === 0 && isProvided(user)) return null;
+  if (cluster.spec.replicas === 0 && isProvided(subject.user)) return null;
+  const { outcome, matchesSpec } = await provideUser(context, subject, login, started);
+  if (!hasPassedChecks && matchesSpec) await secret.store(login);
+  return outcome;
+}
+
+interface UserResult {
+  readonly outcome: Outcome;
+  /** Whether the checks for a first credential have passed: the user has exactly the rights in the spec. */
+  readonly matchesSpec: boolean;
+}
+
+/** Creates or updates the user in the cluster. */
+async function provideUser(
+  { kube, admins }: UserContext,
+  subject: Subject,
+  login: Login,
+  { cluster, clusterID }: StartedCluster,
+): Promise<UserResult> {
+  const { name } = cluster.metadata;
+  const failed = (outcome: Outcome): UserResult => ({ outcome, matchesSpec: false });
   const admin = await connectAsRoot(kube, admins, cluster);
   if (admin === null)
-    return waiting("ClusterNotReady", `no member of the cluster ${name} has an address`);
+    return failed(waiting("ClusterNotReady", `no member of the cluster ${name} has an address`));
   // The operator keeps a record of deleted users, so that it can remove them again after a restore. If a user of this name was
   // deleted earlier, the name has to leave that record before the user is recreated.
-  await forgetDeletion(kube, cluster, userName);
+  await forgetDeletion(kube, cluster, subject.userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
-  const authEnabledOrOutcome = await setUser(admin, storeUser(subject, login), {
-    inStatus: user.status?.credentialID ?? "",
-    wanted: credentialID,
-  });
-  if (typeof authEnabledOrOutcome !== "boolean") return authEnabledOrOutcome;
-  const isAuthEnabled = authEnabledOrOutcome;
-  // The spec asks for authentication, but it is not on yet.
-  if (!isAuthEnabled && cluster.spec.auth !== undefined)
-    return waiting(
-      "ClusterNotReady",
-      `the cluster ${name} does not have authentication enabled yet`,
+  const wanted = storeUser(subject, login);
+  try {
+    const missingRoles = await setUser(
+      admin,
+      wanted,
+      subject.user.status?.credentialID,
+      credentialID,
     );
+    if (missingRoles !== null) return failed(missingRoles);
+    const isAuthEnabled = await admin.authEnabled();
+    if (!isAuthEnabled && cluster.spec.auth !== undefined)
+      return failed(
+        waiting("ClusterNotReady", `the cluster ${name} does not have authentication enabled yet`),
+      );
+    return { outcome: ready(subject, login, credentialID, isAuthEnabled), matchesSpec: true };
+  } catch (thrown) {
+    const outcome = outcomeOfError(thrown);
+    if (cluster.spec.follow === undefined) return failed(outcome);
+    // A cluster that follows another one takes no writes. Setting a user who already matches the spec needs none.
+    const matchesSpec = await admin.setUser(wanted, false).then(
+      () => true,
+      () => false,
+    );
+    return { outcome, matchesSpec };
+  }
+}
+
+function ready(
+  { spec, userName, secretName }: Subject,
+  { tls }: Login,
+  credentialID: string,
+  isAuthEnabled: boolean,
+): Outcome {
   return {
     status: "True",
     reason: isAuthEnabled ? "CanLogIn" : NOT_ENFORCED,
     message: isAuthEnabled
-      ? `applications log in as ${userName} with the Secret ${subject.secretName}`
-      : `the cluster ${name} has authentication disabled, so every client has full access: set spec.auth of the QuorateCluster`,
+      ? `applications log in as ${userName} with the Secret ${secretName}`
+      : `the cluster ${spec.clusterRef.name} has authentication disabled, so every client has full access: set spec.auth of the QuorateCluster`,
     needsPerson: false,
     credentialID,
-    certificateEnd: login.tls === null ? null : expiryOf(login.tls),
+    certificateEnd: tls === null ? null : expiryOf(tls.certificate),
   };
 }
 
-/** Creates or updates the user in the cluster. Resolves to whether authentication is on, or to the outcome if a call fails. */
+/**
+ * Creates or updates the user. Resolves to an outcome if the cluster lacks one of the roles. A user of the operator's is then
+ * updated without those roles, so that it still loses what the spec has taken away. Any other user is left alone.
+ */
 async function setUser(
   admin: Admin,
   user: StoreUser,
-  credentialID: { readonly inStatus: string; readonly wanted: string },
-): Promise<boolean | Outcome> {
-  try {
-    // A user that was added without a password can never get one, so the user is recreated.
-    if (user.password !== null && credentialID.inStatus.startsWith(BY_CERTIFICATE))
-      await admin.removeUser(user);
-    const renewsCredential = credentialID.inStatus !== credentialID.wanted;
-    await admin.setUser(user, renewsCredential);
-    return await admin.authEnabled();
-  } catch (thrown) {
-    return outcomeOfError(thrown);
-  }
+  idInStatus: string | undefined,
+  wantedId: string,
+): Promise<Outcome | null> {
+  const existingRoles = user.roles.length === 0 ? [] : await admin.roles();
+  const missing = user.roles.filter((role) => !existingRoles.includes(role));
+  const withoutRoles = waiting(
+    "MembersRefused",
+    `could not update the cluster's users: the cluster has no role ${missing.join(", ")}: create it, or remove it here`,
+  );
+  if (missing.length > 0 && !(await admin.rolesOf(user.name)).includes(user.ownRole))
+    return withoutRoles;
+  // A user that was added without a password can never get one, so the user is recreated.
+  if (user.password !== null && idInStatus?.startsWith(BY_CERTIFICATE) === true)
+    await admin.removeUser(user);
+  const roles = user.roles.filter((role) => !missing.includes(role));
+  await admin.setUser({ ...user, roles }, idInStatus !== wantedId);
+  if (missing.length === 0) return null;
+  // The ID in the status also says that the checks have passed once.
+  return idInStatus === undefined ? withoutRoles : { ...withoutRoles, credentialID: wantedId };
 }
 
 /** Turns an error of the members into an outcome. Rethrows errors of the Kubernetes API. */
@@ -184,104 +272,11 @@ function outcomeOfError(thrown: unknown): Outcome {
   return waiting("MembersRefused", `could not update the cluster's users: ${thrown.message}`);
 }
 
-/**
- * Writes the Secret unless it is up to date. Resolves to the login in the Secret, or to the outcome that describes an obstacle.
- */
-async function ensureSecret(
-  { kube, wall }: UserContext,
-  subject: Subject,
-  cluster: QuorateCluster,
-  endpoint: string,
-): Promise<Login | Outcome> {
-  const { user, spec, userName, secretName } = subject;
-  const { namespace = "" } = user.metadata;
-  const read = async (name: string): Promise<Secret | null> =>
-    await kube.get<Secret>(SECRET, { namespace, name });
-  const existing = await read(secretName);
-  const isOwned = existing !== null && isOwnedBy(existing, user);
-  // A Secret of this user that has lost its owner, as in a restored namespace, is taken over. A foreign one is left alone.
-  if (existing !== null && !isOwned && !isOrphanOfUser(existing, cluster, userName))
-    return blocked(
-      "ForeignObject",
-      `the Secret ${secretName} belongs to another owner: delete it, or set spec.secretName`,
-    );
-  const { tls } = specOf(cluster);
-  const byCertificate = spec.credential === "Certificate";
-  if (byCertificate && tls?.client.mode !== "Mutual")
-    return blocked(
-      "NoCertificates",
-      `the cluster ${cluster.metadata.name} does not request client certificates: set credential to Password`,
-    );
-
-  // The password comes from the Secret in `spec.passwordSecretRef`. Without that reference, the operator generates one.
-  const passwordSecretName = spec.passwordSecretRef?.name;
-  const passwordSecret = passwordSecretName === undefined ? null : await read(passwordSecretName);
-  // An earlier release may have decoded the same password Secret in another way, for example by keeping a trailing newline. If
-  // the password in use is such a reading of the Secret, `givenPassword` keeps it, because applications log in with it.
-  const passwordsInUse = existing === null ? [] : [verbatimPassword(existing) ?? ""];
-  const { password: requested, problem } = givenPassword(
-    passwordSecret ?? undefined,
-    passwordsInUse,
-  );
-  if (passwordSecretName !== undefined && requested === null)
-    return blocked(
-      "SecretNotFound",
-      problem ?? `there is no Secret ${passwordSecretName} with the key password: create it`,
-    );
-  const password = byCertificate ? null : passwordFor(existing, requested);
-
-  let loginTls: Login["tls"] = null;
-  if (tls !== undefined) {
-    const commonName = byCertificate ? userName : null;
-    loginTls = await tlsForLogin(read, cluster, existing, commonName, wall);
-    if (loginTls === null)
-      return waiting("NotIssued", "the certificate authority of the cluster cannot sign yet");
-  }
-
-  const login = { userName, endpoint, tls: loginTls, password };
-  const secret = buildSecret(user, secretName, login, cluster.spec.inheritedMetadata);
-  const isCurrent = isOwned && hasSameContent(existing, secret);
-  if (!isCurrent) await kube.apply(SECRET, secret);
-  await deleteFormerSecret(kube, subject);
-  return login;
-}
-
-/**
- * Resolves to the user's certificate and key, with the trusted CAs, or to null if the cluster's CA cannot sign yet. A user with a
- * password gets a certificate too, but its `commonName` is null, so that it names no user.
- */
-async function tlsForLogin(
-  read: (secretName: string) => Promise<Secret | null>,
-  cluster: QuorateCluster,
-  userSecret: Secret | null,
-  commonName: string | null,
-  wall: UserContext["wall"],
-): Promise<Login["tls"]> {
-  const names = clusterNames(cluster.metadata.name);
-  const clientTls = await read(names.clientTls);
-  const ca = textOf(clientTls ?? undefined, "ca.crt");
-  const sources = { authority: await read(names.authority), userSecret };
-  const pair =
-    clientTls === null ? null : certificateFor({ ...sources, clientTls }, commonName, wall());
-  if (ca === null || pair === null) return null;
-  return { certificate: pair.certificate, key: pair.key, ca };
-}
-
-function hasSameContent(existing: Secret | null, wanted: Secret): boolean {
-  return (
-    isSameJson(existing?.data ?? {}, wanted.data ?? {}) &&
-    isSameJson(existing?.metadata.labels ?? {}, wanted.metadata.labels ?? {}) &&
-    isSameJson(existing?.metadata.annotations ?? {}, wanted.metadata.annotations ?? {})
-  );
-}
-
-/** Deletes the user's previous Secret after `secretName` has changed. */
-async function deleteFormerSecret(kube: KubeApi, { user, secretName }: Subject): Promise<void> {
-  const former = user.status?.secretName;
-  if (former === undefined || former === secretName) return;
-  const ref = { namespace: user.metadata.namespace ?? "", name: former };
-  const secret = await kube.get<Secret>(SECRET, ref);
-  if (secret !== null && isOwnedBy(secret, user)) await kube.delete(SECRET, ref);
+async function readSecret(kube: KubeApi, { user, secretName }: Subject): Promise<Secret | null> {
+  return await kube.get<Secret>(SECRET, {
+    namespace: user.metadata.namespace ?? "",
+    name: secretName,
+  });
 }
 
 function storeUser({ spec, userName }: Subject, { password }: Pick<Login, "password">): StoreUser {
@@ -318,33 +313,51 @@ function isOlder({ metadata: one }: QuorateUser, { metadata: other }: QuorateUse
   return a === b ? one.name < other.name : a < b;
 }
 
-/** Removes the user from the cluster, unless the user is retained or another QuorateUser names it. Then removes the finalizer. */
+/** Withdraws the user unless it is retained. Then removes the finalizer. */
 async function finalize(
   context: UserContext,
   subject: Subject,
   cluster: QuorateCluster | null,
 ): Promise<ReconcileResult> {
-  const { kube, admins } = context;
-  const { user, spec, userName } = subject;
-  // If the cluster is gone or is being deleted, there is nothing to remove the user from.
-  const skipsRemoval =
-    cluster === null ||
-    cluster.metadata.deletionTimestamp !== undefined ||
-    spec.deletionPolicy === "Retain" ||
-    (await namesakes(kube, subject)).length > 0;
-  if (!skipsRemoval) {
-    // The deletion is recorded, so that the user is removed again if a restore brings it back. The user is removed first, because
-    // a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
-    const outcome =
-      (await removeUser(await connectAsRoot(kube, admins, cluster), userName)) ??
-      (await recordDeletion(kube, cluster, userName));
-    if (outcome !== null) {
-      await reportOutcome(context, user, subject, outcome);
-      return { afterMs: RETRY_MS };
-    }
+  const { user, spec } = subject;
+  const outcome =
+    spec.deletionPolicy === "Retain" ? null : await withdraw(context, subject, cluster);
+  if (outcome !== null) {
+    await reportOutcome(context, user, subject, outcome);
+    return { afterMs: RETRY_MS };
   }
-  await setFinalizer(kube, QUORATE_USER, user, FINALIZER, "remove");
+  await setFinalizer(context.kube, QUORATE_USER, user, FINALIZER, "remove");
   return NOTHING_MORE;
+}
+
+/** Revokes the certificates of a deleted QuorateUser, and removes its user. Resolves to null on success. */
+async function withdraw(
+  { kube, admins, wall }: UserContext,
+  subject: Subject,
+  cluster: QuorateCluster | null,
+): Promise<Outcome | null> {
+  const { user, userName } = subject;
+  const hasNamesakes = (await namesakes(kube, subject)).length > 0;
+  const secret = await readSecret(kube, subject);
+  const { problem } = await updateRecord(
+    { kube, user, userName, cluster, hasNamesakes, now: wall() },
+    secret !== null && isOwnedBy(secret, user) ? secret : null,
+    () => null,
+  );
+  const unrevoked =
+    problem === null
+      ? null
+      : notRevoked(`${problem}. To leave them valid, set deletionPolicy to Retain`);
+  // If the cluster is gone or is being deleted, there is nothing to remove the user from.
+  if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) return null;
+  if (hasNamesakes) return unrevoked;
+  // The deletion is recorded, so that the user is removed again if a restore brings it back. The user is removed first, because
+  // a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
+  return (
+    (await removeUser(await connectAsRoot(kube, admins, cluster), userName)) ??
+    (await recordDeletion(kube, cluster, userName)) ??
+    unrevoked
+  );
 }
 
 async function removeUser(admin: Admin | null, userName: string): Promise<Outcome | null> {

@@ -4,7 +4,7 @@ import { assertDefined } from "../../src/base/assert.ts";
 import { FIELD_MANAGER, SECRET, apiVersion } from "../kube/resources.ts";
 import type { AddedMetadata, QuorateUser } from "../api/gen/types.ts";
 import type { KubeObject } from "../kube/api.ts";
-import { type Pair, textOf } from "../cluster/model/certificates.ts";
+import { type Pair, secretData, textOf } from "../cluster/model/pem.ts";
 import { isOrphanOf } from "../cluster/model/drift.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import { verbatimPassword } from "../cluster/model/passwords.ts";
@@ -12,6 +12,8 @@ import type { Secret } from "../cluster/model/kube-types.ts";
 
 /** The annotation with the password's ID. The ID is random, so it reveals nothing, and it changes whenever the password does. */
 const CREDENTIAL_ANNOTATION = "quorate.io/credential";
+/** On a QuorateUser, a new value withdraws its credentials. Its Secret has the value with which they were issued. */
+export const REVOKE_ANNOTATION = "quorate.io/revoke-credentials";
 const PASSWORD_BYTES = 24;
 
 export interface Login {
@@ -21,6 +23,8 @@ export interface Login {
   readonly tls: (Pair & { readonly ca: string }) | null;
   /** Null if the user logs in with the client certificate instead. */
   readonly password: Password | null;
+  /** The value of `REVOKE_ANNOTATION` that has been handled. */
+  readonly revokeRequest?: string | undefined;
 }
 
 export interface Password {
@@ -57,7 +61,7 @@ export function buildSecret(
   login: Login,
   inherited: AddedMetadata = {},
 ): Secret & KubeObject {
-  const { userName, endpoint, tls, password } = login;
+  const { userName, endpoint, tls, password, revokeRequest } = login;
   const { apiVersion: version, kind, metadata } = user;
   const texts = {
     username: userName,
@@ -79,6 +83,7 @@ export function buildSecret(
       annotations: {
         ...inherited.annotations,
         ...(password === null ? {} : { [CREDENTIAL_ANNOTATION]: password.id }),
+        ...(revokeRequest === undefined ? {} : { [REVOKE_ANNOTATION]: revokeRequest }),
       },
       ownerReferences: [
         {
@@ -92,8 +97,6 @@ export function buildSecret(
       ],
     },
     type: "Opaque",
-    data: Object.fromEntries(
-      Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
-    ),
+    data: secretData(texts),
   };
 }

@@ -8,11 +8,8 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { parseAllDocuments } from "yaml";
 import type { QuorateCluster } from "../../operator/api/gen/types.ts";
-import {
-  bundleOf,
-  managedCertificatesOf,
-  pairOf,
-} from "../../operator/cluster/model/certificates.ts";
+import { bundleOf, pairOf } from "../../operator/cluster/model/certificates.ts";
+import { managedCertificatesOf } from "../../operator/cluster/model/managed-certificates.ts";
 import { buildView, type ClusterView } from "../../operator/cluster/model/cluster-view.ts";
 import { suppliedCertificateProblem } from "../../operator/cluster/model/external-certificate.ts";
 import type { Secret } from "../../operator/cluster/model/kube-types.ts";

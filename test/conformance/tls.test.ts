@@ -13,7 +13,7 @@ import { formats } from "./support/script.ts";
 import { issue, newAuthority, Pki, printed } from "../support/tls.ts";
 import { type Finished, run, tool, until } from "../support/tools.ts";
 import { sameAsEtcd } from "./support/twins.ts";
-import { issueRevocationList } from "../support/revocation-list.ts";
+import { issueRevocationList } from "../../src/x509/revocation-list.ts";
 
 describe("etcdctl over mutual TLS", () => {
   sameAsEtcd(

@@ -12,7 +12,7 @@ import { WebSocket } from "ws";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { type Fields, MemberClient } from "../support/client.ts";
 import { Cluster, freePorts, type Member } from "../support/cluster.ts";
-import { issueRevocationList } from "../support/revocation-list.ts";
+import { issueRevocationList } from "../../src/x509/revocation-list.ts";
 import { issue, newAuthority, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 

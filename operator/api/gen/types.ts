@@ -133,8 +133,8 @@ export interface ServerSpec {
 }
 
 /**
- * Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca.
- * To choose it, set this field to {}.
+ * Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for
+ * the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
  */
 export interface OperatorCASpec {
 }
@@ -199,8 +199,8 @@ export interface CertManagerSpec {
  */
 export interface IssuerSpec {
   /**
-   * Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca.
-   * To choose it, set this field to {}.
+   * Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for
+   * the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
    */
   readonly operatorCA?: OperatorCASpec;
   /** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
@@ -210,6 +210,18 @@ export interface IssuerSpec {
    * The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client
    * port must also be valid for <cluster>-client.<namespace>.svc.
    */
+  readonly secretRef?: LocalReference;
+}
+
+/** The CA of tls.client.issuer. To choose it, set this field to {}. */
+export interface TrustedIssuerSpec {
+}
+
+/** A CA that vouches for clients. Set exactly one of issuer and secretRef. */
+export interface TrustedCASpec {
+  /** The CA of tls.client.issuer. To choose it, set this field to {}. */
+  readonly issuer?: TrustedIssuerSpec;
+  /** A Secret with CA certificates in the key ca.crt. */
   readonly secretRef?: LocalReference;
 }
 
@@ -225,6 +237,12 @@ export interface ClientTLSSpec {
    * certManager, and secretRef. Defaults to operatorCA.
    */
   readonly issuer?: IssuerSpec;
+  /**
+   * The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can
+   * log in as any user, including root. With an empty list, only the certificates that the operator issues are
+   * accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+   */
+  readonly trustedCAs?: readonly TrustedCASpec[];
   /**
    * Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds
    * the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds
@@ -258,17 +276,19 @@ export interface TLSSpec {
   /** TLS between members, which is always mutual. */
   readonly peer?: PeerTLSSpec;
   /**
-   * How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as
-   * "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the
-   * old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart
-   * once during each wait. Must be at most 720h. Defaults to "24h".
+   * How long each of the two waits lasts when a certificate authority (CA) of the client port is replaced, as a
+   * duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the
+   * first wait, and the old CA is removed after the second. For a CA that you supply, the first wait takes at most
+   * half of the time until the certificate in use expires. A client that does not reload the Secret
+   * <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
    */
   readonly authorityOverlap?: string;
 }
 
 /**
- * Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's
- * authentication settings unchanged.
+ * Turns on etcd authentication, with users and roles, and keeps it on. The Services for clients select no member
+ * of a new or restored cluster until it is on. If omitted, the operator leaves the cluster's authentication
+ * settings unchanged.
  */
 export interface AuthSpec {
   /**
@@ -763,10 +783,11 @@ export interface QuorateClusterSpec {
   /** The container image of the members. To choose the image's tag, set spec.version. */
   readonly image?: ImageSpec;
   /**
-   * Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With
-   * v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its
-   * version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members.
-   * Defaults to the newest version at the time the cluster was created.
+   * Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest.
+   * From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3,
+   * members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host
+   * name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field
+   * restarts the members. Defaults to the newest version at the time the cluster was created.
    */
   readonly layoutRevision?: string;
   /** The persistent volume of each member. */
@@ -779,8 +800,9 @@ export interface QuorateClusterSpec {
    */
   readonly tls?: TLSSpec;
   /**
-   * Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's
-   * authentication settings unchanged.
+   * Turns on etcd authentication, with users and roles, and keeps it on. The Services for clients select no member
+   * of a new or restored cluster until it is on. If omitted, the operator leaves the cluster's authentication
+   * settings unchanged.
    */
   readonly auth?: AuthSpec;
   /** How members are spread over nodes and zones. */
@@ -1017,8 +1039,8 @@ export interface DefaultedCertManagerSpec {
  */
 export interface DefaultedIssuerSpec {
   /**
-   * Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca.
-   * To choose it, set this field to {}.
+   * Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for
+   * the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.
    */
   readonly operatorCA?: OperatorCASpec;
   /** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
@@ -1043,6 +1065,12 @@ export interface DefaultedClientTLSSpec {
    * certManager, and secretRef. Defaults to operatorCA.
    */
   readonly issuer: DefaultedIssuerSpec;
+  /**
+   * The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can
+   * log in as any user, including root. With an empty list, only the certificates that the operator issues are
+   * accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+   */
+  readonly trustedCAs?: readonly TrustedCASpec[];
   /**
    * Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds
    * the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds
@@ -1076,10 +1104,11 @@ export interface DefaultedTLSSpec {
   /** TLS between members, which is always mutual. */
   readonly peer: DefaultedPeerTLSSpec;
   /**
-   * How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as
-   * "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the
-   * old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart
-   * once during each wait. Must be at most 720h. Defaults to "24h".
+   * How long each of the two waits lasts when a certificate authority (CA) of the client port is replaced, as a
+   * duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the
+   * first wait, and the old CA is removed after the second. For a CA that you supply, the first wait takes at most
+   * half of the time until the certificate in use expires. A client that does not reload the Secret
+   * <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
    */
   readonly authorityOverlap: string;
 }
@@ -1342,10 +1371,11 @@ export interface DefaultedClusterSpec {
   /** The container image of the members. To choose the image's tag, set spec.version. */
   readonly image: DefaultedImageSpec;
   /**
-   * Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With
-   * v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its
-   * version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members.
-   * Defaults to the newest version at the time the cluster was created.
+   * Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest.
+   * From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3,
+   * members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host
+   * name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field
+   * restarts the members. Defaults to the newest version at the time the cluster was created.
    */
   readonly layoutRevision?: string;
   /** The persistent volume of each member. */
@@ -1358,8 +1388,9 @@ export interface DefaultedClusterSpec {
    */
   readonly tls?: DefaultedTLSSpec;
   /**
-   * Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's
-   * authentication settings unchanged.
+   * Turns on etcd authentication, with users and roles, and keeps it on. The Services for clients select no member
+   * of a new or restored cluster until it is on. If omitted, the operator leaves the cluster's authentication
+   * settings unchanged.
    */
   readonly auth?: AuthSpec;
   /** How members are spread over nodes and zones. */
@@ -1726,7 +1757,7 @@ export interface QuorateClusterStatus {
   readonly follow?: FollowStatus | undefined;
   /**
    * Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady,
-   * TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive),
+   * TopologySatisfied, QuorumLost, AccessAtRisk, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive),
    * BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with
    * spec.follow).
    */
@@ -2534,7 +2565,8 @@ export interface QuorateUserSpec {
   readonly secretName?: string;
   /**
    * What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the
-   * operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
+   * operator created for it, and revokes its certificates. Retain keeps all of them, so the user can still log in.
+   * Defaults to "Delete".
    */
   readonly deletionPolicy?: "Delete" | "Retain";
 }
@@ -2584,7 +2616,8 @@ export interface DefaultedUserSpec {
   readonly secretName?: string;
   /**
    * What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the
-   * operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
+   * operator created for it, and revokes its certificates. Retain keeps all of them, so the user can still log in.
+   * Defaults to "Delete".
    */
   readonly deletionPolicy: "Delete" | "Retain";
 }

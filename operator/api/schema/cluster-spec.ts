@@ -81,7 +81,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
     image,
     // Update the description when a revision is added to `LAYOUTS` in operator/cluster/objects/layout.ts.
     layoutRevision: string(
-      "Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created.",
+      "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created.",
       {
         maxLength: 8,
         pattern: {
@@ -95,7 +95,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
     tls,
     auth: object(
       "AuthSpec",
-      "Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's authentication settings unchanged.",
+      "Turns on etcd authentication, with users and roles, and keeps it on. The Services for clients select no member of a new or restored cluster until it is on. If omitted, the operator leaves the cluster's authentication settings unchanged.",
       {
         rootSecretRef: localReference(
           "A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.",

@@ -140,7 +140,7 @@ function issuer(): ObjectNode {
     {
       operatorCA: object(
         "OperatorCASpec",
-        "Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.",
+        "Uses a certificate authority that the operator creates for this cluster. It is in the Secret <cluster>-ca for the client port, and in <cluster>-peer-authority for the peer port. To choose it, set this field to {}.",
         {},
       ),
       certManager: certManager(),
@@ -161,6 +161,27 @@ function issuer(): ObjectNode {
   );
 }
 
+const trustedCa: ObjectNode = object(
+  "TrustedCASpec",
+  "A CA that vouches for clients. Set exactly one of issuer and secretRef.",
+  {
+    issuer: object(
+      "TrustedIssuerSpec",
+      "The CA of tls.client.issuer. To choose it, set this field to {}.",
+      {},
+    ),
+    secretRef: localReference("A Secret with CA certificates in the key ca.crt."),
+  },
+  {
+    rules: [
+      {
+        rule: exactlyOne(["issuer", "secretRef"]),
+        message: "exactly one of issuer and secretRef must be set: use one item for each of them",
+      },
+    ],
+  },
+);
+
 const client: ObjectNode = object(
   "ClientTLSSpec",
   "TLS between clients and members.",
@@ -171,6 +192,11 @@ const client: ObjectNode = object(
       { value: "Mutual" },
     ),
     issuer: issuer(),
+    trustedCAs: list(
+      "The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. With an empty list, only the certificates that the operator issues are accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.",
+      trustedCa,
+      { maxItems: 8 },
+    ),
     names: choice(
       "Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds only the full DNS names. ExtraNames adds none, which public (ACME) CAs require, so clients must connect by one of your own names.",
       ["All", "Services", "ExtraNames"],
@@ -206,7 +232,7 @@ export const tls: ObjectNode = object(
     client,
     peer,
     authorityOverlap: duration(
-      'How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h.',
+      'How long each of the two waits lasts when a certificate authority (CA) of the client port is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. For a CA that you supply, the first wait takes at most half of the time until the certificate in use expires. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h.',
       {
         value: "24h",
         rules: [

@@ -100,7 +100,7 @@ export const USER_SPEC: ObjectNode = object(
       "Name of the Secret that the operator creates for applications. It has the keys endpoints and username, plus ca.crt, tls.crt, and tls.key with TLS, and password if the user has one. Defaults to the name of this object.",
     ),
     deletionPolicy: choice(
-      "What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it. Retain keeps both, so the user can still log in.",
+      "What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it, and revokes its certificates. Retain keeps all of them, so the user can still log in.",
       ["Delete", "Retain"],
       { value: "Delete" },
     ),

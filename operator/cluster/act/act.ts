@@ -24,13 +24,20 @@ import {
 import type { QuorateCluster, QuorateTask } from "../../api/gen/types.ts";
 import { type KubeApi, KubeError, type KubeObject } from "../../kube/api.ts";
 import { setFinalizer } from "../../kube/finalizer.ts";
-import type { Actions } from "../model/action.ts";
+import type { Actions, AppliedObject } from "../model/action.ts";
 import { metadataOf } from "../objects/owned.ts";
 import { FINALIZER } from "../plan/lifecycle/deletion.ts";
 import { belongsTo } from "../model/drift.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal } from "../model/journal.ts";
-import { certificateSecret, createdCa, passwordSecret, rotatedCa } from "./issue-certificates.ts";
+import {
+  certificateRecord,
+  certificateSecret,
+  createdCa,
+  passwordSecret,
+  renewedPeerCa,
+  rotatedCa,
+} from "./issue-certificates.ts";
 import { JOURNAL_KEY, JOURNAL_REVISION, type Observer, readBootFiles } from "../observe/observe.ts";
 import { INITIAL_SIZE_ANNOTATION, claimName, clusterNames } from "../model/names.ts";
 import { resizePatch } from "../model/pod-resources.ts";
@@ -103,11 +110,10 @@ const HANDLERS: Handlers = {
     object.metadata.resourceVersion = live.metadata.resourceVersion ?? "";
     await kube.update(SECRET, object);
   },
-  async issue(actor, { leaf }) {
-    const { resource, object } = certificateSecret(actor.observed, leaf);
-    await assertOwned(actor, resource, object);
-    await actor.kube.apply(resource, object);
-  },
+  renewPeerCa: (actor, { createdWith }) =>
+    writeSecret(actor, renewedPeerCa(actor.observed, createdWith)),
+  writeCertificateRecord: (actor) => writeSecret(actor, certificateRecord(actor.observed)),
+  issue,
 
   // Authentication:
   savePasswords: (actor, { passwords }) => savePasswords(actor, passwords),
@@ -118,6 +124,12 @@ const HANDLERS: Handlers = {
     if (password === null) return;
     await actor.admin.enableAuth(password);
     await writeJournal(actor, afterwards);
+  },
+  async enableAuthAgain({ admin, observed }) {
+    const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
+    // The saved password comes first, because it is the one that the operator logs in with afterward.
+    const password = saved.at(-1) ?? rootPasswordIn(observed, rootSecretName(observed)).password;
+    if (password !== null) await admin.enableAuth(password);
   },
   removeUsers: destructive(async ({ admin }, { names }) => {
     for (const name of names) await admin.removeUser({ name, ownRole: roleOf(name) });
@@ -269,8 +281,27 @@ async function choosePassword(actor: Actor): Promise<void> {
 }
 
 async function savePasswords(actor: Actor, passwords: readonly string[]): Promise<void> {
+  await writeSecret(actor, passwordSecret(actor.observed, passwords));
+}
+
+/**
+ * Writes the Secret of a certificate, but only if it has not changed since it was read. A delayed operator must not bring back a
+ * certificate whose CA its successor has dropped. The Secret is applied, so that it keeps the annotations of other tools.
+ */
+async function issue(actor: Actor, { leaf }: Actions["issue"]): Promise<void> {
   const { kube, observed } = actor;
-  const { object } = passwordSecret(observed, passwords);
+  const { object } = certificateSecret(observed, leaf);
+  const live = await assertOwned(actor, SECRET, object);
+  const { resourceVersion } = observed.secrets.get(leaf.secret)?.metadata ?? {};
+  if (live?.metadata.resourceVersion !== resourceVersion)
+    throw conflict(`the Secret ${leaf.secret}`);
+  if (resourceVersion !== undefined) object.metadata.resourceVersion = resourceVersion;
+  await kube.apply(SECRET, object);
+}
+
+/** Creates or replaces a Secret, but only if it has not changed since it was read. */
+async function writeSecret(actor: Actor, { object }: AppliedObject): Promise<void> {
+  const { kube, observed } = actor;
   const observedSecret = observed.secrets.get(object.metadata.name);
   await assertOwned(actor, SECRET, object);
   if (observedSecret === undefined) await kube.create(SECRET, object);
@@ -343,14 +374,14 @@ async function writeBootFiles({ kube, observed }: Actor): Promise<void> {
   await kube.update(CONFIG_MAP, object);
 }
 
-/** Throws if an object with this name exists, and does not belong to the cluster. */
+/** Resolves to the live object with this name, or to null. Throws if that object does not belong to the cluster. */
 async function assertOwned(
   { kube, observed }: Actor,
   resource: Parameters<KubeApi["get"]>[0],
   object: KubeObject,
-): Promise<void> {
+): Promise<KubeObject | null> {
   const live = await kube.get(resource, refTo(observed, object.metadata.name));
-  if (live === null || belongsTo(live, observed.cluster)) return;
+  if (live === null || belongsTo(live, observed.cluster)) return live;
   throw new KubeError(
     "conflict",
     `${object.kind} ${object.metadata.name} belongs to another owner: ${REMEDIES.deleteForeignObject()}`,

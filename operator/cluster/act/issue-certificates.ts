@@ -1,5 +1,5 @@
 /**
- * Builds the Secrets that the operator fills: its CA, the certificates, and root's passwords.
+ * Builds the Secrets that the operator fills: its CAs, the certificates and their record, and root's passwords.
  *
  * The CA's Secret has the current CA in `tls.crt` and `tls.key`. During a rotation, it also has the new CA in `next.crt` and
  * `next.key`, or the old CA in `previous.crt`.
@@ -9,15 +9,13 @@ import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { SECRET } from "../../kube/resources.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
-import {
-  BACKDATE_MS,
-  type ManagedCertificate,
-  type Pair,
-  bundleOf,
-  lostCa,
-  pairOf,
-  textOf,
-} from "../model/certificates.ts";
+import { caSecretOf, lostCa, peerCaSecretOf, signingCas } from "../model/authorities.ts";
+import { pairOf, signerOf } from "../model/certificates.ts";
+import type { ManagedCertificate } from "../model/managed-certificates.ts";
+import { BACKDATE_MS, type Pair, pairIn, secretData, textOf } from "../model/pem.ts";
+import { TRUST_ANNOTATION, pemsOf, trustOf, trustRecordOf } from "../model/trust.ts";
+import { entriesIn, recordData } from "../model/user-certificates.ts";
+import { CREATED_WITH_KEY } from "../plan/security/certificates.ts";
 import { owned } from "../objects/owned.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { clusterNames } from "../model/names.ts";
@@ -28,23 +26,14 @@ const DAY_MS = 86_400_000;
 const CA_DAYS = 3_650;
 const LEAF_DAYS = 365;
 
-function secretOf(
-  cluster: QuorateCluster,
-  name: string,
-  type: string,
-  texts: Readonly<Record<string, string>>,
-): AppliedObject {
-  const data = Object.fromEntries(
-    Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
+function newCa({ metadata }: QuorateCluster, now: number, suffix = ""): CertificateAuthority {
+  return CertificateAuthority.create(
+    `quorate ${metadata.namespace ?? ""}/${metadata.name}${suffix}`,
+    {
+      notBefore: new Date(now - BACKDATE_MS),
+      notAfter: new Date(now + CA_DAYS * DAY_MS),
+    },
   );
-  return owned(cluster, SECRET, name, { type, data });
-}
-
-function newCa({ metadata }: QuorateCluster, now: number): CertificateAuthority {
-  return CertificateAuthority.create(`quorate ${metadata.namespace ?? ""}/${metadata.name}`, {
-    notBefore: new Date(now - BACKDATE_MS),
-    notAfter: new Date(now + CA_DAYS * DAY_MS),
-  });
 }
 
 /**
@@ -63,16 +52,51 @@ export function createdCa(observed: ObservedState): AppliedObject {
 }
 
 function caSecret(observed: ObservedState, texts: Readonly<Record<string, string>>): AppliedObject {
-  return keptSecret(observed, clusterNames(observed.cluster.metadata.name).authority, texts);
+  return keptSecret(
+    observed,
+    clusterNames(observed.cluster.metadata.name).authority,
+    secretData(texts),
+  );
+}
+
+/** Builds the Secret with a new CA for peers. The CA that it replaces stays in `previous.crt` and `previous.key`. */
+export function renewedPeerCa(observed: ObservedState, createdWith: string): AppliedObject {
+  const { cluster, now } = observed;
+  const { certificate, key } = newCa(cluster, now, " peers");
+  const previous = pairIn(peerCaSecretOf(observed));
+  const data = secretData({
+    "tls.crt": certificate,
+    "tls.key": key,
+    ...(previous === null
+      ? {}
+      : { "previous.crt": previous.certificate, "previous.key": previous.key }),
+    [CREATED_WITH_KEY]: createdWith,
+  });
+  return owned(cluster, SECRET, clusterNames(cluster.metadata.name).peerAuthority, {
+    type: "Opaque",
+    data,
+  });
+}
+
+/** Builds the record of users' certificates, without the entries that have expired. */
+export function certificateRecord(observed: ObservedState): AppliedObject {
+  const { userCertificates } = clusterNames(observed.cluster.metadata.name);
+  const before = observed.secrets.get(userCertificates);
+  const signer = assertDefined(signingCas(caSecretOf(observed))[0], "the CA has a key");
+  return keptSecret(
+    observed,
+    userCertificates,
+    recordData(before, entriesIn(before), signer, observed.now),
+  );
 }
 
 /** Builds a Secret that must live as long as the data. Its owners are therefore the members' claims, and not the cluster. */
 function keptSecret(
   observed: ObservedState,
   name: string,
-  texts: Readonly<Record<string, string>>,
+  data: Readonly<Record<string, string>>,
 ): AppliedObject {
-  const secret = secretOf(observed.cluster, name, "Opaque", texts);
+  const secret = owned(observed.cluster, SECRET, name, { type: "Opaque", data });
   const { metadata } = secret.object;
   Object.assign(metadata, keptMetadata(observed, metadata.annotations));
   return secret;
@@ -84,32 +108,39 @@ export function passwordSecret(
   passwords: readonly string[],
 ): AppliedObject {
   const texts = { [PASSWORDS_KEY]: JSON.stringify(passwords) };
-  return keptSecret(observed, clusterNames(observed.cluster.metadata.name).operatorAuth, texts);
+  return keptSecret(
+    observed,
+    clusterNames(observed.cluster.metadata.name).operatorAuth,
+    secretData(texts),
+  );
 }
 
 /**
  * Builds the Secret with a certificate and its trust bundle. `pairOf` returns the certificate that a user or cert-manager
- * supplies, or the Secret's present one if that can stay. If it returns neither, the operator's CA signs a new certificate.
+ * supplies, or the Secret's present one if that can stay. If it returns neither, one of the operator's CAs signs a new
+ * certificate.
  */
 export function certificateSecret(
   observed: ObservedState,
   leaf: ManagedCertificate,
 ): AppliedObject {
-  const { cluster } = observed;
-  const bundle = assertDefined(bundleOf(observed, leaf), "there is a CA");
-  const pair = pairOf(observed, leaf) ?? sign(observed, leaf);
-  const texts = { "tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": bundle };
-  return secretOf(cluster, leaf.secret, "kubernetes.io/tls", texts);
+  const trust = trustOf(observed, leaf);
+  const { certificate, key } = pairOf(observed, leaf) ?? sign(observed, leaf);
+  const data = secretData({
+    "tls.crt": certificate,
+    "tls.key": key,
+    "ca.crt": pemsOf(trust).join(""),
+  });
+  const record = trustRecordOf(trust);
+  const annotations = record === undefined ? {} : { [TRUST_ANNOTATION]: record };
+  const content = { type: "kubernetes.io/tls", data };
+  return owned(observed.cluster, SECRET, leaf.secret, content, { annotations });
 }
 
-function sign({ cluster, secrets, now }: ObservedState, leaf: ManagedCertificate): Pair {
-  const storedCa = secrets.get(clusterNames(cluster.metadata.name).authority);
-  // If the current CA's key was lost, only the new CA can sign.
-  const signerName = textOf(storedCa, "tls.key") === null ? "next" : "tls";
-  const authority = new CertificateAuthority(
-    assertDefined(textOf(storedCa, `${signerName}.crt`), "the CA has a certificate"),
-    assertDefined(textOf(storedCa, `${signerName}.key`), "the CA has a key"),
-  );
+function sign(observed: ObservedState, leaf: ManagedCertificate): Pair {
+  const { now } = observed;
+  const signer = assertDefined(signerOf(observed, leaf), "a CA can sign");
+  const authority = new CertificateAuthority(signer.certificate, signer.key);
   return authority.issue({
     commonName: leaf.commonName,
     organizations: ["quorate"],
@@ -128,8 +159,8 @@ export function rotatedCa(
   observed: ObservedState,
   stage: "introduce" | "promote" | "retire",
 ): AppliedObject {
-  const { cluster, secrets, now } = observed;
-  const storedCa = secrets.get(clusterNames(cluster.metadata.name).authority);
+  const { cluster, now } = observed;
+  const storedCa = caSecretOf(observed);
   const text = (key: string): string => assertDefined(textOf(storedCa, key), `the CA has ${key}`);
   const key = textOf(storedCa, "tls.key");
   // The current CA has no key if it was lost, and only its certificate was recovered (see `createdCa`).

@@ -8,7 +8,7 @@
 import type { RaisedAlarm } from "../../members/port.ts";
 import type { KubeObject, ObjectMeta, Resource } from "../../kube/api.ts";
 import type { WaitReason } from "../../api/conditions.ts";
-import type { ManagedCertificate } from "./certificates.ts";
+import type { ManagedCertificate } from "./managed-certificates.ts";
 import type { MetadataChange } from "./inherited.ts";
 import type { Journal } from "./journal.ts";
 import type { Container } from "./kube-types.ts";
@@ -83,6 +83,10 @@ export type Action =
   // Certificates:
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }
+  /** Creates or replaces the peers' CA. `createdWith` is the fingerprint of the cluster's newest CA. */
+  | { readonly kind: "renewPeerCa"; readonly createdWith: string }
+  /** Creates the record of users' certificates, or removes its expired entries. */
+  | { readonly kind: "writeCertificateRecord" }
   /** Writes a certificate, its key, and its trust bundle into a Secret. */
   | { readonly kind: "issue"; readonly leaf: ManagedCertificate }
   /** Changes the CAs. "introduce" adds trust in a new CA, "promote" signs with the new CA, and "retire" drops the old CA. */
@@ -162,6 +166,8 @@ export type Action =
   | { readonly kind: "defragment"; readonly member: string; readonly afterwards: Journal }
   // Authentication:
   | { readonly kind: "enableAuth"; readonly afterwards: Journal }
+  /** Turns authentication on after someone has turned it off. Root gets the password that the operator knows. */
+  | { readonly kind: "enableAuthAgain" }
   /**
    * The user's Secret for root can mean several passwords, for example its text with and without a line ending, and
    * `savePasswords` may have saved more than one of them. This keeps the one that root has, or else the most likely one.

@@ -5,6 +5,7 @@ interface NamedContainer {
   readonly name?: unknown;
   readonly image?: unknown;
   readonly imagePullPolicy?: unknown;
+  readonly env?: unknown;
   readonly args?: readonly string[];
 }
 

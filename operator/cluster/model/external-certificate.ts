@@ -6,25 +6,20 @@
  */
 import { type X509Certificate, createPrivateKey } from "node:crypto";
 import { CERTIFICATE } from "../../kube/resources.ts";
+import { suppliedCas } from "./authorities.ts";
 import {
   type ManagedCertificate,
   type Side,
   hostIn,
   isAddress,
-  isSignedBy,
   managedCertificatesOf,
-  parse,
-  splitBundle,
-  suppliedCa,
-  textOf,
-} from "./certificates.ts";
+} from "./managed-certificates.ts";
+import { leadsTo, parse, splitBundle, textOf } from "./pem.ts";
+import { voucherCas } from "./trust.ts";
 import type { ObservedState } from "./observed-state.ts";
 import { clusterNames, podHost, podName } from "./names.ts";
 import { type ClusterView, isWithTls } from "./cluster-view.ts";
 import { REMEDIES } from "./remedies.ts";
-
-/** The longest accepted chain from a certificate to a trusted CA. */
-const CHAIN_MAX = 8;
 
 /** Returns why a supplied certificate cannot be used. Returns null if all are valid, or if none is supplied. */
 export function suppliedCertificateProblem(view: ClusterView): string | null {
@@ -34,6 +29,16 @@ export function suppliedCertificateProblem(view: ClusterView): string | null {
     if (problem !== null) return problem;
   }
   return null;
+}
+
+/** Returns which Secret of `tls.client.trustedCAs` has no CA that members may trust, or null if all have one. */
+export function trustedCaProblem(view: ClusterView): string | null {
+  if (!isWithTls(view)) return null;
+  const [{ vouchers }] = managedCertificatesOf(view);
+  const name = vouchers.secrets.find((each) => voucherCas(view.observed, each).length === 0);
+  return name === undefined
+    ? null
+    : `spec.tls.client.trustedCAs names the Secret ${name}, which is missing or has no usable CA: ${REMEDIES.supplyTrustedCa()}`;
 }
 
 /** Which certificate is missing before the first member can serve TLS; null if none is. */
@@ -71,8 +76,8 @@ function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null
   const [chain, key] = ["tls.crt", "tls.key"].map((name) => textOf(suppliedSecret, name));
   if (chain == null || key == null) return incompleteSecretMessage(view, leaf, from);
   // Clients may trust a public CA. Members must not, because anyone with a certificate from that CA could then act as a peer.
-  const trustedCas = side === "peer" ? privateCas(view, leaf) : privateAndPublicCas(view, leaf);
-  if (trustedCas === null) return noTrustedCaMessage(view, leaf, from);
+  const trustedCas = suppliedCas(view.observed, leaf, side === "peer" ? "members" : "clients");
+  if (trustedCas.length === 0) return noTrustedCaMessage(view, leaf, from);
   const certificate = parse(chain);
   if (certificate === null) return `tls.crt of the Secret ${from} is not a certificate`;
   const defect = validityOrKeyProblem(certificate, key, view);
@@ -82,22 +87,9 @@ function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null
   );
   if (uncoveredHost !== undefined)
     return `the certificate in the Secret ${from} is not valid for ${uncoveredHost}, the members' DNS name`;
-  return hasTrustedChain(certificate, splitBundle(chain), splitBundle(trustedCas))
+  return leadsTo(splitBundle(chain), trustedCas)
     ? null
     : `the certificate in the Secret ${from} was not signed by a CA in its ca.crt`;
-}
-
-// `suppliedCa` returns the CAs that the holder of a certificate may trust, and `isServer` says whether that holder is a member or
-// a client. The next two functions set that field to get either answer for the same certificate.
-
-/** Returns the supplied certificate's CAs that a member may trust, which excludes public CAs. Returns null if there are none. */
-function privateCas({ observed }: ClusterView, leaf: ManagedCertificate): string | null {
-  return suppliedCa(observed, { ...leaf, isServer: true });
-}
-
-/** Returns the supplied certificate's CAs that a client may trust, which includes a public CA. Returns null if there are none. */
-function privateAndPublicCas({ observed }: ClusterView, leaf: ManagedCertificate): string | null {
-  return suppliedCa(observed, { ...leaf, isServer: false });
 }
 
 function incompleteSecretMessage(
@@ -118,7 +110,7 @@ function incompleteSecretMessage(
 
 function noTrustedCaMessage(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
   // The caller has found no private CA, so any CA that is found here is public.
-  const isPublic = privateAndPublicCas(view, leaf) !== null;
+  const isPublic = suppliedCas(view.observed, leaf, "clients").length > 0;
   if (isPublic)
     return `a public CA has signed the certificate in the Secret ${secret}. The members would accept any client with a publicly issued certificate as a peer. ${REMEDIES.useOwnCa()}`;
   if (!isByCertManager(view, leaf)) return incompleteSecretMessage(view, leaf, secret);
@@ -160,21 +152,4 @@ function requiredHosts({ observed, journal, spec }: ClusterView, side: Side): st
   return side === "peer"
     ? [firstPodHost]
     : [firstPodHost, `${clusterNames(name).clientService}.${namespace}.svc`];
-}
-
-/** Whether a chain of signatures leads from the certificate to a trusted one. */
-function hasTrustedChain(
-  certificate: X509Certificate,
-  intermediates: readonly string[],
-  trusted: readonly string[],
-): boolean {
-  let current = certificate;
-  for (let step = 0; step < CHAIN_MAX; step++) {
-    const link = current;
-    if (trusted.some((pem) => isSignedBy(link, pem))) return true;
-    const next = parse(intermediates.find((pem) => isSignedBy(link, pem)) ?? "");
-    if (next === null || next.fingerprint256 === link.fingerprint256) return false;
-    current = next;
-  }
-  return false;
 }

@@ -405,6 +405,8 @@ export interface Journal {
   readonly recreates: Readonly<Record<string, { readonly count: number; readonly since: string }>>;
   /** The `UID/resourceVersion` of the Secret from which root's password was last set. Null if the password was never set. */
   readonly rootPassword: string | null;
+  /** Whether the operator waits for authentication, or keeps it on (`plan/security/authentication.ts`). */
+  readonly authentication?: "Awaited" | "Enforced" | undefined;
   /** The version to which a QuorateTask has allowed a downgrade. Null if no downgrade is allowed. */
   readonly downgradeTo: string | null;
   /**

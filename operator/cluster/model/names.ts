@@ -51,8 +51,12 @@ export interface ClusterNames {
   readonly journal: string;
   /** The ConfigMap that lists the users that the operator has deleted, because a restored backup may still have them. */
   readonly deletedUsers: string;
-  /** The Secret with the CA. */
+  /** The Secret with the CA that signs for the client port. */
   readonly authority: string;
+  /** The Secret with the CA that signs for the peer port. Its name avoids `<name>-peer-ca`, which a user's own CA may have. */
+  readonly peerAuthority: string;
+  /** The Secret that lists the certificates of QuorateUsers, and those that are revoked. */
+  readonly userCertificates: string;
   readonly serverTls: string;
   readonly peerTls: string;
   readonly clientTls: string;
@@ -70,6 +74,8 @@ export function clusterNames(name: string): ClusterNames {
     journal: `${name}-journal`,
     deletedUsers: `${name}-deleted-users`,
     authority: `${name}-ca`,
+    peerAuthority: `${name}-peer-authority`,
+    userCertificates: `${name}-user-certificates`,
     serverTls: `${name}-server-tls`,
     peerTls: `${name}-peer-tls`,
     clientTls: `${name}-client-tls`,
@@ -153,6 +159,14 @@ export function memberLabels(cluster: string): Record<string, string> {
 /** Selects members in Services, policies and the StatefulSet. The StatefulSet's selector cannot be changed. */
 export function selectorOf(cluster: string): Record<string, string> {
   return { [CLUSTER_LABEL]: cluster, [COMPONENT_LABEL]: "member" };
+}
+
+/** No pod has this label, so a Service that asks for it selects no member. */
+export const AWAITS_AUTH_LABEL = "quorate.io/awaits-authentication";
+
+/** Selects members in the Services for clients. While `awaitsAuth`, it selects none. */
+export function clientSelectorOf(cluster: string, awaitsAuth: boolean): Record<string, string> {
+  return { ...selectorOf(cluster), ...(awaitsAuth ? { [AWAITS_AUTH_LABEL]: "true" } : {}) };
 }
 
 /** Velero sets it on every object that it restores. */

@@ -160,6 +160,8 @@ export interface ObservedState {
   readonly unhealthyMs?: ReadonlyMap<string, number>;
   readonly memberList: Read<readonly MemberEntry[]>;
   readonly alarms: Read<readonly RaisedAlarm[]>;
+  /** Whether authentication is on. Absent if the accepted spec does not ask for it. */
+  readonly authEnabled?: Read<boolean> | undefined;
   /** Hashes of the members' histories, by pod name. Empty unless a repair of corruption is comparing them. */
   readonly hashes: ReadonlyMap<string, Read<HistoryHash>>;
   /** Null unless space is low and a member has reported its largest prefix. */

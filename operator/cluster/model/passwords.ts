@@ -11,7 +11,7 @@ import { decodePassword, possiblePasswords, parsePasswords } from "../../../src/
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import type { Secret } from "./kube-types.ts";
 import type { ObservedState } from "./observed-state.ts";
-import { textOf } from "./certificates.ts";
+import { textOf } from "./pem.ts";
 import { clusterNames } from "./names.ts";
 
 /** Either a password or the reason why it cannot be read. Both are null if the Secret has no password. */

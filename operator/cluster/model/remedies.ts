@@ -75,7 +75,20 @@ export const REMEDIES = {
   renameTask: (): string => "To run the task, create it with another name",
   allowRepeat: (annotation: string): string =>
     `delete it and create it from a manifest with the annotation ${annotation}: "true"`,
-  addPassword: (): string => "add that key. Until then, the authentication settings do not change",
+  addPassword: (): string => "add that key",
+  createRootSecret: (): string => 'create it with the key "password"',
+  touchRootSecret: (secret: string): string =>
+    `kubectl annotate secret ${secret} --overwrite changed="$(date +%s)"`,
+  distrustIssuer: (cluster: string): string =>
+    `kubectl patch qc ${cluster} --type=merge -p '{"spec":{"tls":{"client":{"trustedCAs":[]}}}}'`,
+  separatePeerCa: (): string =>
+    "Remove spec.tls.peer.issuer, or give it a CA that signs nothing else",
+  useNewestLayout: (layout: string): string =>
+    `set spec.layoutRevision to ${layout}, which restarts the members one at a time`,
+  removeOwnRevocations: (): string => "remove client-crl-file from the spec",
+  startOverRevocations: (): string =>
+    "replace the CA with the annotation quorate.io/rotate-authority, and delete that Secret afterward",
+  supplyTrustedCa: (): string => "put a private CA into its key ca.crt",
   correctSpec: (): string => "Correct or revert the spec",
   retryRollout: (annotation: string): string =>
     `retry by changing the value of the annotation ${annotation}`,

@@ -223,6 +223,10 @@ function describe(action: Action): string {
       return `to label ${action.changes.map(({ resource, name }) => `${resource.kind} ${name}`).join(", ")}`;
     case "issue":
       return `to write the Secret ${action.leaf.secret}`;
+    case "renewPeerCa":
+      return "to write the Secret of the peers' CA";
+    case "writeCertificateRecord":
+      return "to write the Secret with the revocation list";
     default:
       return "name" in action ? `${action.kind} for ${action.name}` : action.kind;
   }

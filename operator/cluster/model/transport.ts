@@ -7,6 +7,7 @@
  * template, which a member gets when it restarts.
  */
 import { findContainer } from "./containers.ts";
+import { CONTAINER } from "./names.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
 
 export type Scheme = "http" | "https";
@@ -68,6 +69,7 @@ export function wantedTransport(spec: {
   return spec.unsafe.acceptPlaintext ? "PlaintextAccepted" : "Tls";
 }
 
+export const CLIENT_CERTIFICATES_FLAG = "--client-cert-auth=true";
 export const PLAINTEXT_CLIENTS_FLAG = "--client-allow-plaintext=true";
 export const PLAINTEXT_PEERS_FLAG = "--peer-allow-plaintext=true";
 
@@ -92,6 +94,20 @@ export function transportOf(pod: object | undefined, container: string): Transpo
 /** The arguments of a container in a pod or a pod template; null if it is not found. */
 export function argumentsOf(pod: object | undefined, container: string): readonly string[] | null {
   return findContainer(pod, container)?.args ?? null;
+}
+
+/** Whether a member with this command line asks clients for certificates. Only then does a certificate log a client in. */
+export function checksClientCertificates(args: readonly string[]): boolean {
+  return args.includes(CLIENT_CERTIFICATES_FLAG);
+}
+
+/**
+ * Whether the operator's certificate is root at all of these pods or pod templates. The spec cannot tell, because a pod keeps
+ * its `tls.client.mode` until it restarts.
+ */
+export function isRootByCertificate(pods: readonly (object | undefined)[]): boolean {
+  const commandLines = pods.map((pod) => argumentsOf(pod, CONTAINER));
+  return commandLines.every((args) => args === null || checksClientCertificates(args));
 }
 
 /** One ordinal of the cluster, which has a pod, an entry in the member list, or both. */

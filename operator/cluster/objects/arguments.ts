@@ -4,9 +4,19 @@ import { quantityOf } from "../../api/quantity.ts";
 import { PREFIX_LIMIT_BYTES_MIN } from "../../api/schema/cluster-server.ts";
 import { releasesOf } from "../../../src/base/releases.ts";
 import { durationMs } from "../../../src/process/duration.ts";
-import type { PinnedSettings } from "../model/journal.ts";
-import { CLIENT_PORT, type ClusterKey, PEER_PORT, PROBE_PORT, podHost } from "../model/names.ts";
+import { findContainer } from "../model/containers.ts";
+import type { PinnedSettings, TemplateSource } from "../model/journal.ts";
 import {
+  CLIENT_PORT,
+  CONTAINER,
+  type ClusterKey,
+  PEER_PORT,
+  PROBE_PORT,
+  podHost,
+  podName,
+} from "../model/names.ts";
+import {
+  CLIENT_CERTIFICATES_FLAG,
   PLAINTEXT_CLIENTS_FLAG,
   PLAINTEXT_PEERS_FLAG,
   type Transport,
@@ -15,9 +25,13 @@ import {
   servesClients,
   servesPeers,
 } from "../model/transport.ts";
+import { REVOCATIONS_KEY } from "../model/user-certificates.ts";
 import { QUOTA_FLAG, quotaOf } from "../model/volumes.ts";
 import { followArguments } from "./follow.ts";
-import { BOOT_DIR, MEMBER_DIR, PEER_TLS_DIR, SERVER_TLS_DIR } from "./layout.ts";
+import { BOOT_DIR, MEMBER_DIR, PEER_TLS_DIR, REVOCATIONS_DIR, SERVER_TLS_DIR } from "./layout.ts";
+
+export const REVOCATIONS_FLAG: string = `--client-crl-file=${REVOCATIONS_DIR}/${REVOCATIONS_KEY}`;
+export const PEER_HOST_FLAG = "--peer-cert-allowed-hostname=";
 
 export function buildArguments(
   key: ClusterKey,
@@ -40,6 +54,11 @@ export function buildArguments(
     `--initial-advertise-peer-urls=${advertisedScheme}://${host}:${PEER_PORT}`,
     `--listen-metrics-urls=http://0.0.0.0:${PROBE_PORT}`,
     ...(hasCertificates(transport) ? tlsArguments(spec, transport) : []),
+    ...(mountsRevocations({ spec, pinned }) ? [REVOCATIONS_FLAG] : []),
+    // All members share one certificate, so the first pod's name stands for all.
+    ...(checksPeerHost({ spec, pinned })
+      ? [PEER_HOST_FLAG + podHost(key, podName(key.name, 0), pinned.clusterDomain)]
+      : []),
     `${QUOTA_FLAG}${quotaOf({ spec, pinned })}`,
     ...(knowsPrefixLimits(pinned.version) ? limitArguments(spec) : []),
     `--auto-compaction-mode=${server.autoCompaction.mode.toLowerCase()}`,
@@ -51,6 +70,32 @@ export function buildArguments(
       .toSorted(([a], [b]) => (a < b ? -1 : 1))
       .map(([name, value]) => `--${name}=${value}`),
   ];
+}
+
+/** Whether members get the operator's revocation list. A member reads only one list, and a user's own list comes first. */
+export function mountsRevocations({ spec, pinned }: TemplateSource): boolean {
+  const isMutual = spec.tls?.client.mode !== "Server";
+  return hasChecksOfV3(pinned) && isMutual && !isSetByUser(spec, "client-crl-file");
+}
+
+/** A user's own rule for the names of peers comes first, because a member accepts only one of the two flags. */
+function checksPeerHost({ spec, pinned }: TemplateSource): boolean {
+  const flags = ["peer-cert-allowed-hostname", "peer-cert-allowed-cn"];
+  return hasChecksOfV3(pinned) && !flags.some((flag) => isSetByUser(spec, flag));
+}
+
+function hasChecksOfV3({ layoutRevision, transport }: PinnedSettings): boolean {
+  return hasCertificates(transport) && !["v1", "v2"].includes(layoutRevision);
+}
+
+/** Whether the spec sets a flag, in `server.extraArgs` or with a variable in the pod template. */
+function isSetByUser({ server, podTemplate }: DefaultedClusterSpec, flag: string): boolean {
+  const suffix = flag.toUpperCase().replaceAll("-", "_");
+  const variables = JSON.stringify(findContainer(podTemplate, CONTAINER)?.env ?? []);
+  return (
+    server.extraArgs?.[flag] !== undefined ||
+    ["QUORATE", "ETCD"].some((prefix) => variables.includes(`"name":"${prefix}_${suffix}"`))
+  );
 }
 
 /** Whether this version supports `--prefix-limits`. A member of an older release would not start with that flag. */
@@ -80,7 +125,7 @@ function tlsArguments({ tls }: DefaultedClusterSpec, transport: Transport): stri
   return [
     `--cert-file=${SERVER_TLS_DIR}/tls.crt`,
     `--key-file=${SERVER_TLS_DIR}/tls.key`,
-    ...(mutual ? [`--trusted-ca-file=${SERVER_TLS_DIR}/ca.crt`, "--client-cert-auth=true"] : []),
+    ...(mutual ? [`--trusted-ca-file=${SERVER_TLS_DIR}/ca.crt`, CLIENT_CERTIFICATES_FLAG] : []),
     `--peer-cert-file=${PEER_TLS_DIR}/tls.crt`,
     `--peer-key-file=${PEER_TLS_DIR}/tls.key`,
     `--peer-trusted-ca-file=${PEER_TLS_DIR}/ca.crt`,

@@ -1,7 +1,7 @@
 import { CERTIFICATE } from "../../kube/resources.ts";
 import type { DefaultedCertManagerSpec } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
-import { isAddress, managedCertificatesOf } from "../model/certificates.ts";
+import { isAddress, managedCertificatesOf } from "../model/managed-certificates.ts";
 import { clusterNames } from "../model/names.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { owned } from "./owned.ts";

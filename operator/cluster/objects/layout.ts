@@ -3,9 +3,12 @@
  * revisions, so that upgrading the operator restarts no pod.
  */
 
-/** In v2, the rules that spread members over nodes and zones leave out a surge member. */
-export const LAYOUTS: ReadonlySet<string> = new Set(["v1", "v2"]);
-export const NEWEST_LAYOUT = "v2";
+/**
+ * From v2 on, the rules that spread members over nodes and zones leave out a surge member. From v3 on, members reject revoked
+ * certificates of QuorateUsers, and peers whose certificate lacks the members' host name.
+ */
+export const LAYOUTS: ReadonlySet<string> = new Set(["v1", "v2", "v3"]);
+export const NEWEST_LAYOUT = "v3";
 
 /** The volume's mount point. Members use a folder on it, since a file system may have entries of its own at its root. */
 export const DATA_DIR = "/var/lib/quorate";
@@ -13,5 +16,6 @@ export const MEMBER_DIR = "/var/lib/quorate/data";
 export const BOOT_DIR = "/etc/quorate/boot";
 export const SERVER_TLS_DIR = "/etc/quorate/tls/server";
 export const PEER_TLS_DIR = "/etc/quorate/tls/peer";
+export const REVOCATIONS_DIR = "/etc/quorate/tls/revocations";
 /** User and group in the image. */
 export const USER_ID = 65_532;

@@ -13,7 +13,7 @@ import type {
 } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
 import { memberHost, ordinals } from "../model/listeners.ts";
-import { CLIENT_PORT, podName, selectorOf } from "../model/names.ts";
+import { CLIENT_PORT, clientSelectorOf, podName } from "../model/names.ts";
 import { overlayService } from "./overlay.ts";
 import { owned } from "./owned.ts";
 import { port } from "./services.ts";
@@ -35,10 +35,11 @@ export function buildListeners(
   { listeners = [] }: Pick<DefaultedClusterSpec, "listeners">,
   memberCount: number,
   servesTlsRoutes: boolean,
+  awaitsAuth = false,
 ): AppliedObject[] {
   return listeners.flatMap((listener) =>
     entrancesOf(cluster.metadata.name, listener, memberCount).flatMap((entrance) => {
-      const service = buildService(cluster, listener, entrance);
+      const service = buildService(cluster, listener, entrance, awaitsAuth);
       const hasGateways = (listener.gateways ?? []).length > 0;
       const getsRoute = servesTlsRoutes && hasGateways && routableHosts(entrance.hosts).length > 0;
       return getsRoute ? [service, buildRoute(cluster, listener, entrance)] : [service];
@@ -87,12 +88,13 @@ function buildService(
   cluster: QuorateCluster,
   listener: DefaultedListenerSpec,
   { service, hosts, ordinal }: Entrance,
+  awaitsAuth: boolean,
 ): AppliedObject {
   const { name } = cluster.metadata;
   const operatorSpec = {
     type: listener.type,
     selector: {
-      ...selectorOf(name),
+      ...clientSelectorOf(name, awaitsAuth),
       ...(ordinal === null ? {} : { [POD_NAME_LABEL]: podName(name, ordinal) }),
     },
     ports: [port("client", CLIENT_PORT)],

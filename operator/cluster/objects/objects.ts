@@ -28,11 +28,12 @@ export function desiredObjects(view: ClusterView): AppliedObject[] {
       ? null
       : buildBudget(cluster, Math.max(minAvailable, podsKeptBy(liveBudget(view))));
   const isKindServed = (kind: string): boolean => served.has(kind);
+  const awaitsAuth = journal.authentication === "Awaited";
   return [
     buildServiceAccount(cluster),
     buildPeerService(cluster, spec),
-    buildClientService(cluster, spec),
-    ...buildListeners(cluster, spec, memberCount, isKindServed("TLSRoute")),
+    buildClientService(cluster, spec, awaitsAuth),
+    ...buildListeners(cluster, spec, memberCount, isKindServed("TLSRoute"), awaitsAuth),
     ...(spec.networkPolicy === "Enabled"
       ? [buildNetworkPolicy(cluster, spec, defaults.namespace)]
       : []),

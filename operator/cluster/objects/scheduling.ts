@@ -23,14 +23,9 @@ const WITHOUT_SURGE: Readonly<V1LabelSelector> = {
   matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }],
 };
 
-/**
- * Infers the layout revision of an existing template or pod from whether its spec mentions the surge label. A spec without
- * spreading rules is the same in both layouts, and counts as "v1".
- */
-export function layoutOf(podOrTemplate: object): string {
-  return JSON.stringify(Reflect.get(podOrTemplate, "spec") ?? {}).includes(SURGE_LABEL)
-    ? "v2"
-    : "v1";
+/** Whether the rules of an existing template or pod leave out the surge member. */
+export function leavesOutSurge(podOrTemplate: object): boolean {
+  return JSON.stringify(Reflect.get(podOrTemplate, "spec") ?? {}).includes(SURGE_LABEL);
 }
 
 export function schedulingOf(

@@ -3,7 +3,14 @@ import type { V1ServicePort, V1ServiceSpec } from "@kubernetes/client-node";
 import { SERVICE } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
-import { CLIENT_PORT, PEER_PORT, PROBE_PORT, clusterNames, selectorOf } from "../model/names.ts";
+import {
+  CLIENT_PORT,
+  PEER_PORT,
+  PROBE_PORT,
+  clientSelectorOf,
+  clusterNames,
+  selectorOf,
+} from "../model/names.ts";
 import { overlayService } from "./overlay.ts";
 import { owned } from "./owned.ts";
 
@@ -33,12 +40,13 @@ export function buildPeerService(
 export function buildClientService(
   cluster: QuorateCluster,
   { clientService }: DefaultedClusterSpec,
+  awaitsAuth = false,
 ): AppliedObject {
   const { name } = cluster.metadata;
   const { type, trafficDistribution } = clientService;
   const operatorSpec = {
     type,
-    selector: selectorOf(name),
+    selector: clientSelectorOf(name, awaitsAuth),
     ports: [port("client", CLIENT_PORT)],
     ...(trafficDistribution === undefined ? {} : { trafficDistribution }),
   } satisfies V1ServiceSpec;

@@ -29,17 +29,23 @@ import {
   memberLabels,
   selectorOf,
 } from "../model/names.ts";
-import { buildArguments } from "./arguments.ts";
+import {
+  PEER_HOST_FLAG,
+  REVOCATIONS_FLAG,
+  buildArguments,
+  mountsRevocations,
+} from "./arguments.ts";
 import { followVolumes } from "./follow.ts";
-import { BOOT_DIR, DATA_DIR, PEER_TLS_DIR, SERVER_TLS_DIR } from "./layout.ts";
+import { BOOT_DIR, DATA_DIR, PEER_TLS_DIR, REVOCATIONS_DIR, SERVER_TLS_DIR } from "./layout.ts";
 import { overlayMetadata, overlaySpec } from "./overlay.ts";
 import { owned } from "./owned.ts";
 import { podSecurity } from "./pod-security.ts";
-import { schedulingOf } from "./scheduling.ts";
+import { leavesOutSurge, schedulingOf } from "./scheduling.ts";
 import { inheritedFrom } from "../model/inherited.ts";
 import { NOT_PRUNED } from "../model/pruning.ts";
 import { RESTART_ANNOTATION } from "../model/restart-request.ts";
-import { hasCertificates } from "../model/transport.ts";
+import { argumentsOf, hasCertificates } from "../model/transport.ts";
+import { REVOCATIONS_KEY } from "../model/user-certificates.ts";
 
 /** Time to transfer leadership and close the store. */
 const GRACE_SECONDS = 60;
@@ -145,12 +151,20 @@ export function buildClaim(
 export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object {
   const { name, namespace } = cluster.metadata;
   const clusterKey = { name, namespace: assertDefined(namespace, "a cluster has a namespace") };
-  const { serverTls, peerTls } = clusterNames(name);
-  // Pods mount these Secrets even if the user supplies the certificates. The operator copies them there, together with its CA.
+  const { serverTls, peerTls, userCertificates } = clusterNames(name);
+  // Pods mount these Secrets even if the user supplies the certificates. The operator copies them there.
   const tlsVolumes: V1Volume[] = [
     { name: "server-tls", secret: { secretName: serverTls, defaultMode: 0o440 } },
     { name: "peer-tls", secret: { secretName: peerTls, defaultMode: 0o440 } },
   ];
+  const revocationsVolume: V1Volume = {
+    name: "revocations",
+    secret: {
+      secretName: userCertificates,
+      defaultMode: 0o440,
+      items: [{ key: REVOCATIONS_KEY, path: REVOCATIONS_KEY }],
+    },
+  };
   const forFollowing = followVolumes(pinned.follow);
   const pod = {
     serviceAccountName: name,
@@ -167,6 +181,7 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
       { name: "boot", configMap: { name: clusterNames(name).boot, optional: true } },
       { name: "tmp", emptyDir: {} },
       ...(hasCertificates(pinned.transport) ? tlsVolumes : []),
+      ...(mountsRevocations({ spec, pinned }) ? [revocationsVolume] : []),
       ...forFollowing.volumes,
     ],
   } satisfies V1PodSpec;
@@ -175,6 +190,13 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
     spec.podTemplate,
   );
   return { metadata, spec: overlaySpec(pod, spec.podTemplate) };
+}
+
+/** Infers the layout revision of an existing template or pod. If several layouts give the same result, returns the oldest. */
+export function layoutOf(podOrTemplate: object): string {
+  const args = argumentsOf(podOrTemplate, CONTAINER) ?? [];
+  if (args.some((arg) => arg === REVOCATIONS_FLAG || arg.startsWith(PEER_HOST_FLAG))) return "v3";
+  return leavesOutSurge(podOrTemplate) ? "v2" : "v1";
 }
 
 function buildContainer(
@@ -214,6 +236,9 @@ function buildContainer(
       { name: "boot", mountPath: BOOT_DIR, readOnly: true },
       { name: "tmp", mountPath: "/tmp" },
       ...(hasCertificates(pinned.transport) ? tlsMounts : []),
+      ...(mountsRevocations({ spec, pinned })
+        ? [{ name: "revocations", mountPath: REVOCATIONS_DIR, readOnly: true }]
+        : []),
       ...followVolumes(pinned.follow).mounts,
     ],
   };

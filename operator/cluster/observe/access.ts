@@ -1,7 +1,8 @@
 /** Addresses, certificates and passwords with which the operator reaches the members. */
 import type { AdminAccess, MemberAddress } from "../../members/port.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
-import { serverNamesOf, textOf } from "../model/certificates.ts";
+import { serverNamesOf } from "../model/managed-certificates.ts";
+import { textOf } from "../model/pem.ts";
 import { type StoredJournal, specOf } from "../model/observed-state.ts";
 import { CLIENT_PORT, CONTAINER, PROBE_PORT, clusterNames } from "../model/names.ts";
 import type { Pod, Secret, StatefulSet } from "../model/kube-types.ts";
@@ -9,6 +10,7 @@ import {
   type Scheme,
   type Transport,
   hasCertificates,
+  isRootByCertificate,
   transportOf,
   wantedTransport,
 } from "../model/transport.ts";
@@ -54,10 +56,8 @@ export function accessOf(
     !schemes.has("https") || ca == null || cert == null || key == null
       ? null
       : { ca, cert, key, serverNames: serverNamesOf(cluster.metadata, spec) };
-  // The operator's certificate has the common name root. So no password is needed if all members use TLS and check client
-  // certificates, which they do not in the mode `Server`.
-  const logsInByCertificate =
-    tls !== null && !schemes.has("http") && spec?.tls?.client.mode !== "Server";
+  // The operator's certificate has the common name root, so no password is needed if all members check it.
+  const logsInByCertificate = tls !== null && isRootByCertificate([...pods.values()]);
   return {
     members,
     tls,

@@ -5,11 +5,13 @@
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { FollowSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi } from "../../kube/api.ts";
-import { QUORATE_CLUSTER, SECRET } from "../../kube/resources.ts";
-import { serverNamesOf, textOf } from "../model/certificates.ts";
+import { POD, QUORATE_CLUSTER, SECRET } from "../../kube/resources.ts";
+import { serverNamesOf } from "../model/managed-certificates.ts";
+import { textOf } from "../model/pem.ts";
+import { isRootByCertificate } from "../model/transport.ts";
 import type { FollowedCluster } from "../model/followed.ts";
-import type { Secret } from "../model/kube-types.ts";
-import { CLIENT_PORT, clusterNames } from "../model/names.ts";
+import type { Pod, Secret } from "../model/kube-types.ts";
+import { CLIENT_PORT, CLUSTER_LABEL, clusterNames, ordinalOf } from "../model/names.ts";
 import { type Read, known, unknown } from "../model/observed-state.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
@@ -31,7 +33,10 @@ export async function findFollowed(
   const endpoint = found.status?.endpoint;
   if (endpoint === undefined)
     return unknown(`the QuorateCluster ${followedName} has not started yet`);
-  return known({ ...addressOf(found, endpoint), maxStaleness: stalenessOf(follow) });
+  const labelSelector = `${CLUSTER_LABEL}=${followedName}`;
+  const { items } = await kube.list<Pod>(POD, { namespace, labelSelector });
+  const pods = items.filter((pod) => ordinalOf(followedName, pod.metadata.name) !== null);
+  return known({ ...addressOf(found, endpoint, pods), maxStaleness: stalenessOf(follow) });
 }
 
 /**
@@ -41,13 +46,14 @@ export async function findFollowed(
 function addressOf(
   { metadata, spec }: QuorateCluster,
   endpoint: string,
+  pods: readonly Pod[],
 ): Omit<FollowedCluster, "maxStaleness"> {
   const { clientService, operatorTls } = clusterNames(metadata.name);
   const { tls, auth } = withDefaults(spec);
   const scheme = endpoint.startsWith("https:") ? "https" : "http";
   const hasTls = scheme === "https";
   // In the mode `Server`, members do not check client certificates, so root's password is needed.
-  const isRootByCertificate = hasTls && tls?.client.mode !== "Server";
+  const needsNoPassword = hasTls && tls?.client.mode !== "Server" && isRootByCertificate(pods);
   // With `ExtraNames`, the members' certificate lacks the Service's name, so the first extra name is expected instead.
   // `serverNamesOf` lists the Service's name, and then the extra names.
   const [, firstExtraName] =
@@ -58,7 +64,7 @@ function addressOf(
     serverName: firstExtraName ?? null,
     tls: hasTls ? { secretName: operatorTls, hasCertificate: true } : null,
     user:
-      isRootByCertificate || auth === undefined
+      needsNoPassword || auth === undefined
         ? null
         : { secretName: auth.rootSecretRef.name, name: "root" },
   };

@@ -36,7 +36,7 @@ import {
 } from "../../kube/api.ts";
 import { accessOf } from "./access.ts";
 import { firstAccessMode } from "./access-mode.ts";
-import { secretNames } from "../model/certificates.ts";
+import { secretNames } from "../model/managed-certificates.ts";
 import {
   type ObservedState,
   type ObservedMember,
@@ -169,6 +169,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     rejectedPods,
     claims: ownClaims,
     ...memberAnswers,
+    authEnabled: spec.auth === undefined ? undefined : await askAuthEnabled(admin, memberAnswers),
     secrets,
     ...nodes,
     ...(await readRestore(observer, admin, cluster, journal)),
@@ -422,6 +423,12 @@ async function askState(
   if (!state.known) return state;
   const problem = state.value.errors.find(isSidelined);
   return problem === undefined ? known({ ...state.value, ...space }) : unknown(problem);
+}
+
+/** The members need a leader to answer, but the operator does not have to be able to log in. */
+async function askAuthEnabled(admin: Admin, { members }: MemberAnswers): Promise<Read<boolean>> {
+  const hasLeader = [...members.values()].some(({ boot }) => valueOf(boot)?.leader != null);
+  return hasLeader ? await attempt(admin.authEnabled()) : unknown("no member knows a leader");
 }
 
 /** Resolves to the members' report about following, or to null if neither the spec nor the journal names a cluster to follow. */

@@ -22,7 +22,13 @@ import { planClusterCreation } from "./lifecycle/cluster-creation.ts";
 import { planDeletion, planFinalizer } from "./lifecycle/deletion.ts";
 import { planDeletedUsers } from "./restore/deleted-users.ts";
 import type { ObservedState } from "../model/observed-state.ts";
-import { planCertificates } from "./security/certificates.ts";
+import { planAuthenticationRecord } from "./security/authentication.ts";
+import {
+  planCa,
+  planCertificateRecord,
+  planCertificates,
+  planPeerCa,
+} from "./security/certificates.ts";
 import type { Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
@@ -141,6 +147,10 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planPodObjects, holdsUp: blockedWithoutPodObjects },
   { decide: planOwnedObjects, holdsUp: "nothing" },
   { decide: planKeptSecrets, holdsUp: "nothing" },
+  { decide: planCa, holdsUp: blockedWithoutPodObjects },
+  // Members that have a peer certificate can go on without a new CA for it.
+  { decide: planPeerCa, holdsUp: (view) => (isNew(view) ? "everything" : "nothing") },
+  { decide: planCertificateRecord, holdsUp: blockedWithoutPodObjects },
   { decide: planCertificates, holdsUp: blockedWithoutPodObjects },
   // With outdated boot files an empty disk could use a ticket that was revoked.
   { decide: planBootConfigMap, holdsUp: "everything" },
@@ -161,6 +171,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planHeldJob, holdsUp: "nothing" },
   { decide: planLeftoverJobs, holdsUp: "nothing" },
   { decide: planUpgradedMembers, holdsUp: "nothing" },
+  { decide: planAuthenticationRecord, holdsUp: "nothing" },
   { decide: planPasswordRecord, holdsUp: "nothing" },
   { decide: planReachedRevision, holdsUp: "nothing" },
   { decide: planAbandonedReplacementCleanup, holdsUp: "nothing" },

@@ -15,10 +15,11 @@ import type { Action } from "../model/action.ts";
 import { isFrozen } from "../model/freeze.ts";
 import { type ObservedState, valueOf } from "../model/observed-state.ts";
 import { suppliedCertificateProblem } from "../model/external-certificate.ts";
-import { nextRotationPhase } from "../plan/security/ca-rotation.ts";
 import { bestSurvivor, emptiedMajority, expectsQuorum } from "../plan/repair/quorum-recovery.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
+import { buildAccessAtRisk } from "./access.ts";
+import { describeCaChange } from "./ca-change.ts";
 import { buildBootstrapApplied, buildHistoryLeftBehind } from "./data-origin.ts";
 import { followingState } from "./following.ts";
 import { buildMemoryPressure } from "./memory.ts";
@@ -72,6 +73,7 @@ export function buildConditions(
     Updated: buildUpdated(view),
     TopologySatisfied: buildTopology(observed, view),
     TLSReady: buildTls(view, { action, setbacks, problems }),
+    AccessAtRisk: buildAccessAtRisk(view),
     BackupHealthy: observed.backupHealth,
     QuorumLost: buildQuorumLost(observed, view, available),
     MemoryPressure: buildMemoryPressure(view),
@@ -350,26 +352,10 @@ function buildTls(
     return condition("TLSReady", false, "CertificateExpired", expired.message);
   const transport = view === null ? null : buildTransportCondition(view);
   if (transport !== null) return transport;
-  return buildValidTls(view);
-}
-
-/** Returns TLSReady for valid certificates. The condition is True, and says whether the CA is being replaced. */
-function buildValidTls(view: ClusterView | null): ClusterCondition<"TLSReady"> {
-  const phase = view === null ? null : nextRotationPhase(view);
-  if (phase === null && view?.journal.operation?.type === "RotateAuthority")
-    return condition(
-      "TLSReady",
-      true,
-      "ReplacingAuthority",
-      "members are changing the CAs that they trust",
-    );
-  if (phase === null) return condition("TLSReady", true, "Issued", "all certificates are valid");
-  const at = new Date(phase.at).toISOString();
-  const then =
-    phase.step === "SignWithNew"
-      ? "and the new one starts signing at"
-      : "and the old one stays trusted until";
-  return condition("TLSReady", true, "ReplacingAuthority", `two CAs are trusted, ${then} ${at}`);
+  const change = view === null ? null : describeCaChange(view);
+  return change === null
+    ? condition("TLSReady", true, "Issued", "all certificates are valid")
+    : condition("TLSReady", true, "ReplacingAuthority", change);
 }
 
 /**

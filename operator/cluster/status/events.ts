@@ -16,6 +16,7 @@ import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { valueOf } from "../model/observed-state.ts";
 import { FENCED } from "../plan/pod-diagnosis.ts";
+import { risksOf } from "./access.ts";
 import { archiveEvents } from "./archive-events.ts";
 import { dataOriginEvents } from "./data-origin.ts";
 import { followingEvents } from "./following.ts";
@@ -117,7 +118,10 @@ function isNewWarning(
   );
 }
 
-/** Returns the warnings for a lost quorum, for a shortage of memory or space that `problems` lacks, and for impaired members. */
+/**
+ * Returns the warnings for a lost quorum, for a shortage of memory or space that `problems` lacks, for impaired members, and
+ * about access.
+ */
 function warningsBesidesProblems(
   status: QuorateClusterStatus,
   problems: readonly UntypedEvent[],
@@ -135,7 +139,7 @@ function warningsBesidesProblems(
     if (!problems.some(({ reason }) => reason === warning.reason)) warnings.push(warning);
   const degraded = findCondition(status.conditions, "Degraded");
   if (degraded?.reason === "MembersImpaired") warnings.push(degraded);
-  return warnings;
+  return [...warnings, ...(view === null ? [] : risksOf(view))];
 }
 
 /** Returns an event if the previous status had a NOSPACE alarm, and the members now report no alarm at all. */

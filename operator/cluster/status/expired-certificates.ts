@@ -1,5 +1,6 @@
 /** Certificates that have expired in the Secrets that members and clients mount. */
-import { managedCertificatesOf, parse, textOf } from "../model/certificates.ts";
+import { managedCertificatesOf } from "../model/managed-certificates.ts";
+import { parse, textOf } from "../model/pem.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { problemWith } from "../model/external-certificate.ts";
 import { REMEDIES } from "../model/remedies.ts";

@@ -3,6 +3,7 @@ import { hasTrait } from "../../api/operations.ts";
 import { type ClusterReason, type WaitReason, findCondition } from "../../api/conditions.ts";
 import type { Action, Setback } from "../model/action.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
+import { trustedCaProblem } from "../model/external-certificate.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { corruptionRepairFailure } from "../plan/repair/corruption-repair.ts";
@@ -201,6 +202,7 @@ function unfulfilledSpec(view: ClusterView): string | null {
     volumeProblem(view),
     keptQuotaMessage(view),
     whyAuthCannotBeEnabled(view),
+    trustedCaProblem(view),
     corruptionRepairFailure(view),
     fenceRefusal(view),
   ].filter((each) => each !== null);

@@ -62,7 +62,7 @@ import { recover } from "../../../src/wal/recover.ts";
 import { decodeVote, encodeVote } from "../../../src/wal/vote.ts";
 import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { readRevocationList } from "../../../src/x509/revocation.ts";
-import { issueRevocationList } from "../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../src/x509/revocation-list.ts";
 import { LogDisk, MemoryLogDevice } from "../simulation/log-device.ts";
 import { readFile, writeFile } from "../../unit/src/bbolt/fixture.ts";
 import { append, METADATA, openOn, run, state } from "../../unit/src/wal/harness.ts";

@@ -153,9 +153,9 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       ["operator/cluster/plan/security/ca-rotation.ts", "trusted.includes(print)", 'print !== ""'],
       [
-        "operator/cluster/model/certificates.ts",
-        "trusted.length === 0 ||",
-        "trusted.length >= 0 ||",
+        "operator/cluster/model/loaded-certificates.ts",
+        "authorities.length === 0 ||",
+        "authorities.length >= 0 ||",
       ],
     ],
     rule: /TLS/,
@@ -334,7 +334,7 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a supplied certificate is used before every member trusts its CA",
     theme: "issuers",
     first: 17,
-    edits: [["operator/cluster/model/certificates.ts", "held !== null && !isKnown ? held :", ""]],
+    edits: [["operator/cluster/model/certificates.ts", "parsed !== null && !isAccepted", "false"]],
     rule: /TLS/,
   },
   {
@@ -343,9 +343,9 @@ export const MUTANTS: readonly Mutant[] = [
     first: 134,
     edits: [
       [
-        "operator/cluster/model/certificates.ts",
-        "if (isAnySilent(observed)) return false;\n  const prints",
-        "const prints",
+        "operator/cluster/model/loaded-certificates.ts",
+        "return !isAnySilent(observed) && ",
+        "return ",
       ],
     ],
     rule: /TLS/,
@@ -357,8 +357,8 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/model/certificates.ts",
-        "held !== null && !isKnown ? held : readPair(given)",
-        "held ?? readPair(given)",
+        "parsed !== null && !isAccepted",
+        "parsed !== null",
       ],
     ],
     rule: /convergence.*does not show/,

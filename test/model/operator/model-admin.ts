@@ -262,7 +262,10 @@ export class ModelAdmin implements Admin {
   }
 
   authEnabled(): Promise<boolean> {
-    return this.#call("authEnabled", () => this.#world.rootPassword !== null);
+    return this.#call("authEnabled", () => {
+      this.#leading(() => {});
+      return this.#world.rootPassword !== null;
+    });
   }
 
   rootPasswordAmong(passwords: readonly string[]): Promise<string | null> {
@@ -297,7 +300,7 @@ export class ModelAdmin implements Admin {
   roles(): Promise<readonly string[]> {
     return this.#call("roles", () => {
       this.#leading();
-      return [...new Set([...this.#world.users.values()].flat())];
+      return [...new Set(["root", ...this.#world.users.values()].flat())];
     });
   }
 
@@ -336,7 +339,9 @@ export class ModelAdmin implements Admin {
     const { rootPassword } = this.#world;
     const { tls, rootPasswords, members } = this.#access;
     const url = members.find(({ name }) => name === member)?.client ?? "";
-    const isNamed = tls !== null && schemeOfUrl(url) === "https" && rootPasswords.length === 0;
+    const isChecked = this.#world.processes.get(member)?.spoken.checksClients === true;
+    const isNamed =
+      isChecked && tls !== null && schemeOfUrl(url) === "https" && rootPasswords.length === 0;
     if (rootPassword !== null && !isNamed && !rootPasswords.includes(rootPassword))
       throw new ConsensusError("etcdserver: authentication failed, invalid user ID or password");
   }
@@ -376,13 +381,16 @@ export class ModelAdmin implements Admin {
   }
 
   /** The cluster of the first known pod that answers and has a leader. */
-  #leading(): { readonly lineage: Lineage; readonly running: readonly Running[] } {
+  #leading(login = (name: string): void => this.#login(name)): {
+    readonly lineage: Lineage;
+    readonly running: readonly Running[];
+  } {
     for (const { name } of this.#access.members) {
       const lineage = this.#world.lineageOf(name);
       if (lineage === null || this.#refusal(name) !== null) continue;
       const running = this.#world.running(lineage);
       if (!running.some(({ pod }) => pod === name)) continue;
-      this.#login(name);
+      login(name);
       lineage.elect(running);
       if (lineage.leader !== null) return { lineage, running };
     }

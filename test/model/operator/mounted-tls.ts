@@ -3,7 +3,8 @@ import { X509Certificate } from "node:crypto";
 import type { BootReport, TlsInUse } from "../../../src/api/boot.ts";
 import type { AdminAccess } from "../../../operator/members/port.ts";
 import { SECRET } from "../../../operator/kube/resources.ts";
-import type { Secret } from "../../../operator/cluster/model/kube-types.ts";
+import type { Pod, Secret } from "../../../operator/cluster/model/kube-types.ts";
+import { spokenBy } from "./spoken.ts";
 import type { FakeApi } from "./fake-api/fake-api.ts";
 
 interface Mounted {
@@ -28,6 +29,8 @@ export class MountedTls {
   readonly #namespace: string;
   readonly #cluster: string;
   readonly #mounted = new Map<string, Mounted>();
+  /** Pods that ask clients for no certificate. */
+  readonly #withoutClientCheck = new Set<string>();
   /** Parsed certificates by their PEM text. */
   readonly #parsed = new Map<string, X509Certificate>();
   /** Whether one certificate signed another, by both fingerprints. */
@@ -40,9 +43,16 @@ export class MountedTls {
   }
 
   /** Mounts the Secrets for a starting pod. Returns false if one is missing, so that the pod cannot start. */
-  mount(pod: string, now: number): boolean {
+  mount(started: Pod, now: number): boolean {
+    const { name: pod } = started.metadata;
     const [client, peer] = [this.#read("server"), this.#read("peer")];
-    if (client === null || peer === null) return false;
+    const record = `${this.#cluster}-user-certificates`;
+    const lacksRecord =
+      JSON.stringify(started.spec?.volumes).includes(record) &&
+      this.#api.store.get(SECRET, { namespace: this.#namespace, name: record }) === null;
+    if (client === null || peer === null || lacksRecord) return false;
+    if (spokenBy(started).checksClients) this.#withoutClientCheck.delete(pod);
+    else this.#withoutClientCheck.add(pod);
     this.#mounted.set(pod, { at: now, client, peer });
     return true;
   }
@@ -59,7 +69,11 @@ export class MountedTls {
         peer: this.#read("peer") ?? before?.peer ?? null,
       });
     const files = this.#mounted.get(pod);
-    return { client: inUse(files?.client), peer: inUse(files?.peer) };
+    const client =
+      files?.client && this.#withoutClientCheck.has(pod)
+        ? { ...files.client, authorities: [] }
+        : files?.client;
+    return { client: inUse(client), peer: inUse(files?.peer) };
   }
 
   /** The pod is gone or restarts. The next start mounts the current Secrets. */
@@ -73,32 +87,41 @@ export class MountedTls {
   }
 
   /** Why the TLS handshake between the pod and this client would fail; null if it would succeed. */
-  refusal(pod: string, own: NonNullable<AdminAccess["tls"]>): string | null {
+  refusal(pod: string, own: Pick<NonNullable<AdminAccess["tls"]>, "ca" | "cert">): string | null {
     const client = this.#mounted.get(pod)?.client;
     if (client == null) return null;
     const trusted = this.#authoritiesOf(own.ca);
     if (!this.#isSigned(client.certificate, trusted))
       return `${pod} shows an unknown authority's leaf`;
     const shown = this.#parse(own.cert);
-    return this.#isSigned(shown, client.authorities)
+    return this.#withoutClientCheck.has(pod) || this.#isSigned(shown, client.authorities)
       ? null
       : `${pod} does not know who signed the client`;
   }
 
-  /** Pairs of pods in which the first rejects the second's certificate, as a client or as a peer. */
+  /** Whether the pod's peer port accepts this certificate. */
+  acceptsAsPeer(pod: string, certificate: string): boolean {
+    return this.#isSigned(
+      this.#parse(certificate),
+      this.#mounted.get(pod)?.peer?.authorities ?? [],
+    );
+  }
+
+  /** Pods whose certificate another pod rejects, or a client that has the newest Secret for clients. */
   strangers(counts: (pod: string) => boolean = () => true): string[] {
     const found: string[] = [];
     const all = [...this.#mounted].filter(([pod]) => counts(pod));
-    for (const [one, { client, peer }] of all)
-      for (const [other, shown] of all) {
-        if (!this.#trusts(client, shown.client))
-          found.push(`${one} refuses ${other} as a client does`);
+    const ofClients = this.#read("client");
+    for (const [one, { client, peer }] of all) {
+      if (ofClients !== null && client !== null && !this.#trusts(ofClients, client))
+        found.push(`a client refuses ${one}`);
+      for (const [other, shown] of all)
         if (!this.#trusts(peer, shown.peer)) found.push(`${one} refuses ${other} as a peer`);
-      }
+    }
     return found;
   }
 
-  #read(side: "server" | "peer"): Files | null {
+  #read(side: "server" | "peer" | "client"): Files | null {
     const ref = { namespace: this.#namespace, name: `${this.#cluster}-${side}-tls` };
     const { data } = (this.#api.store.get(SECRET, ref) ?? {}) as Partial<Secret>;
     const [certificate, bundle] = ["tls.crt", "ca.crt"].map((key) =>

@@ -13,6 +13,7 @@ import {
 } from "../../../operator/kube/resources.ts";
 import { Company } from "./company.ts";
 import { DISASTER_CASES } from "./disaster/remedy-cases.ts";
+import { ACCESS_CASES } from "./access-remedy-cases.ts";
 import * as calls from "./failing-calls.ts";
 import * as problems from "./problems.ts";
 import {
@@ -201,6 +202,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       },
     ],
     ...DISASTER_CASES,
+    ...ACCESS_CASES,
     createWithoutClaims: [
       {
         problem: problems.divergedStandby,
@@ -288,12 +290,6 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
           const isDone = (): boolean => sandbox.taskStatus("first")?.phase === "Complete";
           await sandbox.time.until("it has run again", 10 * MINUTE, isDone);
         },
-      },
-    ],
-    addPassword: [
-      {
-        problem: problems.edited({ auth: { rootSecretRef: { name: "root" } } }),
-        follow: (sandbox) => new Company().put(sandbox, "root", { password: "secret" }),
       },
     ],
     correctSpec: [

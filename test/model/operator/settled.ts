@@ -68,3 +68,9 @@ export function idOf(sandbox: Sandbox, pod: string): string {
 export function voters(sandbox: Sandbox): number {
   return lineageOf(sandbox).seats.filter(({ learner }) => !learner).length;
 }
+
+/** A condition of the cluster, as "REASON: MESSAGE". */
+export function conditionOf({ cluster }: Sandbox, type: string): string {
+  const found = cluster.status?.conditions?.find((each) => each.type === type);
+  return `${found?.reason}: ${found?.message}`;
+}

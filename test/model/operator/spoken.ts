@@ -13,6 +13,8 @@ export interface Spoken {
   readonly peers: ReadonlySet<Scheme>;
   /** Without certificates a member cannot connect to peers that use TLS. */
   readonly hasCertificates: boolean;
+  /** Whether it asks clients for certificates, and logs them in by the name in them. */
+  readonly checksClients: boolean;
 }
 
 export function spokenBy(pod: Pod): Spoken {
@@ -33,6 +35,7 @@ export function spokenBy(pod: Pod): Spoken {
     clients: listens("client"),
     peers: listens("peer"),
     hasCertificates: valueOf("peer-cert-file") !== "",
+    checksClients: valueOf("client-cert-auth") === "true",
   };
 }
 

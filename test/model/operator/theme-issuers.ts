@@ -65,7 +65,7 @@ function renew(scene: Scene): void {
 
 export const issuers: Theme = {
   name: "issuers",
-  spec: { unsafe: { plaintext: false } },
+  spec: { unsafe: { plaintext: false }, tls: { authorityOverlap: "5s" } },
   prepare: (scene) => {
     scene.sandbox.api.store.register(customKind(CERTIFICATE));
     companyOf(scene).put(scene.sandbox, GIVEN);
@@ -136,13 +136,13 @@ function heldBy(side: Side): string {
 /** Checks that the operator's CA signed the certificate and is the only trusted one. */
 function ownLeft({ sandbox }: Scene, side: Side): string | null {
   const held = heldBy(side);
-  const authority = textOf(sandbox, "kv-ca", "tls.crt");
+  const authority = textOf(sandbox, side === "client" ? "kv-ca" : "kv-peer-authority", "tls.crt");
   if (textOf(sandbox, held, "ca.crt") !== authority) return `${held} trusts others still`;
   const leaf = new X509Certificate(textOf(sandbox, held, "tls.crt"));
   return leaf.verify(new X509Certificate(authority).publicKey) ? null : `${held} is not ours`;
 }
 
-/** Checks that each member uses the external certificate, and trusts only its CA and the operator's. */
+/** Checks that each member uses the external certificate, and trusts only its CA and, for clients, the operator's. */
 function givenLeft(scene: Scene, side: Side): string | null {
   const { sandbox } = scene;
   const names = givenSecrets(scene);
@@ -157,5 +157,7 @@ function givenLeft(scene: Scene, side: Side): string | null {
   const bundle = textOf(sandbox, heldBy(side), "ca.crt");
   const count = bundle.split("-----END CERTIFICATE-----").length - 1;
   const own = textOf(sandbox, "kv-ca", "previous.crt") === "" ? 1 : 2;
-  return count <= own + 1 ? null : `${heldBy(side)} trusts ${count} authorities`;
+  return count <= (side === "client" ? own : 0) + 1
+    ? null
+    : `${heldBy(side)} trusts ${count} authorities`;
 }

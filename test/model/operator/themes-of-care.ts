@@ -2,6 +2,8 @@
 import { QUORATE_CLUSTER, QUORATE_TASK, SECRET } from "../../../operator/kube/resources.ts";
 import type { QuorateTask } from "../../../operator/api/gen/types.ts";
 import type { Secret } from "../../../operator/cluster/model/kube-types.ts";
+import { fingerprint } from "../../../operator/cluster/model/pem.ts";
+import { textOf } from "./company.ts";
 import { CLUSTER } from "./sandbox.ts";
 import { alarmsLeft, fillUp, watchRoom } from "./theme-space.ts";
 import type { Scene, Theme } from "./themes.ts";
@@ -54,32 +56,55 @@ export function tasksLeft({ api }: Scene["sandbox"]): string | null {
 }
 
 const LEAVES = ["kv-server-tls", "kv-peer-tls", "kv-client-tls", "kv-operator-tls"];
+const OTHERS = [...LEAVES, "kv-peer-authority", "kv-user-certificates"];
+
+/** False from the loss of the peers' CA until its successor is the only one that members trust. */
+function havePeersTheirKey(sandbox: Scene["sandbox"]): boolean {
+  const { world, time, cluster } = sandbox;
+  const { operatorCA = null, ...supplied } = cluster.spec.tls?.peer?.issuer ?? {};
+  const kept = ["tls.crt", "previous.crt"].map((key) =>
+    fingerprint(textOf(sandbox, "kv-peer-authority", key)),
+  );
+  const trusted = [...world.processes.keys()].flatMap(
+    (pod) => world.tls.report(pod, time.now()).peer?.authorities ?? [],
+  );
+  return (
+    (operatorCA === null && Object.keys(supplied).length > 0) ||
+    trusted.every((print) => kept.includes(print))
+  );
+}
 
 /** Deletes one Secret at a time. Without the CA's key and a certificate, no replacement would be trusted by running members. */
 function loseSecret({ sandbox, chaos, random }: Scene): void {
   const held = (name: string): Secret | null =>
     sandbox.api.store.get(SECRET, { namespace: NAMESPACE, name }) as Secret | null;
   const isWhole =
-    held("kv-ca")?.data?.["tls.key"] !== undefined && LEAVES.every((name) => held(name) !== null);
+    held("kv-ca")?.data?.["tls.key"] !== undefined &&
+    LEAVES.every((name) => held(name) !== null) &&
+    havePeersTheirKey(sandbox);
   if (!isWhole) return;
-  const name = random.chance(0.5) ? "kv-ca" : (LEAVES[random.between(0, LEAVES.length)] ?? "");
+  const name = random.chance(0.5) ? "kv-ca" : (OTHERS[random.between(0, OTHERS.length)] ?? "");
+  if (held(name) === null) return;
   chaos.note(`the Secret ${name} is deleted`);
   sandbox.api.store.delete(SECRET, { namespace: NAMESPACE, name });
+}
+
+export function rotateAuthority({ sandbox, chaos, random }: Scene): void {
+  const word = String(random.between(1, 3));
+  chaos.note(`rotate the authority: ${word}`);
+  const metadata = { annotations: { [ROTATE_ANNOTATION]: word } };
+  sandbox.api.store.mergePatch(
+    QUORATE_CLUSTER,
+    { namespace: NAMESPACE, name: CLUSTER },
+    { metadata },
+    "person",
+  );
 }
 
 export const certificates: Theme = {
   name: "certificates",
   spec: { unsafe: { plaintext: false }, tls: { authorityOverlap: "5s" } },
-  strokes: [
-    ({ sandbox, chaos, random }) => {
-      const word = String(random.between(1, 3));
-      chaos.note(`rotate the authority: ${word}`);
-      const metadata = { annotations: { [ROTATE_ANNOTATION]: word } };
-      const ref = { namespace: NAMESPACE, name: CLUSTER };
-      sandbox.api.store.mergePatch(QUORATE_CLUSTER, ref, { metadata }, "person");
-    },
-    loseSecret,
-  ],
+  strokes: [rotateAuthority, loseSecret],
   missing: ({ sandbox }) => {
     const word = sandbox.cluster.metadata.annotations?.[ROTATE_ANNOTATION] ?? null;
     const { rotated, operation } = sandbox.journal ?? { rotated: null, operation: null };

@@ -310,7 +310,7 @@ export class World {
     if (claim === null || pod.spec?.nodeName === undefined || !this.random.chance(0.5)) return null;
     if (claim.status === undefined && claim.spec?.storageClassName !== undefined) return null;
     const spoken = spokenBy(pod);
-    if (spoken.hasCertificates && !this.tls.mount(name, this.time.now())) return null;
+    if (spoken.hasCertificates && !this.tls.mount(pod, this.time.now())) return null;
     const claimUid = claim.metadata.uid ?? "";
     if (!this.disks.has(claimUid)) this.disks.set(claimUid, emptyDisk());
     this.releases.onStart(pod);

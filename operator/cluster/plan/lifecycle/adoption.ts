@@ -55,11 +55,13 @@ export function planJournalAdoption(view: ClusterView): Action | null {
 
 /**
  * Adopts the ConfigMaps and the TLS Secrets. The operator writes them only when their content changes, so they could stay without
- * an owner for long. `kept-secrets.ts` handles the CA and the passwords.
+ * an owner for long. `kept-secrets.ts` handles those that live as long as the data.
  */
 export function planAdoption({ observed }: ClusterView): Action | null {
   const { cluster, configMaps, secrets } = observed;
-  const { serverTls, peerTls, clientTls, operatorTls } = clusterNames(cluster.metadata.name);
+  const { serverTls, peerTls, clientTls, operatorTls, peerAuthority } = clusterNames(
+    cluster.metadata.name,
+  );
   const adopt = (resource: Resource, object: KubeObject | undefined): ObjectMetadata[] => {
     if (object === undefined || !isOrphanOf(object, cluster)) return [];
     const { name, uid = "", resourceVersion = "" } = object.metadata;
@@ -68,7 +70,7 @@ export function planAdoption({ observed }: ClusterView): Action | null {
   };
   const changes = [
     ...configMaps.flatMap((map) => adopt(CONFIG_MAP, map)),
-    ...[serverTls, peerTls, clientTls, operatorTls].flatMap((name) =>
+    ...[serverTls, peerTls, clientTls, operatorTls, peerAuthority].flatMap((name) =>
       adopt(SECRET, secrets.get(name)),
     ),
   ];

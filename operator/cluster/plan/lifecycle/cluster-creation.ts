@@ -12,9 +12,16 @@ import { acceptSpec, refuseVersion } from "../spec-acceptance.ts";
 import { type ObservedState, specOf } from "../../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../../model/journal.ts";
 import { isTerminating } from "../../model/kube-types.ts";
-import { CONTAINER, COPY_ANNOTATION, claimOrdinalOf } from "../../model/names.ts";
+import {
+  AWAITS_AUTH_LABEL,
+  CONTAINER,
+  COPY_ANNOTATION,
+  claimOrdinalOf,
+  clusterNames,
+} from "../../model/names.ts";
 import { hasImageIds } from "../../objects/pod-security.ts";
-import { layoutOf } from "../../objects/scheduling.ts";
+import { layoutOf } from "../../objects/stateful-set.ts";
+import { awaitingAuth } from "../security/authentication.ts";
 import { ROTATE_ANNOTATION } from "../security/ca-rotation.ts";
 import { withPullPolicy } from "../rollout/pull-policy.ts";
 import { initialRestore } from "../restore/restore.ts";
@@ -70,6 +77,10 @@ export function planClusterCreation(observed: ObservedState): Action {
     counter: 1,
     recreates: {},
     rootPassword: null,
+    // The loss of the journal must take no running member out of a Service, and put none into one.
+    ...(existingPod(observed) === undefined || isClosedForAuth(observed)
+      ? awaitingAuth(accepted.spec)
+      : {}),
     downgradeTo: null,
     // An existing request for a rotation counts as handled. Either an earlier journal has handled it, or the CA is new.
     rotated: observed.cluster.metadata.annotations?.[ROTATE_ANNOTATION] ?? null,
@@ -171,6 +182,12 @@ function withExistingVolumes({
   // This stands in for the accepted spec of the lost journal.
   const specOfExistingVolumes = { ...asked, storage };
   return withProvenVolumes(asked, specOfExistingVolumes, [...claims.values()]);
+}
+
+/** Whether the existing client Service selects no member until authentication is on. */
+function isClosedForAuth({ cluster, owned }: ObservedState): boolean {
+  const service = owned.get(`Service/${clusterNames(cluster.metadata.name).clientService}`);
+  return JSON.stringify(Reflect.get(service ?? {}, "spec") ?? {}).includes(AWAITS_AUTH_LABEL);
 }
 
 /** The template of existing members, or else one of their pods. */

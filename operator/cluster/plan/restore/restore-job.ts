@@ -41,6 +41,7 @@ import {
 import { proceed } from "../../model/step.ts";
 import { type ClusterView, quorumOf } from "../../model/cluster-view.ts";
 import { NODE_LOST } from "../../model/transfer-pod.ts";
+import { awaitingAuth } from "../security/authentication.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import {
   TASK_DELETED,
@@ -281,8 +282,16 @@ function recordRestoredCluster(
     view,
     operation,
     { step: "StartSeed", restored },
-    // The restored data may have another password for root, so the password is set again.
-    { incarnation, clusterId, boot, rootPassword: null, ...reached, ...origin },
+    // The restored data may have authentication off, or another password for root, so the password is set again.
+    {
+      incarnation,
+      clusterId,
+      boot,
+      rootPassword: null,
+      ...awaitingAuth(view.spec),
+      ...reached,
+      ...origin,
+    },
   );
 }
 

@@ -3,6 +3,8 @@
  * operation, which ends when all members report the change. Between the phases, the cluster works as usual, and clients have
  * `tls.authorityOverlap` to load the new certificates.
  *
+ * The peers' CA is replaced at the same time, but without these phases (`certificates.ts`).
+ *
  * The CA's Secret shows how far a rotation has come. Its `tls.crt` is always the CA that signs. Each phase changes it once:
  *
  * 1. `TrustBoth` adds the new CA as `next.crt` (the stage "introduce").
@@ -13,20 +15,13 @@ import type { BootReport } from "../../../../src/api/boot.ts";
 import { unreachable } from "../../../../src/base/assert.ts";
 import { durationMs } from "../../../../src/process/duration.ts";
 import { type Action, wait } from "../../model/action.ts";
-import {
-  type ManagedCertificate,
-  bundleOf,
-  fingerprint,
-  managedCertificatesOf,
-  parse,
-  renewalTime,
-  splitBundle,
-  textOf,
-  signedAt,
-} from "../../model/certificates.ts";
+import { caSecretOf } from "../../model/authorities.ts";
+import { bundleOf } from "../../model/certificates.ts";
+import { managedCertificatesOf } from "../../model/managed-certificates.ts";
+import { fingerprint, parse, renewalTime, signedAt, splitBundle, textOf } from "../../model/pem.ts";
 import type { RotationPhase, Operation } from "../../model/journal.ts";
 import { clusterNames } from "../../model/names.ts";
-import { type Secret, isTerminating } from "../../model/kube-types.ts";
+import { isTerminating } from "../../model/kube-types.ts";
 import { begin, finish, write } from "../../model/step.ts";
 import { hasCertificates } from "../../model/transport.ts";
 import { type ClusterView, isWithTls } from "../../model/cluster-view.ts";
@@ -56,7 +51,7 @@ export function planCaRotationStart(view: ClusterView): Action | null {
     if (observed.now < phase.at) return null;
     return begin(view, { type: "RotateAuthority", step: phase.step });
   }
-  const current = parse(textOf(caSecretOf(view), "tls.crt") ?? "");
+  const current = parse(textOf(caSecretOf(view.observed), "tls.crt") ?? "");
   const isRenewalDue = current !== null && observed.now >= renewalTime(current);
   if (!isAsked && !isRenewalDue) return null;
   return begin(view, { type: "RotateAuthority", step: "TrustBoth" }, { rotated: asked });
@@ -78,7 +73,7 @@ export function nextRotationPhase(
   view: ClusterView,
 ): { readonly step: RotationPhase; readonly at: number } | null {
   const { observed, spec } = view;
-  const secret = caSecretOf(view);
+  const secret = caSecretOf(view.observed);
   const overlap = durationMs(spec.tls?.authorityOverlap ?? "0s");
   const overlapEndOf = (pem: string | null): number => {
     const certificate = parse(pem ?? "");
@@ -96,10 +91,6 @@ export function nextRotationPhase(
   };
 }
 
-function caSecretOf({ observed }: ClusterView): Secret | undefined {
-  return observed.secrets.get(clusterNames(observed.cluster.metadata.name).authority);
-}
-
 /**
  * Plans a step of a phase. Each phase changes the Secret unless it shows that change already, and then waits until all members
  * report the result. `SignWithNew` also checks first that every member trusts the new CA.
@@ -108,7 +99,7 @@ export function planCaRotationStep(
   view: ClusterView,
   operation: Operation<"RotateAuthority">,
 ): Action {
-  const secret = caSecretOf(view);
+  const secret = caSecretOf(view.observed);
   const next = textOf(secret, "next.crt");
   const hasPrevious = textOf(secret, "previous.crt") !== null;
   switch (operation.step) {
@@ -132,16 +123,16 @@ export function planCaRotationStep(
   }
 }
 
-/** Checks a member's listener. `trusted` has the fingerprints of the CAs that it trusts, and `leaf` is its own certificate. */
-type TrustCheck = (trusted: readonly string[], leaf: ManagedCertificate) => boolean;
+/** Checks a member's client listener. `trusted` has the fingerprints of the CAs that it trusts. */
+type TrustCheck = (trusted: readonly string[]) => boolean;
 
 /**
  * Returns a check that a listener no longer trusts the old CA. That CA is already gone from the Secret, so the check counts:
  * the listener must not trust more CAs than the bundle that it should have loaded contains.
  */
 function buildOldCaGoneCheck(view: ClusterView): TrustCheck {
-  return (trusted, leaf) =>
-    trusted.length <= splitBundle(bundleOf(view.observed, leaf) ?? "").length;
+  const [server] = managedCertificatesOf(view);
+  return (trusted) => trusted.length <= splitBundle(bundleOf(view.observed, server)).length;
 }
 
 /**
@@ -167,23 +158,12 @@ function reportsOf(
     .map(({ name, boot }) => ({ name, boot }));
 }
 
-/** Returns a wait until the CAs that every pod reports for both listeners pass the check, and then null. */
+/** Returns a wait until the CAs that every pod reports for its client listener pass the check, and then null. */
 function awaitTrust(view: ClusterView, what: string, passes: TrustCheck): Action | null {
-  const [server, peer] = managedCertificatesOf(view);
   for (const { name, boot } of reportsOf(view)) {
-    // A listener that does not verify client certificates needs to trust no CA.
-    const listeners = [
-      {
-        leaf: server,
-        reported: boot?.tls.client,
-        verifies: view.spec.tls?.client.mode !== "Server",
-      },
-      { leaf: peer, reported: boot?.tls.peer, verifies: true },
-    ];
-    const isDone = listeners.every(
-      ({ leaf, reported, verifies }) =>
-        !verifies || (reported != null && leaf !== undefined && passes(reported.authorities, leaf)),
-    );
+    const trusted = boot?.tls.client?.authorities;
+    // A listener that does not verify client certificates reports no CAs, and needs none.
+    const isDone = trusted !== undefined && (trusted.length === 0 || passes(trusted));
     if (!isDone) return wait("AwaitTrust", `${name} ${what}`, 5_000);
   }
   return null;

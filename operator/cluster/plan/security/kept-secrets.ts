@@ -1,5 +1,5 @@
 /**
- * Keeps two Secrets for as long as the cluster's data exists: the one with the CA, and the one with the root user's passwords.
+ * Keeps three Secrets for as long as the cluster's data exists: the CA, the record of users' certificates, and root's passwords.
  * The volume claims can outlive the QuorateCluster, so they own those Secrets together with it. Kubernetes deletes an object only
  * after its last owner is gone, so the Secrets go with the last claim even if no operator runs then.
  */
@@ -16,16 +16,17 @@ import { NOT_PRUNED } from "../../model/pruning.ts";
 import { ownerOf } from "../../objects/owned.ts";
 
 /**
- * Updates the owners of both Secrets when claims come and go, and takes the Secrets over from an earlier cluster of this name.
+ * Updates the owners of these Secrets when claims come and go, and takes the Secrets over from an earlier cluster of this name.
  */
 export function planKeptSecrets(view: ClusterView): readonly Action[] {
-  const caAction = isWithTls(view) ? planKeptSecret(view.observed, "authority") : null;
-  return [caAction, planKeptSecret(view.observed, "operatorAuth")].filter((each) => each !== null);
+  const forTls = isWithTls(view) ? (["authority", "userCertificates"] as const) : [];
+  const kinds = [...forTls, "operatorAuth"] as const;
+  return kinds.flatMap((kind) => planKeptSecret(view.observed, kind) ?? []);
 }
 
 function planKeptSecret(
   observed: ObservedState,
-  secretKind: "authority" | "operatorAuth",
+  secretKind: "authority" | "userCertificates" | "operatorAuth",
 ): Action | null {
   const { cluster, secrets } = observed;
   const secret = secrets.get(clusterNames(cluster.metadata.name)[secretKind]);

@@ -16,6 +16,7 @@ import {
 import type { Secret } from "../../model/kube-types.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { REMEDIES } from "../../model/remedies.ts";
+import { isAuthOff } from "./authentication.ts";
 
 /**
  * Saves the supplied password in the operator's Secret, even during an operation. The members may already require it, and the
@@ -39,6 +40,8 @@ export function planPasswordRecord(view: ClusterView): Action | null {
  * 3. Remove the old passwords from the operator's Secret.
  */
 export function planRootPassword(view: ClusterView): Action | null {
+  const { journal } = view;
+  if (journal.authentication === "Enforced" && isAuthOff(view)) return { kind: "enableAuthAgain" };
   const supplied = suppliedPassword(view);
   // A cluster that follows another one has the users of that one.
   if (supplied === null || isFollowing(view.observed)) return null;
@@ -49,10 +52,10 @@ export function planRootPassword(view: ClusterView): Action | null {
   if (savedPasswordsFrom(secret, saved).length > 1) return { kind: "choosePassword" };
   // The journal records the version of the Secret from which the password was last set. `enableAuth` sets the password.
   const secretVersion = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
-  if (secretVersion !== view.journal.rootPassword)
+  if (secretVersion !== journal.rootPassword)
     return {
       kind: "enableAuth",
-      afterwards: revised(view.journal, { rootPassword: secretVersion }),
+      afterwards: revised(journal, { rootPassword: secretVersion, authentication: "Enforced" }),
     };
   // The password is set, so the old ones are no longer needed.
   return saved.length === 1 ? null : { kind: "savePasswords", passwords: [password] };
@@ -96,5 +99,16 @@ export function whyAuthCannotBeEnabled(view: ClusterView): string | null {
   if (name === undefined) return null;
   const { password, problem } = rootPasswordIn(view.observed, name);
   if (password !== null) return null;
-  return problem ?? `the Secret ${name} has no key "password": ${REMEDIES.addPassword()}`;
+  const why = view.observed.secrets.has(name)
+    ? (problem ?? `the Secret ${name} has no key "password": ${REMEDIES.addPassword()}`)
+    : `the Secret ${name} does not exist: ${REMEDIES.createRootSecret()}`;
+  return `${why}. Until then, ${whatHappensWithoutPassword(view)}`;
+}
+
+function whatHappensWithoutPassword(view: ClusterView): string {
+  if (view.journal.authentication === "Awaited")
+    return "the Services for clients select no member, because authentication is not on";
+  return isAuthOff(view)
+    ? "the members serve without authentication"
+    : "the authentication settings do not change";
 }

@@ -18,7 +18,7 @@ import { type Action, stalled, wait } from "../../model/action.ts";
 import { isOwned } from "../../model/drift.ts";
 import { isBackupReading } from "../../model/observed-state.ts";
 import { missingCertificate } from "../../model/external-certificate.ts";
-import { clusterNames } from "../../model/names.ts";
+import { tlsSecretNames } from "../../model/managed-certificates.ts";
 import { begin, write } from "../../model/step.ts";
 import { type TransportStep, nextTransportStep, wantedTransport } from "../../model/transport.ts";
 import {
@@ -96,9 +96,7 @@ export function planCertificateCleanup(view: ClusterView): Action | null {
   // The journal's copy of the spec has kept its TLS settings while members still used them. Remove those before the Secrets.
   const { tls, ...spec } = view.spec;
   if (tls !== undefined) return write(view, { accepted: { ...journal.accepted, spec } });
-  const names = clusterNames(observed.cluster.metadata.name);
-  const { serverTls, peerTls, clientTls, operatorTls, authority } = names;
-  for (const name of [serverTls, peerTls, clientTls, operatorTls, authority]) {
+  for (const name of tlsSecretNames(observed.cluster.metadata.name)) {
     const secret = observed.secrets.get(name);
     if (secret === undefined || !isOwned(secret, observed.cluster)) continue;
     return { kind: "deleteOwned", resource: SECRET, name, uid: secret.metadata.uid ?? "" };

@@ -15,7 +15,7 @@ import {
 } from "../../../../src/x509/der.ts";
 import { parseAddress } from "../../../../src/x509/names.ts";
 import { readRevocationList } from "../../../../src/x509/revocation.ts";
-import { issueRevocationList } from "../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../src/x509/revocation-list.ts";
 import { runs } from "../../../support/runs.ts";
 
 const tag = fc.integer({ min: 0, max: 255 }).filter((value) => (value & 0x1f) !== 0x1f);

@@ -18,7 +18,7 @@ import { issueCertificate } from "../../../../src/x509/certificate.ts";
 import { encodeName } from "../../../../src/x509/names.ts";
 import { decodePem } from "../../../../src/x509/pem.ts";
 import { readRevocationList } from "../../../../src/x509/revocation.ts";
-import { issueRevocationList } from "../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../src/x509/revocation-list.ts";
 
 const DAY_MS = 86_400_000;
 const NOW = new Date(Math.floor(Date.now() / 1000) * 1000);

@@ -15,7 +15,7 @@ import { CertificateAuthority } from "../../../../../src/x509/authority.ts";
 import { issue, newAuthority } from "../../../../support/tls.ts";
 import { until } from "../../../../support/tools.ts";
 import { HOUR_MS, PEER_URLS, Scene } from "../../../node/tls/fixture.ts";
-import { issueRevocationList } from "../../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../../src/x509/revocation-list.ts";
 
 let scene: Scene;
 beforeEach(() => (scene = new Scene()));

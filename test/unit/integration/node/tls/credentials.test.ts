@@ -21,7 +21,7 @@ import { syncsOf } from "../../../../support/syncs.ts";
 import { issue, newAuthority, printed } from "../../../../support/tls.ts";
 import { until } from "../../../../support/tools.ts";
 import { HOUR_MS, Scene, URLS } from "../../../node/tls/fixture.ts";
-import { issueRevocationList } from "../../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../../src/x509/revocation-list.ts";
 
 let scene: Scene;
 beforeEach(() => (scene = new Scene()));

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import type { Credentials } from "../../../../../node/tls/credentials.ts";
 import { CertificateAuthority, type KeyPair } from "../../../../../src/x509/authority.ts";
-import { issueRevocationList } from "../../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../../src/x509/revocation-list.ts";
 import { issue, newAuthority } from "../../../../support/tls.ts";
 import { until } from "../../../../support/tools.ts";
 import { HOUR_MS, Scene } from "../../../node/tls/fixture.ts";

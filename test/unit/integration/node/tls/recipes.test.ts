@@ -25,7 +25,7 @@ import {
   TO_REISSUE,
   Workshop,
 } from "../../../../support/certificate-recipes.ts";
-import { issueRevocationList } from "../../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../../src/x509/revocation-list.ts";
 import { until } from "../../../../support/tools.ts";
 import { HOUR_MS, Scene, URLS } from "../../../node/tls/fixture.ts";
 

@@ -125,6 +125,7 @@ describe("a QuorateUser", () => {
       data: { "tls.crt": base64(certificate), "tls.key": base64(key) },
     });
     await make(SECRET, "kv-client-tls", tlsData(anyone));
+    await make(SECRET, "kv-server-tls", tlsData(pki.server));
     await make(SECRET, "kv-operator-tls", tlsData(root));
   });
 
@@ -339,7 +340,8 @@ describe("a QuorateUser", () => {
     const other = newAuthority("other");
     const client = issue(other, { commonName: "", uses: ["client"] });
     const data = tlsData(client, { "ca.crt": other.certificate });
-    await person.mergePatch(SECRET, at("kv-client-tls"), data);
+    for (const name of ["kv-client-tls", "kv-server-tls"])
+      await person.mergePatch(SECRET, at(name), data);
     await person.mergePatch(QUORATE_CLUSTER, at("kv"), { spec: { replicas: 0 } });
     assert.equal((await settle("stale")).reason, "NotIssued");
   });

@@ -17,7 +17,7 @@ import { Credentials } from "../../../../../operator/kube/credentials.ts";
 import { readUserBytes } from "../../../../../src/base/user-file.ts";
 import { readCredentials } from "../../../../../src/client/tls.ts";
 import { encodePem } from "../../../../../src/x509/pem.ts";
-import { issueRevocationList } from "../../../../support/revocation-list.ts";
+import { issueRevocationList } from "../../../../../src/x509/revocation-list.ts";
 import { savedForms } from "../../../../support/saved-forms.ts";
 import { command } from "../../../node/cli/command-io.ts";
 import { HOUR_MS, Scene } from "../../../node/tls/fixture.ts";

@@ -153,6 +153,14 @@ async function untilReplaced(sandbox: Sandbox, client: LateClient): Promise<Repl
 
 const OVERLAP = { unsafe: { plaintext: false }, tls: { authorityOverlap: "3m" } };
 
+function assertPeerCaReplaced(sandbox: Sandbox): void {
+  assert.notEqual(textOf(sandbox, "kv-peer-authority", "previous.crt"), "");
+  assert.equal(
+    textOf(sandbox, "kv-peer-tls", "ca.crt"),
+    textOf(sandbox, "kv-peer-authority", "tls.crt"),
+  );
+}
+
 describe("the operator's CA", () => {
   it("is rotated on request, and no client that follows within the overlap is rejected", async () => {
     await settled(
@@ -165,8 +173,9 @@ describe("the operator's CA", () => {
         const { before, pods, refused, most } = await untilReplaced(sandbox, client);
         assert.deepEqual([...refused], []);
         assert.equal(most, 2, "both were trusted for a while");
-        const bundle = textOf(sandbox, "kv-peer-tls", "ca.crt");
+        const bundle = textOf(sandbox, "kv-server-tls", "ca.crt");
         assert.equal(bundle, textOf(sandbox, "kv-ca", "tls.crt"));
+        assertPeerCaReplaced(sandbox);
         assert.notEqual(bundle, before);
         assert.deepEqual(podUids(sandbox), pods);
         await sandbox.time.run(5 * MINUTE);
@@ -203,8 +212,8 @@ describe("the operator's CA", () => {
           .replaceAll(":", "")
           .toLowerCase();
         for (const pod of ["kv-0", "kv-4"]) {
-          const { peer } = sandbox.world.tls.report(pod, sandbox.time.now());
-          assert.deepEqual(peer?.authorities, [print], `${pod} trusts only the new one`);
+          const { client } = sandbox.world.tls.report(pod, sandbox.time.now());
+          assert.deepEqual(client?.authorities, [print], `${pod} trusts only the new one`);
         }
       },
       OVERLAP,
@@ -219,8 +228,9 @@ describe("the operator's CA", () => {
         const client = new LateClient(sandbox, 2 * MINUTE);
         const { pods, refused, before } = await untilReplaced(sandbox, client);
         assert.deepEqual([...refused], []);
-        const bundle = textOf(sandbox, "kv-peer-tls", "ca.crt");
+        const bundle = textOf(sandbox, "kv-server-tls", "ca.crt");
         assert.equal(bundle, textOf(sandbox, "kv-ca", "tls.crt"));
+        assertPeerCaReplaced(sandbox);
         assert.notEqual(bundle, before);
         assert.deepEqual(podUids(sandbox), pods);
       },

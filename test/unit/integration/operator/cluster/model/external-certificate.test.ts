@@ -58,7 +58,7 @@ const MINE = { secretRef: { name: "mine" } };
 function tls(client: object, peer: object): object {
   return {
     unsafe: { plaintext: false },
-    tls: { client: { issuer: client }, peer: { issuer: peer } },
+    tls: { client: { issuer: client }, peer: { issuer: peer }, authorityOverlap: "30s" },
   };
 }
 
@@ -144,10 +144,11 @@ describe("a cluster with certificates from a user's Secret", () => {
         assert.equal(bundle.includes(one.certificate), false, "the first CA is no longer trusted");
         const own = { operatorCA: {}, secretRef: null };
         sandbox.edit(tls(own, own));
-        const authority = textOf(sandbox, "kv-ca", "tls.crt");
-        await awaitWithoutRejection(sandbox, "only the operator's CA is trusted", () =>
-          ["kv-server-tls", "kv-peer-tls", "kv-client-tls"].every(
-            (name) => textOf(sandbox, name, "ca.crt") === authority,
+        const authorities = { server: "kv-ca", client: "kv-ca", peer: "kv-peer-authority" };
+        await awaitWithoutRejection(sandbox, "only the operator's CAs are trusted", () =>
+          Object.entries(authorities).every(
+            ([name, ca]) =>
+              textOf(sandbox, `kv-${name}-tls`, "ca.crt") === textOf(sandbox, ca, "tls.crt"),
           ),
         );
       },

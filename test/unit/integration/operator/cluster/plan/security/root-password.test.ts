@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SECRET } from "../../../../../../../operator/kube/resources.ts";
-import { textOf } from "../../../../../../../operator/cluster/model/certificates.ts";
+import { textOf } from "../../../../../../../operator/cluster/model/pem.ts";
 import { describeAction } from "../../../../../../../operator/cluster/controller.ts";
 import type { Secret } from "../../../../../../../operator/cluster/model/kube-types.ts";
 import { KubeError } from "../../../../../../../operator/kube/api.ts";

@@ -69,9 +69,15 @@ async function awaitConnected(sandbox: Sandbox, replicas = 3): Promise<void> {
 
 const ROLL: readonly string[] = ["restart", "restart", "restart"];
 const MOVES: readonly string[] = ["is http", "is http", "is http"];
-const GONE: readonly string[] = ["server-tls", "peer-tls", "client-tls", "operator-tls", "ca"].map(
-  (name) => `kv-${name} goes`,
-);
+const GONE: readonly string[] = [
+  "server-tls",
+  "peer-tls",
+  "client-tls",
+  "operator-tls",
+  "user-certificates",
+  "peer-authority",
+  "ca",
+].map((name) => `kv-${name} goes`);
 
 /** The actions, in short. */
 function steps({ actions }: Sandbox): string[] {

@@ -1,9 +1,9 @@
-/** Issues certificate revocation lists (RFC 5280 section 5), which the product only reads. */
+/** Issues certificate revocation lists (RFC 5280 section 5), for the certificates of QuorateUsers. `revocation.ts` reads them. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { type CertificateAuthority, subjectOf } from "../../src/x509/authority.ts";
-import { authorityKeyIdentifier, extension } from "../../src/x509/certificate.ts";
-import { contextTag, element, integer, sequence, time } from "../../src/x509/der.ts";
-import { signatureAlgorithm, signed } from "../../src/x509/signature.ts";
+import { type CertificateAuthority, subjectOf } from "./authority.ts";
+import { authorityKeyIdentifier, extension } from "./certificate.ts";
+import { contextTag, element, integer, sequence, time } from "./der.ts";
+import { signatureAlgorithm, signed } from "./signature.ts";
 
 /** Returns DER. `number` must increase from list to list. */
 export function issueRevocationList(
