@@ -43,6 +43,15 @@ socket.on("secureConnect", () => {
   process.exit(0);
 });`;
 
+/** Prints whether the server at HOST PORT speaks HTTP/2 to a client with the files in FOLDER. Fails if nothing listens there. */
+const KNOCK = `
+const [host, port, folder] = process.argv.slice(1);
+const [cert, key] = ["tls.crt", "tls.key"].map((name) => require("node:fs").readFileSync(folder + "/" + name));
+const link = require("node:http2").connect("https://" + host + ":" + port, { cert, key, rejectUnauthorized: false });
+const end = (isAccepted) => { console.log(isAccepted); process.exit(0); };
+link.on("remoteSettings", () => end(true)).on("close", () => end(false));
+link.on("error", (thrown) => { if (/ENOTFOUND|ECONNREFUSED|EAI_AGAIN/.test(thrown.code)) throw thrown; });`;
+
 /** Creates a claim with the default StorageClass. */
 export async function createClaim(
   ref: ObjectRef,
@@ -98,6 +107,11 @@ export class Toolbox {
   async handshake(host: string, port: number, folder: string = CURRENT.own): Promise<string> {
     const print = await this.run("node", "-e", HANDSHAKE, host, String(port), folder);
     return print.replaceAll(":", "").toLowerCase();
+  }
+
+  /** Whether the server accepts the client certificate in `folder`. The server's own certificate is not checked. */
+  async isAccepted(host: string, port: number, folder: string): Promise<boolean> {
+    return (await this.run("node", "-e", KNOCK, host, String(port), folder)) === "true";
   }
 
   /** Runs a command in the pod and returns its output. Throws its error. */

@@ -24,6 +24,7 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   buildah: [],
   nodes: [],
   kubeadm: ["kubeadm"],
+  "cert-manager": ["cert-manager"],
   s3: ["versitygw"],
   prometheus: ["prometheus", "promtool"],
   judge: ["judge"],

@@ -41,6 +41,7 @@ export const VARIATIONS: Readonly<Record<string, string>> = {
   "conformance/operator/namespace-end.test.ts": "unit/integration/operator/namespace-end.test.ts",
   "conformance/operator/reflector.test.ts": "unit/integration/operator/kube/reflector.test.ts",
   "kubernetes/archive.test.ts": "model/operator/archive-restore.test.ts",
+  "kubernetes/cert-manager.test.ts": "model/operator/trust.test.ts",
   "kubernetes/follow.test.ts": "model/operator/following.test.ts",
   "kubernetes/issuers.test.ts": "kubernetes/certificates.test.ts",
   "kubernetes/restore.test.ts": "model/operator/restore-nodes.test.ts",
