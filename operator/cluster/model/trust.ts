@@ -234,7 +234,7 @@ function storedTrust(observed: ObservedState, leaf: ManagedCertificate): Trusted
 }
 
 function readTrust(secret: Secret | undefined): TrustedCa[] {
-  const records = parseRecords(secret?.metadata.annotations?.[TRUST_ANNOTATION]);
+  const records = parseRecords(secret?.metadata?.annotations?.[TRUST_ANNOTATION]);
   return certificatesIn(secret, "ca.crt").map((pem) => ({
     ...records[fingerprint(pem) ?? ""],
     pem,
