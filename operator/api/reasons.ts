@@ -426,7 +426,7 @@ export const CLUSTER_CONDITIONS = {
       ),
       IssuerVouchesForClients: info(
         "Whoever can use the issuer of the members' certificate can log in as any user.",
-        "Set tls.client.trustedCAs, as the message shows.",
+        "Set or correct tls.client.trustedCAs, as the message shows.",
       ),
       RevocationNotEnforced: info(
         "Certificates of QuorateUsers are revoked, but some members do not read the list.",

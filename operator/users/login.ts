@@ -10,7 +10,14 @@ import type { KubeApi } from "../kube/api.ts";
 import { SECRET } from "../kube/resources.ts";
 import { certificateFor } from "./certificate.ts";
 import { type Grantee, afterCredentialChange, afterRequest, updateRecord } from "./revocation.ts";
-import { type Login, REVOKE_ANNOTATION, buildSecret, isOwnedBy, passwordFor } from "./secret.ts";
+import {
+  type Login,
+  REVOKE_ANNOTATION,
+  buildSecret,
+  isOwnedBy,
+  isPasswordBefore,
+  passwordFor,
+} from "./secret.ts";
 import { type Outcome, blocked, waiting } from "./status.ts";
 import type { Subject } from "./subject.ts";
 
@@ -83,15 +90,18 @@ export class LoginSecret {
     endpoint: string,
   ): Promise<Login | Outcome> {
     const { user, spec, userName } = this.#subject;
-    const handled = this.#secret?.metadata.annotations?.[REVOKE_ANNOTATION];
-    // A request counts as handled only once the certificates are revoked.
+    const request = user.metadata.annotations?.[REVOKE_ANNOTATION];
+    // A request counts as handled only once the certificates are revoked. The password does not wait for that.
     const revokeRequest =
-      this.revocationProblem === null ? user.metadata.annotations?.[REVOKE_ANNOTATION] : handled;
-    const isLeaked = revokeRequest !== undefined && revokeRequest !== handled;
-    const replacesPassword = isLeaked && spec.passwordSecretRef === undefined;
+      this.revocationProblem === null
+        ? request
+        : this.#secret?.metadata.annotations?.[REVOKE_ANNOTATION];
+    const isLeaked =
+      spec.passwordSecretRef === undefined &&
+      (this.#isRevoked || isPasswordBefore(this.#secret, request));
     const password = byCertificate
       ? null
-      : passwordFor(replacesPassword ? null : this.#secret, requested);
+      : passwordFor(isLeaked ? null : this.#secret, requested, request);
     const login = { userName, endpoint, password, revokeRequest };
     if (specOf(this.#cluster).tls === undefined) return { ...login, tls: null };
     // A user with a password gets a certificate too, but one that names no user.

@@ -194,7 +194,15 @@ async function provideUser(
   await forgetDeletion(kube, cluster, subject.userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
   const wanted = storeUser(subject, login);
+  const withoutAuth = waiting(
+    "ClusterNotReady",
+    `the cluster ${name} does not have authentication enabled yet`,
+  );
   try {
+    const isAuthEnabled = await admin.authEnabled();
+    const awaitsAuth = !isAuthEnabled && cluster.spec.auth !== undefined;
+    // A first password would replace that of an existing user, although no Secret gets it yet.
+    if (awaitsAuth && subject.user.status?.credentialID === undefined) return failed(withoutAuth);
     const missingRoles = await setUser(
       admin,
       wanted,
@@ -202,11 +210,7 @@ async function provideUser(
       credentialID,
     );
     if (missingRoles !== null) return failed(missingRoles);
-    const isAuthEnabled = await admin.authEnabled();
-    if (!isAuthEnabled && cluster.spec.auth !== undefined)
-      return failed(
-        waiting("ClusterNotReady", `the cluster ${name} does not have authentication enabled yet`),
-      );
+    if (awaitsAuth) return failed({ ...withoutAuth, credentialID });
     return { outcome: ready(subject, login, credentialID, isAuthEnabled), matchesSpec: true };
   } catch (thrown) {
     const outcome = outcomeOfError(thrown);
@@ -260,7 +264,9 @@ async function setUser(
   if (user.password !== null && idInStatus?.startsWith(BY_CERTIFICATE) === true)
     await admin.removeUser(user);
   const roles = user.roles.filter((role) => !missing.includes(role));
-  await admin.setUser({ ...user, roles }, idInStatus !== wantedId);
+  // A first credential is not stored while a role is missing, so it must not replace the one that applications use.
+  const isStored = missing.length === 0 || idInStatus !== undefined;
+  await admin.setUser({ ...user, roles }, isStored && idInStatus !== wantedId);
   if (missing.length === 0) return null;
   // The ID in the status also says that the checks have passed once.
   return idInStatus === undefined ? withoutRoles : { ...withoutRoles, credentialID: wantedId };

@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { assertDefined } from "../../src/base/assert.ts";
 import { FIELD_MANAGER, SECRET, apiVersion } from "../kube/resources.ts";
 import type { AddedMetadata, QuorateUser } from "../api/gen/types.ts";
+import { digestOf } from "../base/digest.ts";
 import type { KubeObject } from "../kube/api.ts";
 import { type Pair, secretData, textOf } from "../cluster/model/pem.ts";
 import { isOrphanOf } from "../cluster/model/drift.ts";
@@ -46,12 +47,33 @@ export function isOrphanOfUser(secret: Secret, cluster: KubeObject, userName: st
  * generates one. The password and ID in the `existing` Secret are kept, unless one of them is missing or another password is
  * requested. In those cases, the result has a new ID.
  */
-export function passwordFor(existing: Secret | null, requested: string | null): Password {
+export function passwordFor(
+  existing: Secret | null,
+  requested: string | null,
+  revokeRequest: string | undefined,
+): Password {
   const text = existing === null ? null : verbatimPassword(existing);
   const id = existing?.metadata.annotations?.[CREDENTIAL_ANNOTATION];
   if (text !== null && id !== undefined && (requested === null || requested === text))
     return { text, id };
-  return { text: requested ?? randomBytes(PASSWORD_BYTES).toString("base64url"), id: randomUUID() };
+  return {
+    text: requested ?? randomBytes(PASSWORD_BYTES).toString("base64url"),
+    id: randomUUID() + idSuffixOf(revokeRequest),
+  };
+}
+
+/** Whether the Secret's password is older than this value of `REVOKE_ANNOTATION`. */
+export function isPasswordBefore(
+  secret: Secret | null,
+  revokeRequest: string | undefined,
+): boolean {
+  const id = secret?.metadata.annotations?.[CREDENTIAL_ANNOTATION] ?? "";
+  return !id.endsWith(idSuffixOf(revokeRequest));
+}
+
+/** A password's ID names the last request before it. Earlier releases keep the ID, but would drop any other annotation. */
+function idSuffixOf(revokeRequest: string | undefined): string {
+  return revokeRequest === undefined ? "" : `.${digestOf(revokeRequest)}`;
 }
 
 /** Builds the user's Secret. `inherited` is the metadata that the cluster passes on to every object that is created for it. */

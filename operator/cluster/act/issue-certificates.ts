@@ -131,7 +131,7 @@ export function certificateSecret(
     "tls.key": key,
     "ca.crt": pemsOf(trust).join(""),
   });
-  const record = trustRecordOf(trust);
+  const record = trustRecordOf(trust, observed.secrets.get(leaf.secret));
   const annotations = record === undefined ? {} : { [TRUST_ANNOTATION]: record };
   const content = { type: "kubernetes.io/tls", data };
   return owned(observed.cluster, SECRET, leaf.secret, content, { annotations });

@@ -44,7 +44,7 @@ export function needsIssuing(observed: ObservedState, leaf: ManagedCertificate):
     held?.certificate !== pair.certificate ||
     held.key !== pair.key ||
     textOf(secret, "ca.crt") !== pemsOf(trust).join("") ||
-    secret?.metadata.annotations?.[TRUST_ANNOTATION] !== trustRecordOf(trust)
+    secret?.metadata.annotations?.[TRUST_ANNOTATION] !== trustRecordOf(trust, secret)
   );
 }
 

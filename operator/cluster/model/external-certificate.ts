@@ -7,17 +7,10 @@
 import { type X509Certificate, createPrivateKey } from "node:crypto";
 import { CERTIFICATE } from "../../kube/resources.ts";
 import { suppliedCas } from "./authorities.ts";
-import {
-  type ManagedCertificate,
-  type Side,
-  hostIn,
-  isAddress,
-  managedCertificatesOf,
-} from "./managed-certificates.ts";
+import { type ManagedCertificate, managedCertificatesOf } from "./managed-certificates.ts";
 import { leadsTo, parse, splitBundle, textOf } from "./pem.ts";
 import { voucherCas } from "./trust.ts";
 import type { ObservedState } from "./observed-state.ts";
-import { clusterNames, podHost, podName } from "./names.ts";
 import { type ClusterView, isWithTls } from "./cluster-view.ts";
 import { REMEDIES } from "./remedies.ts";
 
@@ -82,7 +75,7 @@ function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null
   if (certificate === null) return `tls.crt of the Secret ${from} is not a certificate`;
   const defect = validityOrKeyProblem(certificate, key, view);
   if (defect !== null) return `the certificate in the Secret ${from} ${defect}`;
-  const uncoveredHost = requiredHosts(view, side).find(
+  const uncoveredHost = leaf.requiredHosts.find(
     (host) => certificate.checkHost(host) === undefined,
   );
   if (uncoveredHost !== undefined)
@@ -134,22 +127,4 @@ function validityOrKeyProblem(
   } catch {
     return "has a tls.key that cannot be read";
   }
-}
-
-/**
- * Returns the host names for which a member's certificate must be valid, because clients and the operator, or other members,
- * check them. The first pod's name stands for those of all pods. With `spec.tls.client.names: ExtraNames`, the client side needs
- * only the DNS names in `extraNames`.
- */
-function requiredHosts({ observed, journal, spec }: ClusterView, side: Side): string[] {
-  const { names, extraNames = [] } = spec.tls?.client ?? {};
-  if (side === "client" && names === "ExtraNames")
-    // `hostIn` turns a wildcard into a host name that it matches.
-    return extraNames.filter((host) => !isAddress(host)).map(hostIn);
-  const { name, namespace = "" } = observed.cluster.metadata;
-  const { clusterDomain } = journal.pinned;
-  const firstPodHost = podHost({ name, namespace }, podName(name, 0), clusterDomain);
-  return side === "peer"
-    ? [firstPodHost]
-    : [firstPodHost, `${clusterNames(name).clientService}.${namespace}.svc`];
 }

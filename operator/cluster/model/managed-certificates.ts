@@ -4,7 +4,7 @@ import type { DefaultedClusterSpec, DefaultedIssuerSpec } from "../../api/gen/ty
 import type { ObjectMeta } from "../../kube/api.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { listenerNames } from "./listeners.ts";
-import { clusterNames } from "./names.ts";
+import { clusterNames, podHost, podName } from "./names.ts";
 
 /** One of a member's two listeners. */
 export type Side = "client" | "peer";
@@ -24,6 +24,8 @@ export interface ManagedCertificate {
   /** Common name of the subject, which is a user name for members; null if it has none. */
   readonly commonName: string | null;
   readonly names: readonly string[];
+  /** The hosts for which the members' certificate on this side must be valid. */
+  readonly requiredHosts: readonly string[];
   /** The Secret that it is copied from; null if the operator's CA signs it. */
   readonly from: string | null;
   /**
@@ -77,6 +79,7 @@ export function managedCertificatesOf(
   // A cluster that has never served TLS has no clients to wait for.
   const hasClients = journal.clusterId !== null && journal.pinned.transport !== "Plaintext";
   const common = {
+    requiredHosts: requiredHostsOf(view, "client"),
     vouchers: vouchersOf(spec),
     overlapMs: hasClients ? durationMs(spec.tls?.authorityOverlap ?? "0s") : 0,
   };
@@ -105,6 +108,7 @@ export function managedCertificatesOf(
       secret: names.peerTls,
       commonName: null,
       names: memberNames,
+      requiredHosts: requiredHostsOf(view, "peer"),
       from: peerSource,
       trusts: peerSource,
       caFrom: peerCaFrom,
@@ -119,6 +123,27 @@ export function managedCertificatesOf(
     },
     { secret: names.operatorTls, commonName: "root", names: [], ...clientCertificateFields },
   ];
+}
+
+/**
+ * Returns the host names for which a member's certificate must be valid, because clients and the operator, or other members,
+ * check them. The first pod's name stands for those of all pods. With `spec.tls.client.names: ExtraNames`, the client side needs
+ * only the DNS names in `extraNames`.
+ */
+function requiredHostsOf(
+  { observed, journal, spec }: Pick<ClusterView, "spec" | "journal" | "observed">,
+  side: Side,
+): string[] {
+  const { names, extraNames = [] } = spec.tls?.client ?? {};
+  if (side === "client" && names === "ExtraNames")
+    // `hostIn` turns a wildcard into a host name that it matches.
+    return extraNames.filter((host) => !isAddress(host)).map(hostIn);
+  const { name, namespace = "" } = observed.cluster.metadata;
+  const { clusterDomain } = journal.pinned;
+  const firstPodHost = podHost({ name, namespace }, podName(name, 0), clusterDomain);
+  return side === "peer"
+    ? [firstPodHost]
+    : [firstPodHost, `${clusterNames(name).clientService}.${namespace}.svc`];
 }
 
 /** Without `trustedCAs`, the issuer's CA vouches for clients, as it did before that field existed. */

@@ -88,6 +88,10 @@ export const REMEDIES = {
   removeOwnRevocations: (): string => "remove client-crl-file from the spec",
   startOverRevocations: (): string =>
     "replace the CA with the annotation quorate.io/rotate-authority, and delete that Secret afterward",
+  narrowTrustedCa: (): string =>
+    "name a Secret in trustedCAs whose ca.crt has only the CA that signs for your clients",
+  skipOverlap: (cluster: string, annotation: string): string =>
+    `kubectl annotate qc ${cluster} --overwrite ${annotation}="$(date +%s)"`,
   supplyTrustedCa: (): string => "put a private CA into its key ca.crt",
   correctSpec: (): string => "Correct or revert the spec",
   retryRollout: (annotation: string): string =>

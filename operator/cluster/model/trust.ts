@@ -24,7 +24,7 @@ import {
 import type { ManagedCertificate } from "./managed-certificates.ts";
 import { clusterNames } from "./names.ts";
 import type { ObservedState } from "./observed-state.ts";
-import { certificatesIn, expiryOf, fingerprint, leadsTo, shareCertificate } from "./pem.ts";
+import { certificatesIn, expiryOf, fingerprint, leadsTo, parse, shareCertificate } from "./pem.ts";
 
 export const TRUST_ANNOTATION = "quorate.io/trust";
 /** An annotation of the QuorateCluster. A new value ends the waits that have begun. */
@@ -71,14 +71,22 @@ export function trustOf(observed: ObservedState, leaf: ManagedCertificate): Trus
   return [...byFingerprint.values()].flatMap(([first]) => first ?? []);
 }
 
-/** Returns the value of `TRUST_ANNOTATION`, or undefined if there is nothing to record. */
-export function trustRecordOf(trust: readonly TrustedCa[]): string | undefined {
+/**
+ * Returns the value of `TRUST_ANNOTATION` for a Secret, or undefined if the Secret needs none. An existing annotation is emptied
+ * and not removed, because an apply cannot remove what a restore has written.
+ */
+export function trustRecordOf(
+  trust: readonly TrustedCa[],
+  secret: Secret | undefined,
+): string | undefined {
   const records = trust.flatMap(({ pem, source, added, replaced }) =>
     (source ?? added ?? replaced) === undefined
       ? []
       : [[fingerprint(pem), { source, added, replaced }]],
   );
-  return records.length === 0 ? undefined : JSON.stringify(Object.fromEntries(records));
+  const isNeeded =
+    records.length > 0 || secret?.metadata.annotations?.[TRUST_ANNOTATION] !== undefined;
+  return isNeeded ? JSON.stringify(Object.fromEntries(records)) : undefined;
 }
 
 /** Returns the CAs that the spec asks for. */
@@ -118,10 +126,17 @@ function keptCa(
   wanted: readonly TrustedCa[],
   stored: readonly TrustedCa[],
 ): TrustedCa | null {
-  const asBefore = { ...ca, replaced: undefined };
+  // A Secret that is missing or empty says nothing about its CAs.
+  const isIssuerSilent =
+    leaf.side === "client" &&
+    leaf.trusts !== null &&
+    suppliedCas(observed, leaf, "clients").length === 0;
+  // Earlier releases recorded no sources. Their CAs other than the operator's came from the issuer.
+  const isUnsorted = isIssuerSilent && stored.every((each) => each.source === undefined);
+  const source = isUnsorted ? ISSUER : ca.source;
+  const asBefore = { ...ca, source, replaced: undefined };
   const isForMembers = mayMembersNeed(observed, leaf, ca, wanted, stored);
   const isClientsBundle = leaf.side === "client" && leaf.isServer;
-  const { source } = ca;
   if (source === undefined) {
     if (!isClientsBundle) return isForMembers ? asBefore : null;
     const isOfIssuer = shareCertificate([ca.pem], suppliedCas(observed, leaf, "members"));
@@ -130,8 +145,9 @@ function keptCa(
   // A CA that the user has taken out of `trustedCAs` gets no overlap.
   const { issuer, secrets } = leaf.vouchers;
   if (isClientsBundle && !(source === ISSUER ? issuer : secrets.includes(source))) return null;
-  // A Secret that is missing or empty says nothing about its CAs.
-  if (source === ISSUER ? isForMembers : voucherCas(observed, source).length === 0) return asBefore;
+  const mustStay =
+    source === ISSUER ? isForMembers || isIssuerSilent : voucherCas(observed, source).length === 0;
+  if (mustStay) return asBefore;
   const replaced = ca.replaced ?? beginWait(observed);
   return observed.now < endOf(observed, replaced, leaf.overlapMs) ? { ...ca, replaced } : null;
 }
@@ -173,10 +189,14 @@ export function firstWaitEnd(
   // A CA may expire before the certificates that it has signed.
   const caExpiry = shownCas.length === 0 ? Infinity : Math.max(...shownCas.map(expiryOf));
   const expiry = Math.min(expiryOf(shown[0] ?? ""), caExpiry);
+  // After a change of `tls.client.names`, the operator and clients would reject the certificate in use, so waiting cannot help.
+  const [host] = leaf.requiredHosts;
+  const isStillValid = host === undefined || parse(shown[0] ?? "")?.checkHost(host) !== undefined;
+  const overlapMs = isStillValid ? leaf.overlapMs : 0;
   const endFor = ({ added }: TrustedCa): number =>
     added === undefined
       ? 0
-      : endOf(observed, added, Math.min(leaf.overlapMs, (expiry - added.since) / 2));
+      : endOf(observed, added, Math.min(overlapMs, (expiry - added.since) / 2));
   // While a Secret lacks the new CA, its wait has not begun.
   const ends = bundles.map((cas) =>
     Math.min(expiry, ...cas.filter(({ pem }) => isNewCa(pem)).map(endFor)),

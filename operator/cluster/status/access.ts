@@ -6,10 +6,10 @@ import { type ClusterView, isWithTls } from "../model/cluster-view.ts";
 import { isTrustedByAny } from "../model/loaded-certificates.ts";
 import { managedCertificatesOf } from "../model/managed-certificates.ts";
 import { CONTAINER, clusterNames, podHost, podName } from "../model/names.ts";
-import { certificatesIn, shareCertificate } from "../model/pem.ts";
+import { certificatesIn, leadsTo, shareCertificate } from "../model/pem.ts";
 import { REMEDIES, inNamespace } from "../model/remedies.ts";
 import { argumentsOf, checksClientCertificates } from "../model/transport.ts";
-import { pemsOf, wantedCas } from "../model/trust.ts";
+import { pemsOf, voucherCas, wantedCas } from "../model/trust.ts";
 import { entriesIn, incompleteUntil, isRevoked } from "../model/user-certificates.ts";
 import { PEER_HOST_FLAG, REVOCATIONS_FLAG, mountsRevocations } from "../objects/arguments.ts";
 import { NEWEST_LAYOUT } from "../objects/layout.ts";
@@ -50,7 +50,7 @@ function authenticationOff(view: ClusterView): string | null {
   if (!isAuthOff(view) || !hasBeenOn) return null;
   const what = "someone has turned authentication off, so every client has full access";
   if (journal.authentication === "Enforced")
-    return `${what} until the operator has turned it on again. To keep it off, remove spec.auth first`;
+    return `${what} until the operator has turned it on again, as spec.auth asks`;
   const command = REMEDIES.touchRootSecret(spec.auth?.rootSecretRef.name ?? "");
   return `${what}. To turn it on again: ${inNamespace(view, command)}`;
 }
@@ -73,7 +73,12 @@ function sharedAuthority(view: ClusterView): string | null {
   const { observed, journal } = view;
   const [server, peer, client] = managedCertificatesOf(view);
   const ofClientPort = [server, client].flatMap((leaf) => pemsOf(wantedCas(observed, leaf)));
-  if (!shareCertificate(suppliedCas(observed, peer, "members"), ofClientPort)) return null;
+  const ofPeers = suppliedCas(observed, peer, "members");
+  // A root CA of the peers also vouches for the certificates of its intermediate CAs.
+  const isShared =
+    shareCertificate(ofPeers, ofClientPort) ||
+    ofClientPort.some((ca) => leadsTo([ca, ...ofClientPort], ofPeers));
+  if (!isShared) return null;
   const { name, namespace = "" } = observed.cluster.metadata;
   const host = podHost({ name, namespace }, podName(name, 0), journal.pinned.clusterDomain);
   const checksHost = podArguments(view).every((args) =>
@@ -86,11 +91,25 @@ function sharedAuthority(view: ClusterView): string | null {
 function issuerVouches(view: ClusterView): string | null {
   const { observed, spec } = view;
   const { mode, trustedCAs } = spec.tls?.client ?? {};
-  if (spec.auth === undefined || mode !== "Mutual" || trustedCAs !== undefined) return null;
   const [server] = managedCertificatesOf(view);
-  if (suppliedCas(observed, server, "members").length === 0) return null;
-  const command = REMEDIES.distrustIssuer(observed.cluster.metadata.name);
-  return `whoever gets a certificate for the name root from spec.tls.client.issuer is root here. Unless your clients have certificates from that issuer, run ${inNamespace(view, command)}`;
+  const issuerCas = suppliedCas(observed, server, "members");
+  if (spec.auth === undefined || mode !== "Mutual" || issuerCas.length === 0) return null;
+  const what =
+    "whoever gets a certificate for the name root from spec.tls.client.issuer is root here";
+  if (trustedCAs === undefined) {
+    const command = REMEDIES.distrustIssuer(observed.cluster.metadata.name);
+    return `${what}. Unless your clients have certificates from that issuer, run ${inNamespace(view, command)}`;
+  }
+  if (server.vouchers.issuer) return null;
+  // In the Secret of an intermediate CA, cert-manager puts the root CA into ca.crt.
+  const chain = [
+    ...certificatesIn(observed.secrets.get(server.from ?? ""), "tls.crt"),
+    ...issuerCas,
+  ];
+  const secret = server.vouchers.secrets.find((name) => leadsTo(chain, voucherCas(observed, name)));
+  return secret === undefined
+    ? null
+    : `${what}, because ca.crt of the Secret ${secret} has the issuer's CA: ${REMEDIES.narrowTrustedCa()}`;
 }
 
 function revocationNotEnforced(view: ClusterView): string | null {

@@ -2,7 +2,7 @@
 import { switchTimeOf } from "../model/certificates.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { managedCertificatesOf } from "../model/managed-certificates.ts";
-import { inNamespace } from "../model/remedies.ts";
+import { REMEDIES, inNamespace } from "../model/remedies.ts";
 import { SKIP_ANNOTATION, secondWaitEnd } from "../model/trust.ts";
 import { nextRotationPhase } from "../plan/security/ca-rotation.ts";
 
@@ -28,7 +28,7 @@ function describeOwnCa(view: ClusterView): string | null {
 function describeSuppliedCa(view: ClusterView): string | null {
   const { observed } = view;
   const [server, , client] = managedCertificatesOf(view);
-  const annotate = `kubectl annotate qc ${observed.cluster.metadata.name} --overwrite ${SKIP_ANNOTATION}="$(date +%s)"`;
+  const annotate = REMEDIES.skipOverlap(observed.cluster.metadata.name, SKIP_ANNOTATION);
   const until = (time: number): string =>
     `${new Date(time).toISOString()}. To end this wait now: ${inNamespace(view, annotate)}`;
   const switchTime = switchTimeOf(observed, server);

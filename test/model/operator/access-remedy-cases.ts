@@ -1,4 +1,5 @@
 /** The advice about authentication and trust, for remedy-cases.ts. */
+import { SKIP_ANNOTATION } from "../../../operator/cluster/model/trust.ts";
 import { ROTATE_ANNOTATION } from "../../../operator/cluster/plan/security/ca-rotation.ts";
 import { QUORATE_CLUSTER, SECRET } from "../../../operator/kube/resources.ts";
 import { Company } from "./company.ts";
@@ -63,6 +64,36 @@ export const ACCESS_CASES = {
       } as Problem,
       about: ["kv"] as [string],
       follow: edit({ tls: { client: { trustedCAs: [] } } }),
+    },
+  ],
+  narrowTrustedCa: [
+    {
+      problem: {
+        spec: { ...TLS, ...AUTH, tls: { client: { ...MINE, trustedCAs: [MINE.issuer] } } },
+        atStart: async (sandbox) => {
+          await putPassword(sandbox);
+          await putMine(sandbox);
+          new Company().put(sandbox, "apps");
+        },
+      } as Problem,
+      follow: edit({ tls: { client: { trustedCAs: [{ secretRef: { name: "apps" } }] } } }),
+    },
+  ],
+  skipOverlap: [
+    {
+      problem: { spec: { ...TLS, tls: { client: MINE } }, atStart: putMine, later: putMine },
+      about: ["kv", SKIP_ANNOTATION] as [string, string],
+      follow: (async ({ api, time }) => {
+        for (const wait of ["first", "second"]) {
+          api.store.mergePatch(
+            QUORATE_CLUSTER,
+            at("kv"),
+            { metadata: { annotations: { [SKIP_ANNOTATION]: wait } } },
+            "person",
+          );
+          await time.run(MINUTE);
+        }
+      }) as Step,
     },
   ],
   separatePeerCa: [

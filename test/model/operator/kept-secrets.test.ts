@@ -58,7 +58,7 @@ describe("the CA", () => {
         assert.equal(textOf(sandbox, "kv-server-tls", "ca.crt"), ca);
         await deleteCluster(sandbox, propagation);
         await deleteClaims(sandbox, 0, 2);
-        assert.deepEqual(secrets(sandbox), ["kv-ca"]);
+        assert.deepEqual(secrets(sandbox), ["kv-ca", "kv-user-certificates"]);
         await deleteClaims(sandbox, 1);
         assert.deepEqual(secrets(sandbox), []);
       };
@@ -75,7 +75,7 @@ describe("the CA", () => {
         ["metadata"],
       );
       await deleteCluster(sandbox);
-      assert.deepEqual(secrets(sandbox), ["kv-ca"]);
+      assert.deepEqual(secrets(sandbox), ["kv-ca", "kv-user-certificates"]);
     };
     await settled(822, test, TLS);
   });

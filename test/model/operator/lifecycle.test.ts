@@ -95,8 +95,10 @@ describe("a cluster", () => {
           "kv-ca",
           "kv-client-tls",
           "kv-operator-tls",
+          "kv-peer-authority",
           "kv-peer-tls",
           "kv-server-tls",
+          "kv-user-certificates",
         ]);
         const budgets = (): number => sandbox.api.store.all(POD_DISRUPTION_BUDGET).length;
         assert.equal(budgets(), 1);

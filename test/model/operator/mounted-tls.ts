@@ -87,12 +87,26 @@ export class MountedTls {
   }
 
   /** Why the TLS handshake between the pod and this client would fail; null if it would succeed. */
-  refusal(pod: string, own: Pick<NonNullable<AdminAccess["tls"]>, "ca" | "cert">): string | null {
+  refusal(
+    pod: string,
+    own: Pick<NonNullable<AdminAccess["tls"]>, "ca" | "cert"> & {
+      readonly serverNames?: readonly string[];
+    },
+  ): string | null {
     const client = this.#mounted.get(pod)?.client;
     if (client == null) return null;
     const trusted = this.#authoritiesOf(own.ca);
     if (!this.#isSigned(client.certificate, trusted))
       return `${pod} shows an unknown authority's leaf`;
+    const { serverNames = [] } = own;
+    if (
+      serverNames.length > 0 &&
+      !serverNames.some(
+        (name) =>
+          client.certificate.checkHost(name) ?? client.certificate.subjectAltName?.includes(name),
+      )
+    )
+      return `${pod} shows a certificate for none of ${serverNames.join(", ")}`;
     const shown = this.#parse(own.cert);
     return this.#withoutClientCheck.has(pod) || this.#isSigned(shown, client.authorities)
       ? null

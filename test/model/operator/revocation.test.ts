@@ -212,6 +212,33 @@ describe("a QuorateUser", () => {
       SPEC,
     ));
 
+  it(
+    "gets a new password for a leak even if its certificates cannot be revoked, and none after a rollback",
+    withUser({ credential: "Password" }, async (sandbox) => {
+      const password = (): string => textOf(sandbox, "web", "password");
+      const leaked = password();
+      sandbox.api.faults.plan({
+        on: { verb: "update", name: RECORD },
+        times: Infinity,
+        error: new KubeError("forbidden", "denied"),
+      });
+      await annotate(sandbox, "1");
+      assert.notEqual(password(), leaked);
+      sandbox.api.faults.clear();
+      await reconcile(sandbox, "web");
+      const current = password();
+      // The operator of 0.4.0 removes the annotation from the Secret.
+      sandbox.api.store.mergePatch(
+        SECRET,
+        at("web"),
+        { metadata: { annotations: { [REVOKE_ANNOTATION]: null } } },
+        "person",
+      );
+      await reconcile(sandbox, "web");
+      assert.equal(password(), current);
+    }),
+  );
+
   it("gets no credential while the members do not answer", () =>
     settled(
       1,

@@ -3,9 +3,10 @@
  */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SKIP_ANNOTATION } from "../../../operator/cluster/model/trust.ts";
+import { SKIP_ANNOTATION, TRUST_ANNOTATION } from "../../../operator/cluster/model/trust.ts";
 import { KubeError } from "../../../operator/kube/api.ts";
 import { POD, QUORATE_CLUSTER, SECRET } from "../../../operator/kube/resources.ts";
+import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { Company, NAMES, YEAR, textOf } from "./company.ts";
 import { shareOneCa } from "./earlier-trust.ts";
 import { at } from "./problems.ts";
@@ -224,6 +225,50 @@ describe("a supplied CA for the client port", () => {
     await withCompany({}, test, 2 * HOUR);
   });
 
+  it("needs no first wait if the spec asks for names that the certificate in use lacks", async () => {
+    await withCompany({}, async (sandbox, company) => {
+      sandbox.edit({ tls: { client: { names: "ExtraNames", extraNames: ["kv.example.com"] } } });
+      company.put(sandbox, "mine", company.sign(["kv.example.com"]));
+      await sandbox.time.run(MINUTE);
+      sandbox.edit({ tls: null } as never);
+      await sandbox.time.run(MINUTE);
+      assert.ok(sandbox.isSettled(1), conditionOf(sandbox, "Ready"));
+    });
+  });
+
+  for (const isUpgraded of [false, true])
+    it(`keeps all its CAs while its Secret is missing${isUpgraded ? " during an upgrade" : ""}`, async () => {
+      await withCompany({}, async (sandbox, company) => {
+        const ofApplications = new Company().certificate;
+        company.put(sandbox, "mine", { "ca.crt": company.certificate + ofApplications });
+        await later(sandbox, 0);
+        sandbox.api.store.delete(SECRET, at("mine"));
+        const metadata = { annotations: { [TRUST_ANNOTATION]: null } };
+        if (isUpgraded)
+          sandbox.api.store.mergePatch(SECRET, at("kv-server-tls"), { metadata }, "person");
+        await later(sandbox, 0);
+        await later(sandbox, 48 * HOUR);
+        assert.ok(bundleIn(sandbox, "server").includes(ofApplications));
+      });
+    });
+
+  it("leaves the bundle of a Secret that a restore has written", async () => {
+    await withCompany({}, async (sandbox) => {
+      const { store } = sandbox.api;
+      const secret = store.get(SECRET, at("kv-server-tls")) ?? assert.fail("there is a Secret");
+      const { name, namespace, labels, annotations } = secret.metadata;
+      store.delete(SECRET, at(name));
+      store.create(
+        SECRET,
+        { ...secret, metadata: { name, namespace, labels, annotations } },
+        "velero",
+      );
+      sandbox.edit({ tls: { client: { trustedCAs: [] } } });
+      await sandbox.time.run(2 * MINUTE);
+      assert.ok(sandbox.isSettled(1), conditionOf(sandbox, "Stalled"));
+    });
+  });
+
   it("ends one wait for each new value of the annotation", async () => {
     await withCompany({}, async (sandbox, { certificate: old }) => {
       const skip = async (value: string): Promise<void> => {
@@ -279,4 +324,24 @@ it("a supplied CA for peers changes without a wait for clients", async () => {
     }
   };
   await started(1, test, { ...TLS, tls: { peer: MINE } });
+});
+
+it("the status warns if the peers' CA is the root of the clients' CA", async () => {
+  const test = async (sandbox: Sandbox): Promise<void> => {
+    const root = CertificateAuthority.create("root", YEAR);
+    const order = { commonName: "clients", names: NAMES, ...YEAR };
+    const { certificate, key } = root.issue({ ...order, uses: ["server", "client"] });
+    new Company().put(sandbox, "mine", {
+      "tls.crt": certificate,
+      "tls.key": key,
+      "ca.crt": root.certificate,
+    });
+    new Company().put(sandbox, "apps", {
+      "ca.crt": root.issue({ ...order, uses: ["authority"] }).certificate,
+    });
+    await sandbox.time.run(MINUTE);
+    assert.match(conditionOf(sandbox, "AccessAtRisk"), /^SharedAuthority/);
+  };
+  const tls = { peer: MINE, client: { trustedCAs: [{ secretRef: { name: "apps" } }] } };
+  await started(1, test, { ...TLS, replicas: 1, tls });
 });

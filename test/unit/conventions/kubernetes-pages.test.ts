@@ -20,11 +20,12 @@ const LINES = BLOCKS.flatMap((code) =>
 /** Fields that the schema does not have, or that have another type. */
 function unknown(value: unknown, node: Node | undefined, path: string): string[] {
   if (node === undefined) return [path];
-  if (node.kind === "opaque") return [];
+  // In a merge patch, null removes a field.
+  if (node.kind === "opaque" || value === null) return [];
   if (node.kind === "list" && Array.isArray(value))
     return value.flatMap((item) => unknown(item, node.item, `${path}[]`));
   if (node.kind !== "object" && node.kind !== "map") return typeof value === "object" ? [path] : [];
-  if (value === null || typeof value !== "object") return [path];
+  if (typeof value !== "object") return [path];
   return Object.entries(value).flatMap(([name, held]) =>
     unknown(held, node.kind === "map" ? node.item : node.fields[name], `${path}.${name}`),
   );

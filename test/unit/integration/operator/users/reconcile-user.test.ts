@@ -295,6 +295,26 @@ describe("a QuorateUser", () => {
     assert.deepEqual(await admin.rolesOf("gone"), []);
   });
 
+  it("leaves a retained user its password while a successor has a missing role", async () => {
+    await create("kept", { credential: "Password", deletionPolicy: "Retain" });
+    const { password = "" } = await secretOf("kept");
+    await api.as("person").delete(QUORATE_USER, at("kept"));
+    await reconcileUser(context(), at("kept"));
+    const successor = await create("heir", {
+      userName: "kept",
+      credential: "Password",
+      roles: ["typo"],
+    });
+    assert.equal(successor.reason, "MembersRefused");
+    const tls = { ca: pki.trusted, cert: root.certificate, key: root.key };
+    await using client = new Client({
+      endpoints: [cluster.member(0).clientUrl],
+      tls,
+      user: { name: "kept", password },
+    });
+    assert.ok((await client.auth.rolesOf("kept")).includes("quorate.io/user/kept"));
+  });
+
   async function withRoot(act: (client: Client) => Promise<void>): Promise<void> {
     const tls = { ca: pki.trusted, cert: root.certificate, key: root.key };
     const client = new Client({ endpoints: [cluster.member(0).clientUrl], tls });
