@@ -13,6 +13,8 @@ import { Witness } from "./support/witness.ts";
 /** A kubelet updates Secret volumes about once a minute. */
 const FOLLOWED_MS_MAX = 180_000;
 const OVERLAP = "10s";
+/** Where the toolbox has a certificate that each port accepts. */
+const FOLDERS = { server: "/tls", peer: "/kv-peer-tls" };
 
 describe("the certificates of a cluster under load", () => {
   let cluster: ClusterUnderTest;
@@ -28,7 +30,7 @@ describe("the certificates of a cluster under load", () => {
     // A client's copy of the certificate, which is never updated.
     await putSecret(cluster, "old", await textsOf(cluster, "kv-client-tls"));
     witness = await Witness.start(cluster.ref, { members: 3 });
-    box = await Toolbox.start(cluster.ref, { secrets: ["old"] });
+    box = await Toolbox.start(cluster.ref, { secrets: ["old", "kv-peer-tls"] });
   });
   beforeEach(async () => {
     lives = await livesOf(cluster);
@@ -55,7 +57,7 @@ describe("the certificates of a cluster under load", () => {
     );
     for (const { side, name, old } of before) {
       const made = await untilReplaced(cluster, name, old, FOLLOWED_MS_MAX);
-      await untilShown(cluster, box, side, made, FOLLOWED_MS_MAX);
+      await untilShown(cluster, box, side, made, FOLLOWED_MS_MAX, FOLDERS[side]);
     }
     assert.deepEqual(await livesOf(cluster), lives, "nothing restarted");
     await witness.assertServed("server and peer certificates replaced");
@@ -73,7 +75,7 @@ describe("the certificates of a cluster under load", () => {
     assert.notEqual(next, authority);
     for (const side of ["server", "peer"] as const) {
       const { "tls.crt": leaf = "" } = await textsOf(cluster, `kv-${side}-tls`);
-      await untilShown(cluster, box, side, leaf, FOLLOWED_MS_MAX);
+      await untilShown(cluster, box, side, leaf, FOLLOWED_MS_MAX, FOLDERS[side]);
     }
     await box.ctlAs({ ca: "/tls", own: "/old" }, "put", "old/2", "the old one is trusted");
     await untilTold(/^Issued/);
@@ -83,8 +85,14 @@ describe("the certificates of a cluster under load", () => {
     await assert.rejects(
       box.ctlAs({ ca: "/tls", own: "/old" }, "put", "old/3", "nothing of the old one"),
     );
-    for (const name of ["kv-server-tls", "kv-peer-tls", "kv-client-tls"])
+    for (const name of ["kv-server-tls", "kv-client-tls"])
       assert.equal((await textsOf(cluster, name))["ca.crt"], next, name);
+    const { "tls.crt": ofPeers, "previous.crt": replaced } = await textsOf(
+      cluster,
+      "kv-peer-authority",
+    );
+    assert.notEqual(replaced, undefined);
+    assert.equal((await textsOf(cluster, "kv-peer-tls"))["ca.crt"], ofPeers);
     await witness.assertServed("authority replaced");
     await witness.assertTrue();
     const { reloads } = await witness.report();

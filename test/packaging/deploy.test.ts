@@ -138,8 +138,10 @@ describe("npm run deploy", { skip: NO_REGISTRY }, () => {
       "kv-ca",
       "kv-client-tls",
       "kv-operator-tls",
+      "kv-peer-authority",
       "kv-peer-tls",
       "kv-server-tls",
+      "kv-user-certificates",
     ])
       assert.ok(names.includes(name), `${name} is there`);
     const maps = await api.list<KubeObject>(CONFIG_MAP, { namespace: cluster.namespace });

@@ -338,6 +338,26 @@ export const MUTANTS: readonly Mutant[] = [
     rule: /TLS/,
   },
   {
+    claim: "members show a certificate of a new CA before clients have had time to load it",
+    theme: "trust",
+    first: 2,
+    edits: [["operator/cluster/model/trust.ts", "isStillValid ? leaf.overlapMs : 0", "0"]],
+    rule: /application/,
+  },
+  {
+    claim: "the cluster's CA stays in the peers' bundle",
+    theme: "trust",
+    first: 2,
+    edits: [
+      [
+        "operator/cluster/model/trust.ts",
+        "return [current.certificate];",
+        "return [current.certificate, ...operatorCas(observed)];",
+      ],
+    ],
+    rule: /an application is a peer/,
+  },
+  {
     claim: "a member that does not answer counts as one that trusts every CA",
     theme: "issuers",
     first: 134,

@@ -242,6 +242,16 @@ function tls(table: Table): void {
       "spec.tls.authorityOverlap",
       says,
     );
+  const own = { secretRef: { name: "apps" } };
+  for (const listed of [[], [{ issuer: {} }, own]])
+    table.accept(`${listed.length} trusted CAs`, { "tls.client.trustedCAs": listed });
+  for (const item of [{}, { issuer: {}, ...own }])
+    table.refuse(
+      `the trusted CA ${JSON.stringify(item)}`,
+      { "tls.client.trustedCAs": [item] },
+      "spec.tls.client.trustedCAs[0]",
+      "exactly one of issuer and secretRef",
+    );
   table.accept("plaintext", { "unsafe.plaintext": true });
   table.refuse(
     "plaintext beside TLS is refused",

@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { withDefaults } from "../../../../../operator/api/apply-defaults.ts";
 import type { PodTemplateSpec, QuorateCluster } from "../../../../../operator/api/gen/types.ts";
-import { buildStatefulSet } from "../../../../../operator/cluster/objects/stateful-set.ts";
+import {
+  buildStatefulSet,
+  layoutOf,
+} from "../../../../../operator/cluster/objects/stateful-set.ts";
 import { digestOf } from "../../../../../operator/base/digest.ts";
 
 interface Probe {
@@ -90,6 +93,21 @@ describe("a member's pod", () => {
 
   it("is always the same for layout v1, since a change would restart every member", () => {
     assert.equal(digestOf(template()), "c9e4bf278da30a07", "another template is another layout");
+  });
+
+  it("is always the same for layout v3, and shows its layout", () => {
+    const made = template(undefined, 3, "v3");
+    assert.equal(digestOf(made), "5cf4ef967ae1ea3f", "another template is another layout");
+    assert.deepEqual(
+      ["v1", "v2", "v3"].map((layout) => layoutOf(template(undefined, 3, layout))),
+      ["v1", "v2", "v3"],
+    );
+  });
+
+  it("leaves the rule for the names of peers to a user who has set one", () => {
+    const env = [{ name: "QUORATE_PEER_CERT_ALLOWED_CN", value: "members" }];
+    const made = template({ spec: { containers: [{ name: "quorate", env }] } }, 3, "v3");
+    assert.doesNotMatch(JSON.stringify(made), /--peer-cert-allowed-hostname/);
   });
 
   it("is always the same for layout v2", () => {
