@@ -340,14 +340,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "members show a certificate of a new CA before clients have had time to load it",
     theme: "trust",
-    first: 2,
+    first: 3,
     edits: [["operator/cluster/model/trust.ts", "isStillValid ? leaf.overlapMs : 0", "0"]],
     rule: /application/,
   },
   {
     claim: "the cluster's CA stays in the peers' bundle",
     theme: "trust",
-    first: 2,
+    first: 13,
     edits: [
       [
         "operator/cluster/model/trust.ts",
@@ -373,7 +373,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a renewed certificate in a user's Secret is not copied",
     theme: "issuers",
-    first: 1,
+    first: 2,
     edits: [
       [
         "operator/cluster/model/certificates.ts",
