@@ -90,7 +90,11 @@ export const trust: Theme = {
     pause,
   ],
   surprises: [...(issuers.surprises ?? []), losePeerCa],
-  tidy: (scene) => issuers.tidy?.(scene),
+  tidy: (scene) => {
+    issuers.tidy?.(scene);
+    // The checks of `issuers` count the CAs, and expect no further ones.
+    scene.sandbox.edit({ tls: { client: { trustedCAs: null } } } as never);
+  },
   // A rotation that was asked for during another one follows it.
   waitingMs: () => 4 * OVERLAP_MS,
   missing: (scene) => {
