@@ -86,6 +86,17 @@ const TURN_COST_MAX = 2 * 1024 * 1024;
 /** The queue of held proposals counts as moving for this long after one was submitted. */
 const MOVING_MS = 1_000;
 
+/** More members than any cluster has. */
+const SENDERS_MAX = 16;
+
+/**
+ * Returns how many uncommitted bytes a leader accepts. That is more than all members together can have in flight, because the
+ * leader drops a follower's proposal beyond it in silence. A member may exceed its share of the budget by one request.
+ */
+export function uncommittedBytesMaxOf(budgetBytes: number, requestBytesMax: number): number {
+  return SENDERS_MAX * (budgetBytes * IN_FLIGHT_SHARE + requestBytesMax);
+}
+
 /** Whose proposals may be submitted besides the member's own. */
 export type Admitted = "allClients" | "lightClients" | "noClients";
 

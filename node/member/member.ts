@@ -48,6 +48,7 @@ import { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import { authChangeLog } from "../auth/change-log.ts";
+import { uncommittedBytesMaxOf } from "../consensus/proposals.ts";
 import { RaftLoop } from "../consensus/raft-loop.ts";
 import type { LoopEvents } from "../consensus/loop-options.ts";
 import type { MemberStats } from "../stats/stats.ts";
@@ -394,9 +395,10 @@ export class Member implements Replica {
       applied: this.#machine.appliedIndex as Index,
       removed: this.#machine.members.isRemoved(this.identity.memberId),
       ...REPLICATION_LIMITS,
-      // Each member already limits its own proposals, so the leader's limit is higher. If the leader dropped the proposals of
-      // other members, their clients would get no answer.
-      uncommittedBytesMax: 2 * config.proposalBudgetBytes,
+      uncommittedBytesMax: uncommittedBytesMaxOf(
+        config.proposalBudgetBytes,
+        config.maxRequestBytes,
+      ),
       cachedBytesMax: config.raftCacheBytes,
     });
   }
