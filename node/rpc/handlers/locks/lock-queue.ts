@@ -189,8 +189,13 @@ export async function awaitPredecessors(
     await watchUntil(session, watch, signal, ({ events }, consumed) => {
       consumed();
       return events.some(({ type }) => type === EventType.delete);
-    });
+    }).catch(unlessCompacted);
   }
+}
+
+/** A compaction may pass the revision of a read before its watch has begun. The waiter then reads the queue again. */
+function unlessCompacted(thrown: unknown): void {
+  if (QuorateError.from(thrown).message !== API_ERRORS.compacted.text) throw thrown;
 }
 
 export function watchPrefix(
