@@ -180,12 +180,17 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
   }
 
   it("gives a deleted user no access after a restore, and names a retained user", async () => {
-    const box = await Toolbox.start(cluster.ref, { secrets: ["old-deleted", "old-retained"] });
+    const box = await Toolbox.start(cluster.ref, {
+      secrets: ["old-deleted", "old-retained", "kv-operator-tls"],
+    });
     const putAs = (name: string): Promise<string> =>
       box.ctlAs({ ca: "/tls", own: `/old-${name}` }, "put", "old", name, "--command-timeout=30s");
     try {
       assert.equal(await putAs("retained"), "OK");
-      await assert.rejects(putAs("deleted"), /permission denied/);
+      // The certificate is revoked. A member that has yet to load the list denies the request instead.
+      await assert.rejects(putAs("deleted"), /the member closed the connection|permission denied/);
+      const users = await box.ctlAs({ ca: "/tls", own: "/kv-operator-tls" }, "user", "list");
+      assert.doesNotMatch(users, /deleted/);
     } finally {
       await box.stop();
     }
