@@ -149,6 +149,10 @@ export class Call
     return this.#stream.awaitsClient;
   }
 
+  get readProgress(): number {
+    return this.#stream.readProgress;
+  }
+
   onRoom(bytes: number, callback: () => void): void {
     this.#host.unsent.onRoom(this, bytes, () => this.#runCallback(callback));
   }

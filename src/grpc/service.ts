@@ -89,6 +89,11 @@ export interface ServerCall {
   readonly roomBytes: number;
   /** Whether nothing more can be sent until the client reads. */
   readonly awaitsClient: boolean;
+  /**
+   * Changes whenever the client reads, even within one message. While the call only waits for its turn on the connection, reading
+   * another call counts too. Absent from calls that have no HTTP/2 stream of their own.
+   */
+  readonly readProgress?: number;
   /** Calls back once, in a later turn, when `roomBytes` has reached `bytes`. Other calls may take that room first. */
   onRoom(bytes: number, callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */

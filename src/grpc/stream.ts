@@ -76,6 +76,8 @@ export interface StreamHost {
   readonly messages: Backlog;
   /** Absent on the client's side of a connection. */
   readonly unsent?: UnsentShare;
+  /** The bytes of all DATA frames that were written. Absent on the client's side of a connection. */
+  readonly dataBytes?: number;
   /** `bytes` more are queued, or fewer if negative. The stream's backlog counts them already. */
   onQueued(bytes: number): void;
   /** The stream is closed: after both halves have ended, or by RST_STREAM with the code `reset`. */
@@ -162,6 +164,11 @@ export class Stream {
   get awaitsClient(): boolean {
     const { host } = this;
     return Math.min(this.sendWindow, host.sendWindow) <= 0 || host.unsent?.isSocketFull === true;
+  }
+
+  /** See `StreamCall.readProgress`. */
+  get readProgress(): number {
+    return this.sendWindow > 0 ? (this.host.dataBytes ?? 0) : this.#dequeuedBytes;
   }
 
   /** Whether the `ReplySource` of a large reply has parts left to produce. */

@@ -2,13 +2,16 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { connect } from "node:http2";
 import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { encodeRangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
 import { encodeWatchRequest, watchCreateRequest } from "../../src/api/gen/watch.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
+import { message } from "../unit/src/grpc/support/raw-client.ts";
 import { Connection } from "./bare-connection.ts";
 import { counterOf, putAt, watchAt, roles, stall, CALM_THREE } from "./sick-members.ts";
 import { withClient } from "./support.ts";
@@ -200,5 +203,42 @@ it("a member with too much to forward makes calls wait, and ends a stream only a
     assert.equal(failure.code, status.UNAVAILABLE);
     assert.match(failure.details, /too many messages of this stream/);
     await client.call("KV/Put", { key: KEY, value: LARGE }, 60_000);
+  });
+});
+
+it("a client that needs long for one value of a forwarded range gets the whole range", async () => {
+  const flags = ["--response-budget-bytes=4194304", "--grpc-keepalive-timeout=2s"];
+  await besideStall(flags, async (client, healthy, sick) => {
+    const range = { key: Buffer.from("a"), rangeEnd: Buffer.from("b") };
+    await withClient(healthy[0], async (writer) => {
+      for (let at = 0; at < 6; at++)
+        await writer.call("KV/Put", { key: Buffer.from(`a${at}`), value: LARGE });
+    });
+    // From this reply, the member learns that the range is large.
+    await client.call("KV/Range", range);
+    const session = connect(sick.clientUrl, { settings: { initialWindowSize: 16_384 } });
+    try {
+      const slow = session.request({
+        ":method": "POST",
+        ":path": "/etcdserverpb.KV/Range",
+        "content-type": "application/grpc",
+        te: "trailers",
+      });
+      const trailers = once(slow, "trailers");
+      slow.end(message(encodeRangeRequest(rangeRequest(range))));
+      await once(slow, "readable");
+      const waiting = client.call("KV/Range", range);
+      const slowUntilMs = performance.now() + 6_000;
+      while (performance.now() < slowUntilMs) {
+        slow.read();
+        await sleep(400);
+      }
+      slow.resume();
+      const [{ "grpc-status": code, "grpc-message": text }] = await trailers;
+      assert.equal(code, "0", text);
+      assert.equal((await waiting).kvs.length, 6);
+    } finally {
+      session.destroy();
+    }
   });
 });

@@ -109,6 +109,10 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return this.#carrier.awaitsClient;
   }
 
+  get readProgress(): number {
+    return this.#carrier.readProgress ?? 0;
+  }
+
   onRoom(_bytes: number, callback: () => void): void {
     this.#carrier.onConnectionDrained(callback);
   }

@@ -7,7 +7,12 @@
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import type { Holder } from "../../../src/base/memory-account.ts";
 import { UNREAD } from "../../../src/grpc/send/lost-reply.ts";
-import { type Failure, type ReplySource, Status } from "../../../src/grpc/service.ts";
+import {
+  type Failure,
+  type ReplySource,
+  type ServerCall,
+  Status,
+} from "../../../src/grpc/service.ts";
 import type { Relay } from "../../peer/relay.ts";
 
 const LOST: Failure = { status: Status.unavailable, text: API_ERRORS.timeoutConnectionLost.text };
@@ -15,6 +20,7 @@ const LOST: Failure = { status: Status.unavailable, text: API_ERRORS.timeoutConn
 export class RelayedParts implements Holder, ReplySource {
   failure: Failure = LOST;
   readonly heldBytes: number;
+  readonly #call: ServerCall;
   readonly #relay: Relay;
   readonly #queuedParts: Uint8Array[] = [];
   #missingBytes: number;
@@ -22,14 +28,15 @@ export class RelayedParts implements Holder, ReplySource {
   #resolveNext: ((part: Uint8Array | null) => void) | null = null;
   #isGivenUp = false;
 
-  constructor(relay: Relay, size: number, heldBytes: number) {
+  constructor(call: ServerCall, relay: Relay, size: number, heldBytes: number) {
+    this.#call = call;
     this.heldBytes = heldBytes;
     this.#relay = relay;
     this.#missingBytes = size;
   }
 
   get progress(): number | null {
-    return this.#resolveNext === null ? this.#missingBytes : null;
+    return this.#resolveNext === null ? (this.#call.readProgress ?? 0) - this.#missingBytes : null;
   }
 
   add(part: Uint8Array): void {

@@ -62,7 +62,8 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   }
 
   get progress(): number | null {
-    return this.outbound.paused.has(this) ? this.#responseCount : null;
+    if (!this.outbound.paused.has(this)) return null;
+    return this.#responseCount + (this.facts.call.readProgress ?? 0);
   }
 
   giveWay(): void {

@@ -111,7 +111,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     const { responses } = this.context.memory;
     responses.add(heldBytesOf(this.#size) - this.#budgetBytes);
     this.#budgetBytes = heldBytesOf(this.#size);
-    this.#parts = new RelayedParts(this.relay, this.#size, this.#budgetBytes);
+    this.#parts = new RelayedParts(call, this.relay, this.#size, this.#budgetBytes);
     responses.addHolder(this.#parts);
     this.#parts.add(part);
     call.replyParts(this.#size, this.#parts);

@@ -97,6 +97,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #owesPong = false;
   #isPongScheduled = false;
   #isTurnEndScheduled = false;
+  /** Total bytes of window that the client has granted to the connection. */
+  #grantedBytes: number = DEFAULT_WINDOW_BYTES;
   /** Total bytes given to the socket. */
   #pushedBytes = 0;
   /** How many of those bytes had left the socket at `#progressAtMs`. */
@@ -220,6 +222,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
       throw new ConnectionError(ErrorCode.flowControlError, "a connection window over 2^31-1");
     }
     this.sendWindow += increment;
+    this.#grantedBytes += increment;
     this.#couldSendData = true;
     this.unsent.account.wake();
     if (this.#blocked.size > 0) this.scheduleFlush();
@@ -388,6 +391,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** Total bytes given to the socket, including those that are still in its queue. */
   get sentBytes(): number {
     return this.#pushedBytes;
+  }
+
+  get dataBytes(): number {
+    return this.#grantedBytes - this.sendWindow;
   }
 
   #unsentBytes(): number {
