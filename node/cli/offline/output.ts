@@ -53,7 +53,7 @@ export class Progress implements Disposable {
   readonly #label: string;
   #totalBytes: number;
   #doneBytes = 0;
-  #shownAtMs = 0;
+  #shownAtMs = -Infinity;
   #isLineShown = false;
 
   /** `total` in bytes. */
