@@ -390,8 +390,8 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/restore/restore-job.ts",
-        "clusterId, boot, rootPassword: null",
-        "clusterId, boot",
+        "rootPassword: null,\n      ...awaitingAuth",
+        "...awaitingAuth",
       ],
     ],
     rule: /convergence.*root has/,
