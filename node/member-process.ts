@@ -58,7 +58,7 @@ function createLogDirectories(outputs: readonly string[]): void {
 }
 
 async function run(config: Config, logger: MemberLogger): Promise<void> {
-  ensurePromptExit();
+  ensurePromptExit({ usesKoffi: true });
   let running: Running | null = null;
   let stopping = false;
   const onFatal = (error: unknown): never => {

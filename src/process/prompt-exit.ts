@@ -1,14 +1,16 @@
 /**
  * Makes sure that the process ends promptly. `process.exit` and an uncaught error both wait for the threads of V8 and libuv, and
- * that wait can last forever.
+ * that wait can last forever. So can the exit handler of the package koffi.
  */
-import { existsSync } from "node:fs";
+import { existsSync, fsyncSync } from "node:fs";
 import { isSea } from "node:sea";
 import { inspect } from "node:util";
 import { postponeCollections } from "./collect-garbage.ts";
 
+const STDERR_FD = 2;
+
 /** Installs the listeners that make an exit prompt. Each program calls this once, before it may exit. */
-export function ensurePromptExit(): void {
+export function ensurePromptExit({ usesKoffi = false }: { usesKoffi?: boolean } = {}): void {
   // Node prints an uncaught error only after the listeners of "exit" have returned. `abandonThreads` may never return, so it
   // prints the error itself.
   let unprintedError = "";
@@ -17,7 +19,7 @@ export function ensurePromptExit(): void {
   });
   process.on("exit", (code) => {
     const hasDnsLookup = process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap");
-    if (hasDnsLookup) abandonThreads(code, unprintedError);
+    if (hasDnsLookup || (usesKoffi && wouldKoffiHang())) abandonThreads(code, unprintedError);
     // An exit can deadlock: a compiler thread that finds the heap at its limit waits until the main thread collects garbage,
     // while the main thread waits for the compiler thread to end (https://github.com/nodejs/node/issues/54918). So raise that
     // limit.
@@ -26,11 +28,26 @@ export function ensurePromptExit(): void {
 }
 
 /**
- * Ends the process without waiting for its threads, because a DNS lookup cannot be canceled and takes many seconds if DNS is
+ * At an exit, koffi syncs standard error. If that fails, koffi deadlocks while it reports the failure to the same stream
+ * (`FlushFile` in its base.cc). A member whose log is a file on its failed disk would then never end.
+ */
+function wouldKoffiHang(): boolean {
+  try {
+    fsyncSync(STDERR_FD);
+    return false;
+  } catch (error) {
+    // Pipes, sockets, and terminals cannot be synced, which koffi accepts.
+    const { code } = error as NodeJS.ErrnoException;
+    return code !== "EINVAL" && code !== "ENOTSUP";
+  }
+}
+
+/**
+ * Ends the process without its threads and exit handlers. A DNS lookup cannot be canceled, and takes many seconds if DNS is
  * down. Node has no `_exit`, so this uses `execve` to run a program that only exits with `code`. Returns if `execve` is not
  * possible.
  *
- * This is used only during a lookup, because unlike a normal exit, it does not restore the modes that Node has changed on the
+ * This is used only where necessary, because unlike a normal exit, it does not restore the modes that Node has changed on the
  * standard streams, such as non-blocking I/O.
  */
 function abandonThreads(code: number, unprintedError: string): void {

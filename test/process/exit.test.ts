@@ -1,6 +1,6 @@
 /** Every program gives its exit code, whatever the threads of V8 and libuv are doing at that moment. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -93,6 +93,35 @@ describe("while a name lookup hangs", async () => {
     assert.equal(code, 0, stderr);
     assert.match(stderr, /"stopped"/);
   });
+});
+
+describe("while standard error is on a disk that has failed", async () => {
+  const [source, library] = ["failed-disk.c", "failed-disk.so"].map((name) => join(folder, name));
+  writeFileSync(
+    source,
+    `#include <errno.h>
+    #include <sys/syscall.h>
+    #include <unistd.h>
+    int fsync(int fd) { return fd == 2 ? (errno = EIO, -1) : syscall(SYS_fsync, fd); }`,
+  );
+  await succeed(["cc", "-shared", "-fPIC", "-o", library, source]);
+  const failOnSignal = `--import=data:text/javascript,process.on("SIGUSR2",()=>{throw new Error()})`;
+
+  for (const [how, signal, expected] of [
+    ["is stopped", "SIGTERM", 0],
+    ["has a fatal error", "SIGUSR2", 1],
+  ])
+    it(`a member that ${how} exits with ${expected}`, async () => {
+      const flags = await memberFlags();
+      const url = flags[1].split("=")[1];
+      const command = [process.execPath, failOnSignal, QUORATE, ...flags];
+      const member = new Running(command, { env: { LD_PRELOAD: library }, timeoutMs: WAIT_MS });
+      const isReady = async () => (await fetch(`${url}/readyz`).catch(() => null))?.ok === true;
+      await until("the member is ready", WAIT_MS, isReady);
+      member.child.kill(signal);
+      const { code, stderr } = await member.finished;
+      assert.equal(code, expected, stderr);
+    });
 });
 
 describe("the output of a program without an exit code", () => {
