@@ -27,6 +27,7 @@ import {
   filesOf,
   type Material,
   readFiles,
+  rejectUnfinished,
 } from "./material.ts";
 import { type AskToLeave, OpenConnections } from "./open-connections.ts";
 import { PlaintextUse } from "./plaintext.ts";
@@ -254,6 +255,7 @@ export class Credentials {
       const files = await readFiles(this.settings);
       if (!areFilesEqual(files, this.#files)) {
         const material = buildMaterial(this.settings, files, now);
+        rejectUnfinished(this.settings, files, this.#files);
         const trialFlaws = await findFlaws(this.settings, material);
         this.#rejectIfWorse(material, trialFlaws);
         this.#adopt(material, trialFlaws);

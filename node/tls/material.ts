@@ -71,6 +71,20 @@ export function areFilesEqual(a: FileSet, b: FileSet): boolean {
 }
 
 /**
+ * Throws if a file that has changed ends in the middle of a PEM block. The parsers skip such a block, as Go's do, so a file that is
+ * still being written would lose a CA or a revocation list.
+ */
+export function rejectUnfinished(settings: TlsSettings, files: FileSet, before: FileSet): void {
+  for (const file of filesOf(settings)) {
+    const text = textOf(file, files);
+    const lastBlockAt = text.lastIndexOf("-----BEGIN ");
+    if (lastBlockAt < 0 || text === textOf(file, before)) continue;
+    if (!/-----END [^-]+-----/.test(text.slice(lastBlockAt)))
+      throw fileError(file, "ends in the middle of a PEM block");
+  }
+}
+
+/**
  * Parses the files, and checks that they are valid at the time `now`. Throws a "configuration" error that names the file and the
  * reason.
  */

@@ -62,8 +62,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   }
 
   get progress(): number | null {
-    if (!this.outbound.paused.has(this)) return null;
-    return this.#responseCount + (this.facts.call.readProgress ?? 0);
+    return this.outbound.paused.has(this) ? this.#responseCount : null;
   }
 
   giveWay(): void {

@@ -42,7 +42,7 @@ export class WatchOutbox implements Holder {
   }
 
   get progress(): number | null {
-    return this.#call.awaitsClient ? this.#readCount + (this.#call.readProgress ?? 0) : null;
+    return this.#call.awaitsClient ? this.#readCount : null;
   }
 
   /** The responses are in the order of their revisions, unless their watchers began at different ones. */

@@ -84,7 +84,7 @@ export class RangeReply implements Holder, ReplySource {
   }
 
   get progress(): number | null {
-    return this.#work === null ? this.#passedBytes + (this.#call.readProgress ?? 0) : null;
+    return this.#work === null ? this.#passedBytes : null;
   }
 
   /** Also true for a store that a snapshot has replaced, because its rows would keep its whole index in memory. */

@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import type { Credentials } from "../../../../../node/tls/credentials.ts";
 import { CertificateAuthority, type KeyPair } from "../../../../../src/x509/authority.ts";
+import { encodePem } from "../../../../../src/x509/pem.ts";
 import { issueRevocationList } from "../../../../../src/x509/revocation-list.ts";
 import { issue, newAuthority } from "../../../../support/tls.ts";
 import { until } from "../../../../support/tools.ts";
@@ -116,6 +117,35 @@ describe("a client's open connection", () => {
     await reloaded(credentials, () => revoke(scene.pki.client.serial));
     for (const socket of sockets) assert.equal(await isServed(socket), false);
     assert.equal(closings(), 30);
+  });
+});
+
+describe("a file that is half written", () => {
+  const isReported = () => scene.logged(/keeping the old ones.*ends in the middle of a PEM block/);
+
+  it("does not remove the CA of a peer", async () => {
+    const other = newAuthority("other");
+    scene.pki.writeTrusted(scene.pki.trusted + other.certificate);
+    const [credentials, port] = await listening("peer");
+    scene.pki.writeTrusted(scene.pki.trusted.slice(0, -100));
+    await until("the reload", WAIT_MS, () => credentials.reloads + credentials.failures > 0);
+    await served(port, pairOf(other));
+    assert.ok(isReported());
+  });
+
+  it("does not lift a revocation", async () => {
+    const { authority, client } = scene.pki;
+    const later = new Date(Date.now() + HOUR_MS);
+    const lists = [[], [client.serial]]
+      .map((serials) => issueRevocationList(authority, serials, 1n, new Date(), later))
+      .map((der) => encodePem("X509 CRL", der))
+      .join("");
+    scene.pki.replace("crl", lists);
+    const [credentials, port] = await listening("client");
+    scene.pki.replace("crl", lists.slice(0, -100));
+    await until("the reload", WAIT_MS, () => credentials.reloads + credentials.failures > 0);
+    assert.equal(await isServed(dial(port, client)), false);
+    assert.ok(isReported());
   });
 });
 
