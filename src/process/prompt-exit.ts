@@ -38,7 +38,7 @@ function wouldKoffiHang(): boolean {
   } catch (error) {
     // Pipes, sockets, and terminals cannot be synced, which koffi accepts.
     const { code } = error as NodeJS.ErrnoException;
-    return code !== "EINVAL" && code !== "ENOTSUP";
+    return code !== "EINVAL" && (code !== "ENOTSUP" || process.platform !== "darwin");
   }
 }
 
