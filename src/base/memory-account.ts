@@ -25,8 +25,10 @@ export interface Waiter {
 
 /** A call that keeps memory or old revisions for as long as its client takes to read or to send. */
 export interface Holder {
-  /** Changes whenever the client makes progress. Null while the call waits for the member. */
+  /** Changes whenever the client has finished a part. Null while the call waits for the member. */
   readonly progress: number | null;
+  /** Changes whenever the client reads anything. A client that is merely slow is set aside, but does not give way. */
+  readonly readProgress?: number;
   readonly heldBytes: number;
   readonly delaysCompaction?: boolean;
   /** Frees the memory of what can be read again, if it can. */
@@ -39,8 +41,11 @@ export interface Holder {
 
 interface Stall {
   progress: number | null;
-  /** For how long the client has made no progress, and for how much of that time a compaction has waited. */
+  readProgress: number;
+  /** For how long the client has finished no part. */
   stalledMs: number;
+  /** For how long the client has read nothing, and for how much of that time a compaction has waited. */
+  unreadMs: number;
   compactionMs: number;
   /** Doubles each time, so that a slow client does not make the member read the same data again and again. */
   setAsideMs: number;
@@ -149,8 +154,8 @@ export class MemoryAccount {
   };
 
   addHolder(holder: Holder): void {
-    const stall = { progress: null, stalledMs: 0, compactionMs: 0, setAsideMs: SET_ASIDE_MS };
-    this.#holders.set(holder, stall);
+    const times = { stalledMs: 0, unreadMs: 0, compactionMs: 0, setAsideMs: SET_ASIDE_MS };
+    this.#holders.set(holder, { progress: null, readProgress: 0, ...times });
     this.#startSweeper();
   }
 
@@ -175,13 +180,16 @@ export class MemoryAccount {
 
   #check(holder: Holder, stall: Stall): void {
     if (holder.delaysCompaction === true) holder.onCompactionWaiting?.();
-    const { progress } = holder;
+    const { progress, readProgress = 0 } = holder;
     if (progress === null || progress !== stall.progress) {
-      Object.assign(stall, { progress, stalledMs: 0, compactionMs: 0 });
+      Object.assign(stall, { progress, readProgress, stalledMs: 0, unreadMs: 0, compactionMs: 0 });
       return;
     }
     stall.stalledMs += SWEEP_MS;
+    stall.unreadMs += SWEEP_MS;
     if (holder.delaysCompaction === true) stall.compactionMs += SWEEP_MS;
+    if (readProgress !== stall.readProgress)
+      Object.assign(stall, { readProgress, unreadMs: 0, compactionMs: 0 });
     const { heldBytes } = holder;
     const holdsUpCalls = this.isNeeded && heldBytes > 0;
     if (holdsUpCalls && stall.stalledMs >= Math.min(stall.setAsideMs, this.#patienceMs)) {
@@ -191,7 +199,7 @@ export class MemoryAccount {
         this.#stuckMs = 0;
       }
     }
-    const callsMs = holdsUpCalls ? Math.min(stall.stalledMs, this.#stuckMs) : 0;
+    const callsMs = holdsUpCalls ? Math.min(stall.unreadMs, this.#stuckMs) : 0;
     if (Math.max(callsMs, stall.compactionMs) < this.#patienceMs) return;
     this.removeHolder(holder);
     holder.giveWay();

@@ -36,7 +36,11 @@ export class RelayedParts implements Holder, ReplySource {
   }
 
   get progress(): number | null {
-    return this.#resolveNext === null ? (this.#call.readProgress ?? 0) - this.#missingBytes : null;
+    return this.#resolveNext === null ? this.#missingBytes : null;
+  }
+
+  get readProgress(): number {
+    return this.#call.readProgress ?? 0;
   }
 
   add(part: Uint8Array): void {

@@ -65,6 +65,10 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     return this.outbound.paused.has(this) ? this.#responseCount : null;
   }
 
+  get readProgress(): number {
+    return this.facts.call.readProgress ?? 0;
+  }
+
   giveWay(): void {
     this.facts.call.end(UNREAD.status, UNREAD.text);
   }

@@ -45,6 +45,10 @@ export class WatchOutbox implements Holder {
     return this.#call.awaitsClient ? this.#readCount : null;
   }
 
+  get readProgress(): number {
+    return this.#call.readProgress ?? 0;
+  }
+
   /** The responses are in the order of their revisions, unless their watchers began at different ones. */
   get delaysCompaction(): boolean {
     return this.#responses.values().some(({ events }) => events.delaysCompaction);

@@ -87,6 +87,10 @@ export class RangeReply implements Holder, ReplySource {
     return this.#work === null ? this.#passedBytes : null;
   }
 
+  get readProgress(): number {
+    return this.#call.readProgress ?? 0;
+  }
+
   /** Also true for a store that a snapshot has replaced, because its rows would keep its whole index in memory. */
   get delaysCompaction(): boolean {
     if (this.#store.isClosed) return this.#aside !== null || this.rows.filed !== null;

@@ -116,3 +116,16 @@ it("a holder gives way to a compaction only after that has waited for long", asy
   await pass(1_000);
   assert.deepEqual(log, ["frozen gave way"]);
 });
+
+it("a client that reads too slowly to finish a part is set aside, but gives way only once it stops", async (t) => {
+  const { log, pass, hold, wait } = open(t);
+  const holders = [hold("local", 100, { canReadAgain: true }), hold("forwarded", 100)];
+  wait("other");
+  for (let step = 1; step <= 100; step++) {
+    for (const holder of holders) holder.readProgress = step;
+    await pass(500);
+  }
+  assert.deepEqual(log, ["local was set aside"]);
+  await pass(PATIENCE_MS);
+  assert.deepEqual(log, ["local was set aside", "forwarded gave way", "other began"]);
+});
