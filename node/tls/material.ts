@@ -71,8 +71,8 @@ export function areFilesEqual(a: FileSet, b: FileSet): boolean {
 }
 
 /**
- * Throws if a file that has changed ends in the middle of a PEM block. The parsers skip such a block, as Go's do, so a file that is
- * still being written would lose a CA or a revocation list.
+ * Throws if a file that has changed ends in the middle of a PEM block. The parsers skip such a block, as Go's do, so a file that
+ * is still being written would lose a CA or a revocation list.
  */
 export function rejectUnfinished(settings: TlsSettings, files: FileSet, before: FileSet): void {
   for (const file of filesOf(settings)) {
