@@ -34,6 +34,8 @@ export interface Manifest {
   /** The last log entry in the snapshot, and its term. Missing if the member did not tell them. */
   readonly index?: number;
   readonly term?: number;
+  /** Whether a second member had the same hash. Missing before 0.5.0, which counts as false. */
+  readonly confirmed?: boolean;
   readonly authEnabled: boolean;
   /** RFC 3339. */
   readonly created: string;

@@ -158,7 +158,16 @@ export function hashKvChecked(
       }
       const { hash, compactRevision, revision: hashRevision } = outcome.hash;
       const header = headerOf(context, outcome.current);
-      call.reply(encodeHashKVResponse({ header, hash, compactRevision, hashRevision }));
+      call.reply(
+        encodeHashKVResponse({
+          header,
+          hash,
+          compactRevision,
+          hashRevision,
+          witness: false,
+          copyId: 0n,
+        }),
+      );
     },
     (error: unknown) => failWith(call, error),
   );

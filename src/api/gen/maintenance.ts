@@ -719,14 +719,24 @@ export interface HashKVResponse {
   hash: number;
   compactRevision: number;
   hashRevision: number;
+  /** Only Quorate sets these, from 0.5.0 on. Whether this member's hash counts in a vote: see src/base/witnesses.ts. */
+  witness: boolean;
+  /** Never 0. It stays the same until the member's store is replaced, as by a snapshot from a peer. */
+  copyId: bigint;
 }
 
 export function hashKvresponse(init: Partial<HashKVResponse> | null = null): HashKVResponse {
-  const m: HashKVResponse = { header: null, hash: 0, compactRevision: 0, hashRevision: 0 };
+  const m: HashKVResponse = { header: null, hash: 0, compactRevision: 0, hashRevision: 0, witness: false, copyId: 0n };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendHashKVResponse(w: Writer, m: HashKVResponse): void {
+  if (m.copyId !== 0n) {
+    w.id(8016, m.copyId);
+  }
+  if (m.witness) {
+    w.bool(8008, m.witness);
+  }
   if (m.hashRevision !== 0) {
     w.int(32, m.hashRevision);
   }
@@ -749,7 +759,7 @@ export function encodeHashKVResponse(m: HashKVResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_HashKVResponse: ReadonlySet<number> = new Set([1, 2, 3, 4]);
+const KNOWN_HashKVResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 1001, 1002]);
 
 export function mergeHashKVResponse(r: Reader, m: HashKVResponse): HashKVResponse {
   while (r.at < r.end) {
@@ -771,6 +781,14 @@ export function mergeHashKVResponse(r: Reader, m: HashKVResponse): HashKVRespons
       }
       case 32: {
         m.hashRevision = r.int64();
+        break;
+      }
+      case 8008: {
+        m.witness = r.bool();
+        break;
+      }
+      case 8016: {
+        m.copyId = r.uint64Id();
         break;
       }
       default:

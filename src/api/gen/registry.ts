@@ -967,6 +967,8 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"hash","property":"hash","number":2,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"compact_revision","property":"compactRevision","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"hash_revision","property":"hashRevision","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"witness","property":"witness","number":1001,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"copy_id","property":"copyId","number":1002,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
   ]),
   SnapshotRequest: defineMessage("etcdserverpb.SnapshotRequest", snapshotRequest, encodeSnapshotRequest, decodeSnapshotRequest, [
   ]),
