@@ -77,6 +77,7 @@ export async function runBackup(options: BackupOptions): Promise<BackupResult> {
     storedBytes: manifest.storedBytes,
     sha256: manifest.storedSha256,
     verified: options.verify,
+    confirmed: manifest.confirmed === true,
     seconds: Math.ceil((options.now() - beganMs) / 1000),
   };
 }

@@ -41,6 +41,8 @@ export interface BackupResult {
   /** SHA-256 of the stored file. */
   readonly sha256: string;
   readonly verified: boolean;
+  /** As in the manifest. Absent before 0.5.0, which counts as false. */
+  readonly confirmed?: boolean;
   /** The other clusters in the folder whose data this one did not get. Absent if the folder could not be read. */
   readonly leftBehind?: readonly LeftBehind[];
   /** Duration of this attempt. */
