@@ -386,7 +386,7 @@ export const CLUSTER_CONDITIONS = {
       Spread: info("The voters are spread well enough."),
       ZoneHoldsMajority: info(
         "If this zone fails, the quorum is lost.",
-        "Add nodes in other zones, or set scheduling.zones to Required.",
+        "Add nodes in other zones, or uncordon them. Then replace the member that the message names.",
       ),
       ZonesUnknown: info(
         "No node has a zone label, or the operator may not read nodes.",

@@ -53,6 +53,8 @@ export interface ListOptions {
   readonly namespace: string | null;
   readonly labelSelector?: string;
   readonly fieldSelector?: string;
+  /** A list reads no further page once it has this many items. */
+  readonly enoughItems?: number;
   /** Keeps `metadata.managedFields` in the items of a list. */
   readonly managedFields?: boolean;
 }

@@ -107,7 +107,8 @@ export class KubeClient implements KubeApi, KubeExtras {
         items.push(options.managedFields === true ? item : withoutManagedFields(item));
       }
       const { resourceVersion = "", continue: next = "" } = page.metadata;
-      if (next === "") return { items, resourceVersion };
+      if (next === "" || items.length >= (options.enoughItems ?? Infinity))
+        return { items, resourceVersion };
       continueToken = next;
     }
   }

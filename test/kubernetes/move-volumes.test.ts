@@ -55,6 +55,16 @@ describe("a cluster of three, under load", () => {
     assert.deepEqual(await cluster.lives(), lives);
   });
 
+  it("removes no member while a cordoned node would cost the spread", async () => {
+    const [lives, node] = [await cluster.lives(), await cluster.nodeOf("kv-1")];
+    await kubectl(["cordon", node]);
+    const moving = cluster.task("crowd", { moveVolumes: {} }, STEP_MS_MAX);
+    await assert
+      .rejects(moving, new RegExp(`nothing was changed.* The node ${node} accepts no new pods`))
+      .finally(() => kubectl(["uncordon", node]));
+    assert.deepEqual(await cluster.lives(), lives);
+  });
+
   it("moves to such volumes, although the operator is killed and a node is drained", async () => {
     // While one of three nodes is cordoned, a new member has to share a node.
     const moveVolumes = { allowLessSpread: true };

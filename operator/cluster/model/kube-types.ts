@@ -36,6 +36,9 @@ export interface Container {
 export interface Pod extends KubeObject {
   spec?: {
     nodeName?: string;
+    nodeSelector?: Readonly<Record<string, string>>;
+    affinity?: { nodeAffinity?: { requiredDuringSchedulingIgnoredDuringExecution?: NodeSelector } };
+    tolerations?: readonly { key?: string; operator?: string; value?: string; effect?: string }[];
     initContainers?: readonly Container[];
     containers?: readonly Container[];
     volumes?: readonly { name: string; persistentVolumeClaim?: { claimName: string } }[];
@@ -139,7 +142,10 @@ export interface Secret extends KubeObject {
 
 export interface Node extends KubeObject {
   metadata: ObjectMeta;
-  spec?: { unschedulable?: boolean; taints?: readonly { key: string; effect?: string }[] };
+  spec?: {
+    unschedulable?: boolean;
+    taints?: readonly { key: string; value?: string; effect?: string }[];
+  };
   status?: { conditions?: readonly Condition[] };
 }
 

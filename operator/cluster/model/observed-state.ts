@@ -136,10 +136,16 @@ export interface ObservedState {
    */
   readonly claimsWithoutNode: ReadonlyMap<string, readonly string[]>;
   /**
-   * The number of zones and nodes in which the StorageClass of the newest spec may create volumes. Absent if no task asks for a
-   * move, if the class names no limit, or if the operator may not read the class.
+   * The nodes that suit the members' pods and the StorageClass of the newest spec, each with its name and zone. A node is open
+   * if it accepts new pods. Absent if no task asks for a move, or if the nodes are unknown.
    */
-  readonly placesOfClass?: { readonly zones: number; readonly hosts: number } | undefined;
+  readonly placesForMove?:
+    | readonly {
+        readonly hosts: string;
+        readonly zones: string | undefined;
+        readonly isOpen: boolean;
+      }[]
+    | undefined;
   /** Why cert-manager has not issued a Certificate yet, by the Certificate's name. */
   readonly issuance: ReadonlyMap<string, string>;
 

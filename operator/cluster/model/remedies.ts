@@ -31,6 +31,7 @@ export const REMEDIES = {
   renewCertificate: (secret: string): string => `renew the certificate in the Secret ${secret}`,
   resume: (): string => "set spec.paused to false",
   uncordonNode: (): string => "uncordon the node",
+  reopenNode: (): string => "uncordon it or remove its taint, and run the task again",
   raiseVolumeSize: (): string => "raise spec.storage.size",
   raiseQuota: (): string => "raise spec.server.quotaBackend",
   awaitQuota: (): string => "wait until the members have the larger quota",

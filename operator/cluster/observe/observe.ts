@@ -58,6 +58,7 @@ import {
   clusterNames,
   ordinalOf,
 } from "../model/names.ts";
+import { findPlacesForMove } from "./places.ts";
 import type { Claim, ConfigMap, Node, Pod, Secret, StatefulSet } from "../model/kube-types.ts";
 import type { BackupPorts } from "../model/backup-port.ts";
 import { SPACE_LOW_SHARE, shareOf } from "../model/space.ts";
@@ -69,12 +70,7 @@ import { findRefusedResizes } from "./resizes.ts";
 import { readRestore } from "./restore.ts";
 import { askSpace } from "./space.ts";
 import { findOrphanedUsers } from "./users.ts";
-import {
-  countPlacesOfClass,
-  findClaimsWithoutNode,
-  nullIfForbidden,
-  refusedClaimChanges,
-} from "./volumes.ts";
+import { findClaimsWithoutNode, nullIfForbidden, refusedClaimChanges } from "./volumes.ts";
 import { readIssuance } from "./issuance.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { parseJournal, JournalError } from "../model/stored-journal.ts";
@@ -179,7 +175,11 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
     hashes: await askHashes(admin, journal, access.members),
     ...(await findClaimsWithoutNode(kube, ownPods, ownClaims, document)),
-    placesOfClass: await countPlacesOfClass(kube, { cluster, tasks, claims: ownClaims }),
+    placesForMove: await findPlacesForMove(
+      kube,
+      { cluster, tasks, claims: ownClaims },
+      ownPods.values(),
+    ),
     owned,
     served,
     issuance: await readIssuance(kube, namespace, owned),

@@ -1,20 +1,8 @@
 /** Finds out which nodes can mount a volume, whether those nodes still exist, and which changes of volumes Kubernetes rejects. */
 import type { QuorateCluster } from "../../api/gen/types.ts";
-import {
-  NODE,
-  PERSISTENT_VOLUME,
-  PERSISTENT_VOLUME_CLAIM,
-  STORAGE_CLASS,
-} from "../../kube/resources.ts";
+import { NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeObject } from "../../kube/api.ts";
-import type {
-  Claim,
-  NodeSelector,
-  NodeTerm,
-  Pod,
-  StatefulSet,
-  StorageClass,
-} from "../model/kube-types.ts";
+import type { Claim, Node, NodeSelector, NodeTerm, Pod, StatefulSet } from "../model/kube-types.ts";
 import {
   type ClaimChange,
   changeKey,
@@ -23,9 +11,8 @@ import {
   specForClaims,
 } from "../model/volumes.ts";
 import type { Journal } from "../model/journal.ts";
-import { HOSTNAME_LABEL, ZONE_LABEL } from "../model/names.ts";
+import { HOSTNAME_LABEL } from "../model/names.ts";
 import type { ObservedState } from "../model/observed-state.ts";
-import { isOver } from "../model/task-status.ts";
 
 interface Volume extends KubeObject {
   readonly spec?: { readonly nodeAffinity?: { readonly required?: NodeSelector } };
@@ -64,28 +51,6 @@ export async function findClaimsWithoutNode(
   return { strandedClaims, claimsWithoutNode };
 }
 
-/** Resolves to `ObservedState.placesOfClass`. */
-export async function countPlacesOfClass(
-  kube: KubeApi,
-  { cluster, tasks, claims }: Pick<ObservedState, "cluster" | "tasks" | "claims">,
-): Promise<ObservedState["placesOfClass"]> {
-  if (!tasks.some((task) => task.spec.moveVolumes !== undefined && !isOver(task))) return undefined;
-  const [anyClaim] = claims.values();
-  const name = cluster.spec.storage.storageClassName ?? anyClaim?.spec?.storageClassName;
-  const classes = await nullIfForbidden(
-    kube.list<StorageClass>(STORAGE_CLASS, { namespace: null }),
-  );
-  const { allowedTopologies = [] } =
-    classes?.items.find(({ metadata }) => metadata.name === name) ?? {};
-  const terms = allowedTopologies.map(({ matchLabelExpressions = [] }) => ({
-    matchExpressions: matchLabelExpressions.map((each) => ({ ...each, operator: "In" })),
-  }));
-  const nodes = await listNodes(kube, terms);
-  if (nodes === null) return undefined;
-  const zones = new Set(nodes.flatMap(({ metadata }) => metadata.labels?.[ZONE_LABEL] ?? []));
-  return { zones: zones.size, hosts: new Set(nodes.map(({ metadata }) => metadata.name)).size };
-}
-
 /**
  * Resolves to the terms that select the nodes that can mount the volume. The list is empty if every node can mount it. Resolves
  * to null if the volume is missing, or if the operator may not read it.
@@ -111,7 +76,7 @@ async function areHostsGone(kube: KubeApi, terms: readonly NodeTerm[]): Promise<
  * Resolves to the nodes that match each term. Only requirements with the operator In count, as CSI drivers write no others.
  * Resolves to null if the terms set no such limit, if a term is no valid selector, or if the operator may not read nodes.
  */
-async function listNodes(kube: KubeApi, terms: readonly NodeTerm[]): Promise<KubeObject[] | null> {
+export async function listNodes(kube: KubeApi, terms: readonly NodeTerm[]): Promise<Node[] | null> {
   const selectors = terms.map(({ matchExpressions = [] }) =>
     matchExpressions
       .filter(({ operator }) => operator === "In")
@@ -120,10 +85,10 @@ async function listNodes(kube: KubeApi, terms: readonly NodeTerm[]): Promise<Kub
   );
   // A node needs to match only one of the terms.
   if (selectors.length === 0 || selectors.includes("")) return null;
-  const nodes: KubeObject[] = [];
+  const nodes: Node[] = [];
   for (const labelSelector of selectors) {
     // Kubernetes stores any text as a value in the topology of a StorageClass, but accepts only label values in a selector.
-    const listing = kube.list(NODE, { namespace: null, labelSelector });
+    const listing = kube.list<Node>(NODE, { namespace: null, labelSelector });
     const list = await nullIfRejected(listing, ["forbidden", "invalid"]);
     if (list === null) return null;
     nodes.push(...list.items);

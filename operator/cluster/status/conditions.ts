@@ -36,6 +36,7 @@ import {
   quorumOf,
   updateRevision,
 } from "../model/cluster-view.ts";
+import { placeOf, spreadAdvice, votersByPlace } from "../model/spread.ts";
 import { inNamespace, REMEDIES } from "../model/remedies.ts";
 
 /**
@@ -71,7 +72,7 @@ export function buildConditions(
     Stalled: stalled,
     Degraded: degraded,
     Updated: buildUpdated(view),
-    TopologySatisfied: buildTopology(observed, view),
+    TopologySatisfied: buildTopology(view),
     TLSReady: buildTls(view, { action, setbacks, problems }),
     AccessAtRisk: buildAccessAtRisk(view),
     BackupHealthy: observed.backupHealth,
@@ -280,37 +281,29 @@ function buildUpdated(view: ClusterView | null): ClusterCondition<"Updated"> {
   return condition("Updated", false, "Outdated", `pods that do not match the spec yet: ${names}`);
 }
 
-function buildTopology(
-  observed: ObservedState,
-  view: ClusterView | null,
-): ClusterCondition<"TopologySatisfied"> {
-  const zones = new Map<string, number>();
-  let voters = 0;
-  for (const { member, pod } of view?.slots ?? []) {
-    if (member === null || member.isLearner) continue;
-    voters++;
-    const zone = observed.zones.get(pod?.spec?.nodeName ?? "");
-    if (zone !== undefined) zones.set(zone, (zones.get(zone) ?? 0) + 1);
+function buildTopology(view: ClusterView | null): ClusterCondition<"TopologySatisfied"> {
+  const unknown = "the nodes have no zone labels, or the operator is not allowed to read nodes";
+  if (view === null) return condition("TopologySatisfied", null, "ZonesUnknown", unknown);
+  const voters = view.slots.filter(({ member }) => member?.isLearner === false).length;
+  const hasZones = votersByPlace(view, "zones").length > 0;
+  const [kind, noun] = hasZones ? (["zones", "zone"] as const) : (["hosts", "node"] as const);
+  const [fullest = []] = votersByPlace(view, kind);
+  const [first] = fullest;
+  // The surge member crowds a place only until it leaves.
+  const advice = view.journal.surge === undefined ? `. ${spreadAdvice(view, kind)}` : "";
+  const risk =
+    first === undefined || voters < 3 || voters - fullest.length >= quorumOf(voters)
+      ? null
+      : `${noun} ${placeOf(view, first, kind)} has ${fullest.length} of ${voters} voters: ` +
+        `if that ${noun} fails, the cluster loses its quorum${advice}`;
+  if (!hasZones) {
+    const message = risk === null ? unknown : `${unknown}. The ${risk}`;
+    return condition("TopologySatisfied", null, "ZonesUnknown", message);
   }
-  const [heaviest] = [...zones].toSorted(([, a], [, b]) => b - a);
-  if (heaviest === undefined)
-    return condition(
-      "TopologySatisfied",
-      null,
-      "ZonesUnknown",
-      "the nodes have no zone labels, or the operator is not allowed to read nodes",
-    );
-  const [zone, count] = heaviest;
-  if (voters < 3)
-    return condition("TopologySatisfied", true, "Spread", "there are too few voters to spread");
-  return voters - count < quorumOf(voters)
-    ? condition(
-        "TopologySatisfied",
-        false,
-        "ZoneHoldsMajority",
-        `zone ${zone} has ${count} of ${voters} voters: if that zone fails, the cluster loses its quorum`,
-      )
-    : condition("TopologySatisfied", true, "Spread", "a quorum remains if any one zone fails");
+  if (risk !== null) return condition("TopologySatisfied", false, "ZoneHoldsMajority", risk);
+  const spread =
+    voters < 3 ? "there are too few voters to spread" : "a quorum remains if any one zone fails";
+  return condition("TopologySatisfied", true, "Spread", spread);
 }
 
 /**

@@ -272,6 +272,71 @@ describe("a move to volumes that only one zone has", () => {
     ));
 });
 
+describe("a move while a node accepts no new pods", () => {
+  const CLOSED = {
+    "a cordon": { unschedulable: true },
+    "a taint": { taints: [{ key: "node.kubernetes.io/disk-pressure", effect: "NoSchedule" }] },
+  };
+  for (const [cause, spec] of Object.entries(CLOSED))
+    it(`removes no member, names the node, and works when ${cause} is gone`, () =>
+      within(fixedClass, async (sandbox, nodes) => {
+        const before = uidsOf(sandbox);
+        // Like a node of the control plane, this one never takes a member.
+        nodes.addNode("d");
+        nodes.setNode("d4", CLOSED["a taint"]);
+        nodes.setNode("b2", spec);
+        sandbox.edit(FAST);
+        assert.match(await move(sandbox), /^Failed: nothing was changed.* The node b2 accepts no/);
+        assert.deepEqual(uidsOf(sandbox), before);
+        nodes.setNode("b2", {});
+        assert.match(await move(sandbox), /^Complete/);
+        await untilHealthy(sandbox);
+        assert.deepEqual(nodes.taken.toSorted(), ["a1", "b2", "c3"]);
+      }));
+
+  it("goes on if the zone has another node", () =>
+    within(fixedClass, async (sandbox, nodes) => {
+      nodes.addNode("b");
+      nodes.setNode("b2", CLOSED["a cordon"]);
+      sandbox.edit(FAST);
+      assert.match(await move(sandbox), /^Complete/);
+      await untilHealthy(sandbox);
+      assert.deepEqual(nodes.taken.toSorted(), ["a1", "b4", "c3"]);
+    }));
+
+  for (const node of ["a1", "b2", "c3"])
+    it(`keeps the spread if ${node} is cordoned after the first member has moved`, () =>
+      within(fixedClass, async (sandbox, nodes) => {
+        sandbox.edit(FAST);
+        let hadMoved;
+        const result = await move(sandbox, {}, async () => {
+          const outdated = () => sandbox.cluster.status.outdatedVolumes ?? [];
+          const hasOneMoved = () => outdated().length === 2 && nodes.taken.length === 4;
+          await sandbox.time.until("one member has moved", 10 * MINUTE, hasOneMoved);
+          hadMoved = outdated().every((pod) => sandbox.world.podOf(pod).spec.nodeName !== node);
+          nodes.setNode(node, CLOSED["a cordon"]);
+        });
+        assert.match(result, hadMoved ? /^Complete/ : /^Failed: .* accepts no new pods/);
+        await untilHealthy(sandbox);
+        assert.deepEqual(nodes.taken.toSorted(), ["a1", "b2", "c3"]);
+      }));
+
+  it("crowds the members if the task accepts that, and the status names the command that spreads them", () =>
+    within(fixedClass, async (sandbox, nodes) => {
+      nodes.setNode("b2", CLOSED["a cordon"]);
+      sandbox.edit(FAST);
+      assert.match(await move(sandbox, { allowLessSpread: true }), /^Complete/);
+      await untilHealthy(sandbox);
+      nodes.setNode("b2", {});
+      const { message } = conditionOf(sandbox, "TopologySatisfied");
+      const [, member] = /kubectl quorate replace kv (\S+) -n data$/.exec(message);
+      sandbox.task("spread", { replaceMember: { member } });
+      await sandbox.time.run(MINUTE);
+      await untilHealthy(sandbox);
+      assert.deepEqual(nodes.taken.toSorted(), ["a1", "b2", "c3"]);
+    }));
+});
+
 it("a move fails if its last member lands beside another, and its advice spreads the members again", () =>
   within(fixedClass, async (sandbox, nodes) => {
     // The leader moves last.

@@ -420,6 +420,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
         follow: move(edit({ scheduling: { hosts: "Preferred" } })),
       },
     ],
+    reopenNode: [{ problem: storage.moveBesideCordon, follow: move(storage.uncordon) }],
     chooseWiderClass: [
       {
         problem: storage.moveIntoOneZone,

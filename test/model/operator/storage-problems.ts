@@ -19,6 +19,17 @@ export const moveIntoOneZone: Problem = {
 
 let nodes: Topology;
 
+export const moveBesideCordon: Problem = {
+  spec: THREE,
+  atStart: (sandbox) => void (nodes = enter(sandbox, fixedClass)),
+  later: (sandbox) => {
+    nodes.setNode("b2", { unschedulable: true });
+    return moveIntoOneZone.later?.(sandbox);
+  },
+};
+
+export const uncordon: Step = () => nodes.setNode("b2", {});
+
 /** The node b2 has the volume of kv-1. */
 export const lostNode: Problem = {
   spec: THREE,

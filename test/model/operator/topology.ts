@@ -1,6 +1,6 @@
 /** Nodes in zones, over which the pods of members are spread. A pod returns to the node of its volume. */
 import assert from "node:assert/strict";
-import type { Claim, Pod } from "../../../operator/cluster/model/kube-types.ts";
+import type { Claim, Node, Pod } from "../../../operator/cluster/model/kube-types.ts";
 import { HOSTNAME_LABEL, ZONE_LABEL } from "../../../operator/cluster/model/names.ts";
 import {
   NODE,
@@ -67,6 +67,15 @@ export class Topology {
     for (const { metadata, spec } of store.all(POD) as Pod[])
       if (spec?.nodeName === name)
         store.delete(POD, { namespace: NAMESPACE, name: metadata.name }, { gracePeriodSeconds: 0 });
+  }
+
+  /** Changes the spec of a node, as a cordon or a taint does. Only a node with an empty spec takes new volumes. */
+  setNode(name: string, spec: Node["spec"]): void {
+    this.#sandbox.api.store.amend(NODE, { namespace: null, name }, (node: Node) => {
+      node.spec = spec;
+    });
+    this.open = this.open.filter((each) => each !== name);
+    if (Object.keys(spec ?? {}).length === 0) this.open = [...this.open, name];
   }
 
   restoreNode(name: string): void {
