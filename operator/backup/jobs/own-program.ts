@@ -7,7 +7,7 @@
  * The functions are pure.
  */
 import { EXIT_PERMANENT, encodeResult } from "../../../src/backup/transfer/result.ts";
-import type { RestoreRequest } from "../../cluster/model/backup-port.ts";
+import type { JobProgram, SnapshotLocation } from "../../cluster/model/backup-port.ts";
 import { TRANSFER_CONTAINER } from "../../cluster/model/transfer-pod.ts";
 import type { Container, Job } from "../objects.ts";
 
@@ -35,10 +35,7 @@ exit ${EXIT_PERMANENT}`,
   "quorate-operator",
 ];
 
-type ProgramSettings = Pick<
-  RestoreRequest,
-  "programImage" | "isOwnProgram" | "origin" | "clusterId" | "pull" | "programPull"
->;
+type ProgramSettings = JobProgram & { readonly origin: SnapshotLocation | null };
 
 /**
  * Returns the Job with the command that it should run. Normally that is the operator's own program. `isOwnProgram` is false if

@@ -1,17 +1,12 @@
 /**
- * Builds the Job that restores a snapshot to the volume of the first member (ordinal 0), and reads the Job's outcome. That
- * member's pod must not run meanwhile, since the Job mounts its volume. A nonce identifies each restore. A Job that is created
- * again with the same nonce continues the work, or repeats the result.
+ * Builds the Job that restores a snapshot to the volume of the first member (ordinal 0). That member's pod must not run
+ * meanwhile, since the Job mounts its volume. A nonce identifies each restore. A Job that is created again with the same nonce
+ * continues the work, or repeats the result.
  *
  * A restore over existing data has two stages, with one Job each. `Build` writes the new data beside the old data, and `Replace`
  * exchanges the two. Without a stage, one Job does both.
  */
-import type {
-  RunningJob,
-  SnapshotLocation,
-  RestoreTarget,
-} from "../../cluster/model/backup-port.ts";
-import type { KubeApi, ObjectRef } from "../../kube/api.ts";
+import type { SnapshotLocation, RestoreTarget } from "../../cluster/model/backup-port.ts";
 import { attachArchivedState } from "./archive.ts";
 import { attachFollowed } from "./followed.ts";
 import { type Attached, NOTHING } from "./attached.ts";
@@ -19,11 +14,7 @@ import { type TransferImage, buildJob } from "./job.ts";
 import { attachRaise } from "./raise.ts";
 import { attachRelay } from "./relay.ts";
 import { attachStorage } from "./storage.ts";
-import { readRunningJob } from "../attached-claim.ts";
 import type { Job } from "../objects.ts";
-import { type JobOutcome, jobOutcome } from "../outcome.ts";
-import { readJob } from "../reconcile-backup.ts";
-import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/result.ts";
 
 /**
  * How long a finished Job is kept if it copies a running cluster, which the new cluster will follow. The time is short, because a
@@ -103,63 +94,3 @@ export function attachOrigin(
   const args = [`--key=${key}`, ...(sha256 === null ? [] : [`--sha256=${sha256}`])];
   return [store, { ...NOTHING, args }];
 }
-
-export type RestoreOutcome =
-  | Exclude<JobOutcome, { readonly kind: "succeeded" | "running" }>
-  | RunningJob
-  | { readonly kind: "succeeded"; readonly result: RestoreResult }
-  | { readonly kind: "absent" };
-
-/**
- * Resolves to the outcome of the restore Job. "lost" means that the Job succeeded, but its result is gone. The caller must then
- * delete the Job and create it again with the same nonce.
- */
-export async function readRestore(
-  kube: KubeApi,
-  ref: ObjectRef,
-  now: number,
-): Promise<RestoreOutcome> {
-  const jobAndPods = await readJob(kube, ref);
-  if (jobAndPods === null) return { kind: "absent" };
-  const outcome = jobOutcome(jobAndPods.job, jobAndPods.pods, now);
-  if (outcome.kind === "running") return await readRunningJob(kube, jobAndPods, outcome.note, now);
-  if (outcome.kind !== "succeeded") return outcome;
-  const { result } = outcome;
-  return result.kind === "restore" ? { kind: "succeeded", result } : { kind: "lost" };
-}
-
-/**
- * Whether a Job that failed with this reason has certainly left the previous data in place. That is so if the Job's program
- * reported the failure itself, which it does before it replaces anything. A program that was killed or timed out may have
- * replaced the data. Running the Job again finishes the restore.
- */
-export function leavesDataAlone(reason: string): boolean {
-  return REASONS_BEFORE_REPLACING.has(reason);
-}
-
-const REASONS_BEFORE_REPLACING: ReadonlySet<string> = new Set<FailureReason>([
-  "StoreUnreachable",
-  "StoreCredentials",
-  "StoreDenied",
-  "StoreConflict",
-  "StoreFull",
-  "StoreFailed",
-  "NotFound",
-  "SnapshotDamaged",
-  "ClusterUnavailable",
-  "VolumeFull",
-  "VolumeInUse",
-  "Misconfigured",
-]);
-
-/** Whether a Job that failed with this reason would fail again, so that a retry cannot help. */
-export function isPermanent(reason: string): boolean {
-  return PERMANENT_REASONS.has(reason);
-}
-
-const PERMANENT_REASONS: ReadonlySet<string> = new Set<FailureReason>([
-  "NotFound",
-  "SnapshotDamaged",
-  "VolumeInUse",
-  "Misconfigured",
-]);

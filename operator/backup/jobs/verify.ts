@@ -2,14 +2,10 @@
  * Builds the Job that verifies the source of a restore while the members still serve: the file exists, can be read, and is
  * undamaged. The Job writes nothing and mounts no member's volume.
  */
-import type { CheckProgress, JobBase, SnapshotLocation } from "../../cluster/model/backup-port.ts";
-import type { KubeApi, ObjectRef } from "../../kube/api.ts";
+import type { JobBase, SnapshotLocation } from "../../cluster/model/backup-port.ts";
 import { MEMORY_LIMIT, type TransferImage, buildJob } from "./job.ts";
 import { attachOrigin } from "./restore.ts";
-import { readRunningJob } from "../attached-claim.ts";
 import type { Job } from "../objects.ts";
-import { jobOutcome } from "../outcome.ts";
-import { readJob } from "../reconcile-backup.ts";
 
 /**
  * How long the finished Job is kept. Normally the restore operation deletes it. This limit removes a Job that a delayed operator
@@ -42,33 +38,4 @@ export function buildCheckJob({ origin, ...rest }: CheckJobInput): Job {
     ],
     attached: attachOrigin(origin, rest),
   });
-}
-
-/**
- * Resolves to the outcome of the Job, or to null if the Job does not exist or is being deleted. "sound" means that the snapshot
- * is intact.
- */
-export async function readCheck(
-  kube: KubeApi,
-  ref: ObjectRef,
-  now: number,
-): Promise<Exclude<CheckProgress, { readonly kind: "absent" }> | null> {
-  const jobWithPods = await readJob(kube, ref);
-  if (jobWithPods === null || jobWithPods.job.metadata.deletionTimestamp !== undefined) return null;
-  const outcome = jobOutcome(jobWithPods.job, jobWithPods.pods, now);
-  switch (outcome.kind) {
-    case "running":
-      return await readRunningJob(kube, jobWithPods, outcome.note, now);
-    case "held":
-      return outcome;
-    case "failed":
-      return { kind: "failed", message: outcome.message };
-    case "succeeded":
-      return outcome.result.kind === "verify"
-        ? { kind: "sound", sizeBytes: outcome.result.sizeBytes }
-        : { kind: "sound" };
-    default:
-      // The outcome is "lost": the Job has succeeded, but the pod with the detailed result is gone. The success is enough.
-      return { kind: "sound" };
-  }
 }

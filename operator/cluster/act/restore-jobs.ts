@@ -1,20 +1,10 @@
 /**
- * Carries out the actions that create and delete the objects of a restore. A restore fills only the first member's volume, and
- * the other members then join. The objects are:
- *
- * - the search Jobs, which look for the newest state of a new cluster
- * - the check Job, which verifies the snapshot before the members stop
- * - the first member's claim
- * - the restore Job, which fills that claim. A restore in place has two such Jobs, called stages: `Build` writes the new data
- *   beside the old data, and `Replace` exchanges the two
- * - the relay Job, for backups that are stored on a claim. It mounts that claim, and serves its files to Jobs on other nodes
- *
- * The actions are declared in ../model/action.ts. Their `origin` is where the snapshot is stored. It is null if the claim already
- * has the data: in the stage `Replace`, and if the claim was created from a VolumeSnapshot (`copy`).
+ * Carries out the actions that create and delete the objects of a restore: the first member's claim, and the Jobs that
+ * ../model/backup-port.ts describes. A restore fills only the first member's volume, and the other members then join.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
-import { PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../kube/resources.ts";
+import { JOB, PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../kube/resources.ts";
 import { DATA_DIR, MEMBER_DIR } from "../objects/layout.ts";
 import {
   jobTemplateOf,
@@ -28,22 +18,12 @@ import { buildClaim } from "../objects/stateful-set.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { type Journal, templateSource, type Operation } from "../model/journal.ts";
 import type { Claim, NodeTerm } from "../model/kube-types.ts";
-import {
-  COPY_ANNOTATION,
-  checkJobName,
-  claimName,
-  labelsOf,
-  podName,
-  relayJobName,
-  restoreJobName,
-  searchJobName,
-} from "../model/names.ts";
+import { COPY_ANNOTATION, claimName, labelsOf, podName, restoreJobName } from "../model/names.ts";
 import type {
-  CheckRequest,
   JobBase,
-  SnapshotLocation,
-  RestoreRequest,
-  SnapshotSource,
+  JobProgram,
+  JobRequest,
+  RestoreJob,
   VolumeCopy,
 } from "../model/backup-port.ts";
 import { peerUrlOf } from "../model/cluster-view.ts";
@@ -63,45 +43,12 @@ export const RESTORE_HANDLERS = {
       copy === null ? claim : withSnapshotSource(claim, size, copy),
     );
   }),
-  searchJob: duringRestore(({ restores, observed }, { place, origin }, journal, operation) => {
-    const { cluster } = observed;
-    const { programImage, programPull } = snapshotAccessOf(observed, journal, operation);
-    const job = searchJobName(cluster.metadata.name, operation.nonce, place);
-    const template = jobTemplateOf(cluster, templateSource(journal).spec.podTemplate);
-    const base = jobBaseOf(observed, journal, job, template);
-    return restores.search({ ...base, place, origin, image: programImage, pull: programPull });
+  createJob: duringRestore(async (actor, { job }, journal, operation) => {
+    const template = await templateOf(actor, journal, job);
+    await actor.restores.createJob(requestOf(actor.observed, journal, operation, job, template));
   }),
-  checkJob: duringRestore(async (actor, { origin, node }, journal, operation) => {
-    // `node` is the first member's node. The action has it only if the Job must run where that member's volume can be mounted.
-    const allowedNodes = node === undefined ? null : await nodesOfFirstVolume(actor, node);
-    await actor.restores.check(
-      checkRequestOf(actor.observed, journal, operation, origin, allowedNodes),
-    );
-  }),
-  restoreJob: duringRestore(({ restores, observed }, { origin }, journal, operation) =>
-    restores.start(restoreRequestOf(observed, journal, operation, origin)),
-  ),
-  relayJob: duringRestore(({ restores, observed }, { place }, journal, operation) => {
-    const { cluster } = observed;
-    const { podTemplate } = templateSource(journal).spec;
-    // The relay only serves the files of the claim `place`, so it does not need the members' image.
-    const { programImage, programPull } = snapshotAccessOf(observed, journal, operation);
-    const job = relayJobName(cluster.metadata.name, operation.nonce);
-    const base = jobBaseOf(observed, journal, job, jobTemplateOf(cluster, podTemplate));
-    const hasNetworkPolicy = journal.accepted.spec.networkPolicy === "Enabled";
-    return restores.relay({
-      ...base,
-      place,
-      image: programImage,
-      pull: programPull,
-      hasNetworkPolicy,
-    });
-  }),
-  deleteCheckJob: deletingJob(checkJobName),
-  deleteRestoreJob: deletingJob(restoreJobName),
-  // Deletes a Job that is no longer needed, but whose pod might keep running or keep a claim in use. Unlike the other handlers,
-  // this one also acts when no restore is in progress.
-  deleteHeldJob: ({ restores, observed }, { job }) => restores.drop(refTo(observed, job)),
+  deleteJob: ({ kube, observed }, { name }) =>
+    kube.delete(JOB, refTo(observed, name), { propagation: "Background" }),
 } satisfies Partial<Handlers>;
 
 /** Wraps a handler so that it gets the journal and the restore operation. The handler is skipped if no restore is in progress. */
@@ -118,13 +65,6 @@ function duringRestore<HandledAction>(
     const { operation } = document;
     if (operation?.type === "Restore") await handle(actor, action, document, operation);
   };
-}
-
-/** Returns a handler that deletes the Job of the current restore whose name `nameOf` computes. */
-function deletingJob(nameOf: typeof restoreJobName): Handler<unknown> {
-  return duringRestore(({ restores, observed }, _action, _journal, { nonce, stage }) =>
-    restores.drop(refTo(observed, nameOf(observed.cluster.metadata.name, nonce, stage))),
-  );
 }
 
 /**
@@ -164,38 +104,18 @@ async function nodesOfFirstVolume(
   return nodeTerms ?? onlyNode(node);
 }
 
-/** Describes the check Job. `allowedNodes` restricts where it runs; null adds no restriction. */
-function checkRequestOf(
-  observed: ObservedState,
+/** Returns the settings of the Job's pod, which include where it may run. */
+async function templateOf(
+  actor: Actor,
   journal: Journal,
-  operation: Operation<"Restore">,
-  origin: SnapshotLocation,
-  allowedNodes: readonly NodeTerm[] | null,
-): CheckRequest {
-  const job = checkJobName(observed.cluster.metadata.name, operation.nonce);
+  job: RestoreJob,
+): Promise<JobBase["template"]> {
+  const { cluster } = actor.observed;
   const { podTemplate } = templateSource(journal).spec;
-  const { cluster } = observed;
-  const template =
-    allowedNodes !== null
-      ? nodeJobTemplateOf(cluster, podTemplate, allowedNodes)
-      : jobTemplateOf(cluster, podTemplate);
-  return {
-    ...jobBaseOf(observed, journal, job, template),
-    ...snapshotAccessOf(observed, journal, operation),
-    origin,
-  };
-}
-
-function jobBaseOf(
-  { cluster }: ObservedState,
-  journal: Journal,
-  job: string,
-  template: JobBase["template"],
-): JobBase {
-  const { name, namespace = "" } = cluster.metadata;
-  const assignsIds = templateSource(journal).pinned.assignsIds === true;
-  const owner = ownerOf(cluster);
-  return { namespace, name: job, owner, labels: labelsOf(name), template, assignsIds };
+  if (job.purpose === "restore") return volumeJobTemplateOf(cluster, podTemplate);
+  return job.purpose === "check" && job.node !== undefined
+    ? nodeJobTemplateOf(cluster, podTemplate, await nodesOfFirstVolume(actor, job.node))
+    : jobTemplateOf(cluster, podTemplate);
 }
 
 /**
@@ -205,19 +125,22 @@ function jobBaseOf(
  * - `quorate-operator` runs the Job, and comes from `programImage`. That is normally the operator's own image (`isOwnProgram`).
  * - `quorate` writes the data, and comes from `image`. That is normally the members' image, so that they can read the data.
  */
-function snapshotAccessOf(
+function programOf(
   observed: ObservedState,
   journal: Journal,
-  { nonce, stage, isRelayed, lacksOperatorImage }: Operation<"Restore">,
-): Omit<SnapshotSource, "origin"> {
+  operation: Operation<"Restore">,
+  { purpose }: RestoreJob,
+): JobProgram {
+  const { stage, isRelayed, lacksOperatorImage } = operation;
   const { cluster, defaults } = observed;
   const { image: memberImage, programImage } = restoreImagesOf(
     observed,
     journal,
     lacksOperatorImage,
   );
-  // The stage `Replace` only renames directories, so it does not need the members' image.
-  const image = stage === "Replace" ? programImage : memberImage;
+  // A search, a relay, and the stage `Replace` build no data, so they do not need the members' image.
+  const buildsNothing = purpose === "search" || purpose === "relay" || stage === "Replace";
+  const image = buildsNothing ? programImage : memberImage;
   return {
     image,
     programImage,
@@ -225,29 +148,33 @@ function snapshotAccessOf(
     clusterId: journal.clusterId,
     pull: pullSettingsOf(observed, journal, image),
     programPull: pullSettingsOf(observed, journal, programImage),
-    relay: isRelayed === true ? relayJobName(cluster.metadata.name, nonce) : undefined,
+    relay:
+      isRelayed === true
+        ? restoreJobName(cluster.metadata.name, operation, { purpose: "relay" })
+        : undefined,
   };
 }
 
-function restoreRequestOf(
+function requestOf(
   observed: ObservedState,
   journal: Journal,
   operation: Operation<"Restore">,
-  origin: SnapshotLocation | null,
-): RestoreRequest {
+  job: RestoreJob,
+  template: JobBase["template"],
+): JobRequest {
   const { cluster } = observed;
   const { name, namespace = "" } = cluster.metadata;
-  const template = volumeJobTemplateOf(cluster, templateSource(journal).spec.podTemplate);
   return {
-    ...jobBaseOf(
-      observed,
-      journal,
-      restoreJobName(name, operation.nonce, operation.stage),
-      template,
-    ),
-    ...snapshotAccessOf(observed, journal, operation),
+    ...job,
+    ...programOf(observed, journal, operation, job),
+    namespace,
+    name: restoreJobName(name, operation, job),
+    owner: ownerOf(cluster),
+    labels: labelsOf(name),
+    template,
+    assignsIds: templateSource(journal).pinned.assignsIds === true,
+    hasNetworkPolicy: journal.accepted.spec.networkPolicy === "Enabled",
     stage: operation.stage,
-    origin,
     claimName: claimName(name, 0),
     mountPath: DATA_DIR,
     dataDir: MEMBER_DIR,

@@ -12,13 +12,7 @@ import type { ManagedCertificate } from "./managed-certificates.ts";
 import type { MetadataChange } from "./inherited.ts";
 import type { Journal } from "./journal.ts";
 import type { Container } from "./kube-types.ts";
-import type {
-  ArchivedState,
-  SearchedPlace,
-  BackupStorage,
-  SnapshotLocation,
-  VolumeCopy,
-} from "./backup-port.ts";
+import type { RestoreJob, VolumeCopy } from "./backup-port.ts";
 import type { ClaimChange } from "./volumes.ts";
 
 /** An object as the operator wants it to be. */
@@ -62,24 +56,9 @@ export type Action =
    */
   | { readonly kind: "createNewVolume"; readonly ordinal: number }
   // The Jobs of a restore:
-  /**
-   * Creates the Job that verifies a snapshot while the members serve. `node` is the first member's node. It is set if the Job
-   * must run where that member's volume can be mounted.
-   */
-  | { readonly kind: "checkJob"; readonly origin: SnapshotLocation; readonly node?: string }
-  | { readonly kind: "deleteCheckJob" }
-  /** Creates the Job that looks for the newest state in an archive or among backups. */
-  | { readonly kind: "searchJob"; readonly place: SearchedPlace; readonly origin: ArchivedState }
-  /**
-   * Creates the relay Job, which mounts the claim that holds the backups (`place`), and serves its files to Jobs on other nodes.
-   */
-  | { readonly kind: "relayJob"; readonly place: BackupStorage }
-  /** Creates the Job that restores a snapshot to the first member's claim. `origin` is null if the claim already has the data. */
-  | { readonly kind: "restoreJob"; readonly origin: SnapshotLocation | null }
-  /** Deletes a Job that has ended with an unknown result. */
-  | { readonly kind: "deleteRestoreJob" }
-  /** Deletes the Job with this name, which is no longer needed. Its pod might otherwise keep running, or keep a claim in use. */
-  | { readonly kind: "deleteHeldJob"; readonly job: string }
+  | { readonly kind: "createJob"; readonly job: RestoreJob }
+  /** Also deletes a backup's Job whose pod might otherwise keep running, or keep a claim in use. */
+  | { readonly kind: "deleteJob"; readonly name: string }
   // Certificates:
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }

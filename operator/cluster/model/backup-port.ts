@@ -8,8 +8,15 @@
  * - A restore Job writes it to the first member's volume.
  * - A relay Job serves the files of a backup claim to Jobs on other nodes, which cannot mount that claim.
  *
+ * All four have one lifecycle: the action `createJob`, a `JobProgress` at each reconcile, and the action `deleteJob`.
+ *
  * A `RestoreSource` is what the user has asked to restore. Looking it up gives the `origin`, which is where the data really is.
  */
+import type {
+  NewestResult,
+  RestoreResult,
+  VerifyResult,
+} from "../../../src/backup/transfer/result.ts";
 import type { ClusterCondition, WaitReason } from "../../api/conditions.ts";
 import type {
   ArchiveStatus,
@@ -19,11 +26,9 @@ import type {
   DefaultedS3StoreSpec,
   GCSStoreSpec,
   JobTemplateSpec,
-  LeftBehind,
   MomentSpec,
   QuorateBackup,
   QuorateCluster,
-  RestoredFrom,
   RestoreSource,
 } from "../../api/gen/types.ts";
 import type { KubeApi, ObjectRef, OwnerReference } from "../../kube/api.ts";
@@ -98,7 +103,7 @@ export type FoundSnapshot =
   /** The snapshot will never appear, so the user has to choose another source. */
   | { readonly kind: "refused"; readonly reason: WaitReason; readonly message: string };
 
-/** The settings that check, restore, and relay Jobs have in common. */
+/** The settings that all Jobs of a restore have in common. */
 export interface JobBase {
   readonly namespace: string;
   /** Name of the Job. */
@@ -140,9 +145,8 @@ export interface RestoreTarget extends JobBase {
   readonly minRevision?: number | undefined;
 }
 
-/** The snapshot and the image that reads it. */
-export interface SnapshotSource {
-  readonly origin: SnapshotLocation;
+/** The images of a Job, and how it reaches the snapshot. */
+export interface JobProgram {
   /** The members' image with its tag. */
   readonly image: string;
   /** The image whose `quorate-operator` runs the Job. */
@@ -158,14 +162,28 @@ export interface SnapshotSource {
   readonly relay?: string | undefined;
 }
 
-/** The Job that serves a claim to Jobs on other nodes. */
-export interface RelayRequest extends JobBase {
-  /** Whether the relay gets a NetworkPolicy that admits only the pods of backup and restore Jobs. */
-  readonly hasNetworkPolicy: boolean;
-  readonly place: BackupStorage;
-  readonly image: string;
-  readonly pull: DefaultedImageSpec;
-}
+export const SEARCHED_PLACES = ["archive", "backups"] as const;
+export type SearchedPlace = (typeof SEARCHED_PLACES)[number];
+
+/** A Job of a restore, with the arguments that the planner chooses. The journal has the others. */
+export type RestoreJob =
+  /** For backups, `origin` has their folder instead of an archive's. */
+  | { readonly purpose: "search"; readonly place: SearchedPlace; readonly origin: ArchivedState }
+  /** `node` is the first member's node. It is set if the Job must run where that member's volume can be mounted. */
+  | { readonly purpose: "check"; readonly origin: SnapshotLocation; readonly node?: string }
+  | { readonly purpose: "relay"; readonly place: BackupStorage }
+  /** `origin` is null if the claim already has the data: in the stage `Replace`, and if it was made from a VolumeSnapshot. */
+  | { readonly purpose: "restore"; readonly origin: SnapshotLocation | null };
+
+export type JobPurpose = RestoreJob["purpose"];
+
+/** Describes a Job completely. It is computed from the journal, so that the same Job can be created again. */
+export type JobRequest = RestoreJob &
+  RestoreTarget &
+  JobProgram & {
+    /** Whether a relay gets a NetworkPolicy that admits only the pods of backup and restore Jobs. */
+    readonly hasNetworkPolicy: boolean;
+  };
 
 export interface RunningJob {
   readonly kind: "running";
@@ -184,98 +202,39 @@ export interface RunningJob {
   readonly blockedImages?: readonly string[];
 }
 
-export type RelayProgress =
-  | { readonly kind: "absent" }
-  | { readonly kind: "ended" }
-  /** The Job's program rejects the command `relay`, as that of an earlier release does. */
-  | { readonly kind: "unsupported" }
-  | RunningJob;
-
-/** Describes a restore Job. It is computed from the journal, so that the same Job can be created again. */
-export interface RestoreRequest extends RestoreTarget, Omit<SnapshotSource, "origin"> {
-  /** Null: the claim was made from a VolumeSnapshot, and already has the data. */
-  readonly origin: SnapshotLocation | null;
+/** The result of each kind of Job. A relay runs until it is deleted. */
+export interface JobResults {
+  readonly search: NewestResult;
+  readonly check: VerifyResult;
+  readonly relay: never;
+  readonly restore: RestoreResult;
 }
 
-/** The Job that verifies the snapshot before the members stop. It writes nothing. */
-export interface CheckRequest extends JobBase, SnapshotSource {}
-
-/**
- * An attempt of a Job has failed, but another container, such as a sidecar, keeps its pod running. Once the pod is deleted, the
- * Job tries again.
- */
-export interface HeldAttempt {
-  readonly kind: "held";
-  readonly pod: { readonly name: string; readonly uid: string };
-}
-
-export type CheckProgress =
-  /** There is no Job, or it is being deleted. `source` says whether there is a snapshot for a new Job. */
-  | { readonly kind: "absent"; readonly source: FoundSnapshot }
+/** The state of a Job that exists. */
+export type StartedJob<Purpose extends JobPurpose> = { readonly name: string } & (
   | RunningJob
-  | HeldAttempt
-  | { readonly kind: "failed"; readonly message: string }
-  /** The snapshot is intact. `sizeBytes` is its uncompressed size, and is absent if the Job's result is lost. */
-  | { readonly kind: "sound"; readonly sizeBytes?: number };
-
-export type RestoreProgress =
-  | { readonly kind: "absent"; readonly source: FoundSnapshot }
-  | RunningJob
-  | HeldAttempt
-  /** The Job has succeeded, but its result is lost. The Job must be deleted and created again. */
-  | { readonly kind: "lost" }
-  /**
-   * If `harmless`, the old data is certainly untouched. Otherwise it may have been replaced, and a new Job completes the restore.
-   * If `lasting`, a retry cannot help, and the user has to choose another source.
-   */
-  | {
-      readonly kind: "failed";
-      readonly reason: WaitReason;
-      readonly message: string;
-      readonly harmless: boolean;
-      readonly lasting: boolean;
-    }
-  | { readonly kind: "succeeded"; readonly result: RestoredCluster };
-
-export const SEARCHED_PLACES = ["archive", "backups"] as const;
-export type SearchedPlace = (typeof SEARCHED_PLACES)[number];
-
-/** The Job that looks for the newest state. For backups, `origin` has their folder instead of an archive's. */
-export interface SearchRequest extends JobBase {
-  readonly place: SearchedPlace;
-  readonly origin: ArchivedState;
-  readonly image: string;
-  readonly pull: DefaultedImageSpec;
-}
-
-export type SearchProgress =
-  | { readonly kind: "absent"; readonly origin: ArchivedState }
-  /** There is no Job, and the store or the claim does not exist. */
-  | Extract<FoundSnapshot, { readonly kind: "missing" }>
-  | RunningJob
-  | HeldAttempt
+  /** An attempt has failed, but a sidecar keeps its pod running. Once the pod is deleted, the Job tries again. */
+  | { readonly kind: "held"; readonly pod: { readonly name: string; readonly uid: string } }
+  /** The Job has succeeded, but its result is gone. */
   | { readonly kind: "lost" }
   | { readonly kind: "failed"; readonly reason: WaitReason; readonly message: string }
-  /** `newest` is null if the folder has no files of an earlier cluster. `continued` has the predecessors of that cluster. */
-  | {
-      readonly kind: "succeeded";
-      readonly newest: LeftBehind | null;
-      readonly continued: readonly RestoredFrom[];
-    };
+  | { readonly kind: "succeeded"; readonly result: JobResults[Purpose] }
+);
+
+/** While there is no Job, `source` says whether there is anything for a new one to read. */
+export type JobProgress<Purpose extends JobPurpose, Source = FoundSnapshot> =
+  | { readonly kind: "absent"; readonly source: Source }
+  | StartedJob<Purpose>;
+
+/** The result of looking up the store or the claim of a folder. */
+export type FoundFolder =
+  | { readonly kind: "found"; readonly origin: ArchivedState }
+  | Extract<FoundSnapshot, { readonly kind: "missing" }>;
 
 export interface Search {
   readonly place: SearchedPlace;
   readonly folder: ArchivedMoment;
-  readonly progress: SearchProgress;
-}
-
-/** What a restore has created. The IDs are in hexadecimal. */
-export interface RestoredCluster {
-  readonly clusterId: string;
-  readonly memberId: string;
-  readonly revision: number;
-  /** The cluster whose data was restored. Null if its file has no manifest, and absent if the Job did not look for one. */
-  readonly sourceClusterId?: string | null;
+  readonly progress: JobProgress<"search", FoundFolder>;
 }
 
 /** Whether a cluster's archive works, and which moments it can restore. */
@@ -285,38 +244,16 @@ export interface ArchiveState {
 }
 
 export interface BackupPort {
-  /** Returns the progress of a search Job. If there is no Job, looks up the store or the claim of `folder`. */
-  searchProgress(job: ObjectRef, folder: ArchivedMoment, now: number): Promise<SearchProgress>;
-  /** Creates the Job that looks for the newest state. */
-  search(request: SearchRequest): Promise<void>;
-  /**
-   * Returns the progress of the check Job. If there is no Job, looks up `source`, unless its `origin` is known already. An intact
-   * snapshot still fails the check if it does not fit into `freeBytes`, the free space on the first member's volume.
-   */
-  checkProgress(
+  findSnapshot(namespace: string, source: RestoreSource): Promise<FoundSnapshot>;
+  findFolder(namespace: string, folder: ArchivedMoment): Promise<FoundFolder>;
+  /** Creates a Job. For a relay that exists already, creates its missing parts. */
+  createJob(request: JobRequest): Promise<void>;
+  /** Returns null if the Job has yet to be created. */
+  readJob<Purpose extends JobPurpose>(
+    purpose: Purpose,
     job: ObjectRef,
-    source: RestoreSource,
-    origin: SnapshotLocation | null,
     now: number,
-    freeBytes: () => Promise<number | null>,
-  ): Promise<CheckProgress>;
-  /** Creates the Job that verifies a snapshot. */
-  check(request: CheckRequest): Promise<void>;
-  /** Returns the progress of the restore Job. `source` and `origin` are used as for the check Job. */
-  progress(
-    job: ObjectRef,
-    source: RestoreSource,
-    origin: SnapshotLocation | null,
-    now: number,
-  ): Promise<RestoreProgress>;
-  /** Creates the Job that restores a snapshot. */
-  start(request: RestoreRequest): Promise<void>;
-  /** Returns the progress of the relay Job. */
-  relayProgress(job: ObjectRef, now: number): Promise<RelayProgress>;
-  /** Creates the relay, or its missing parts. */
-  relay(request: RelayRequest): Promise<void>;
-  /** Deletes a Job. */
-  drop(job: ObjectRef): Promise<void>;
+  ): Promise<StartedJob<Purpose> | null>;
   /**
    * Returns whether there is a backup as recent as the schedules promise. `backups` are all backups of the cluster. `awakeSince`
    * is when the cluster last woke from hibernation, `now` while it hibernates, or 0 if no wake-up is known. Times are in

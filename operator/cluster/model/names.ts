@@ -93,34 +93,24 @@ export function claimName(cluster: string, ordinal: number): string {
 }
 
 /**
- * Returns the name of a restore Job. `nonce` identifies the restore. The name is deterministic, so that two operators cannot
- * create two Jobs for one restore.
+ * Returns the name of a Job of the restore that `nonce` identifies. The name is deterministic, so that two operators cannot create
+ * the Job twice. A restore has one search for each `place`.
  *
  * The Job of the stage `Build` is named "build" instead of "restore". An operator of an earlier release would conclude from a
  * successful "restore" Job that the data is already replaced.
  */
-export function restoreJobName(cluster: string, nonce: string, stage?: string): string {
-  return `${cluster}-${stage === "Build" ? "build" : "restore"}-${digestOf(nonce).slice(0, 8)}`;
-}
-
-/** The Job that serves the files of a backup claim to a restore's Jobs on other nodes. */
-export function relayJobName(cluster: string, nonce: string): string {
-  return `${cluster}-relay-${digestOf(nonce).slice(0, 8)}`;
-}
-
-/** The Job that looks for the newest state in `place`, which is the archive or the backups. */
-export function searchJobName(cluster: string, nonce: string, place: string): string {
-  return `${cluster}-search-${digestOf([nonce, place]).slice(0, 8)}`;
+export function restoreJobName(
+  cluster: string,
+  { nonce, stage }: { readonly nonce: string; readonly stage?: string | undefined },
+  { purpose, place }: { readonly purpose: string; readonly place?: unknown },
+): string {
+  const word = purpose === "restore" && stage === "Build" ? "build" : purpose;
+  return `${cluster}-${word}-${digestOf(purpose === "search" ? [nonce, place] : nonce).slice(0, 8)}`;
 }
 
 /** Returns "build", "relay", "restore", or "search" for the name of such a Job, and null for other Jobs. */
 export function restoreJobPurpose(cluster: string, job: string): string | null {
   return new RegExp(`^${cluster}-(build|relay|restore|search)-[0-9a-f]{8}$`).exec(job)?.[1] ?? null;
-}
-
-/** The Job that verifies the snapshot before the members stop. */
-export function checkJobName(cluster: string, nonce: string): string {
-  return `${cluster}-check-${digestOf(nonce).slice(0, 8)}`;
 }
 
 /** The ordinal of a pod of this cluster; null for any other name. Sort by it, not by name: `kv-10` comes after `kv-9`. */

@@ -31,13 +31,7 @@ import { withDefaults } from "../../api/apply-defaults.ts";
 import type { OrphanedUsers } from "./deleted-users.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Journal } from "./journal.ts";
-import type {
-  ArchiveState,
-  CheckProgress,
-  RelayProgress,
-  RestoreProgress,
-  Search,
-} from "./backup-port.ts";
+import type { ArchiveState, JobProgress, Search } from "./backup-port.ts";
 import type { Claim, Pod, Secret, StatefulSet } from "./kube-types.ts";
 
 /** An answer, or why it is missing. */
@@ -198,11 +192,11 @@ export interface ObservedState {
   /** The Jobs that look for the newest state of a new cluster. Absent at any other time. */
   readonly searches?: readonly Search[];
   /** The progress of the Job that verifies a restore's snapshot before the members stop. Null at any other time. */
-  readonly check: CheckProgress | null;
+  readonly check: JobProgress<"check"> | null;
   /** The progress of the Job that restores the snapshot. Null if there is no restore, or while `check` applies. */
-  readonly restore: RestoreProgress | null;
+  readonly restore: JobProgress<"restore"> | null;
   /** The progress of the relay Job, through which Jobs on other nodes read a claim with backups. Absent if none is used. */
-  readonly relay?: RelayProgress;
+  readonly relay?: JobProgress<"relay", null>;
 
   // Following another cluster, as a standby or a read replica does.
 

@@ -223,6 +223,8 @@ function describe(action: Action): string {
       return `to label ${action.changes.map(({ resource, name }) => `${resource.kind} ${name}`).join(", ")}`;
     case "issue":
       return `to write the Secret ${action.leaf.secret}`;
+    case "createJob":
+      return `to create the ${action.job.purpose} Job`;
     case "renewPeerCa":
       return "to write the Secret of the peers' CA";
     case "writeCertificateRecord":

@@ -1,26 +1,20 @@
-/**
- * Reads the Jobs of a restore, as part of observing a cluster. A restore has up to four kinds of Jobs:
- *
- * - The search Jobs look for the newest state of a new cluster.
- * - The check Job verifies the snapshot while the members still run.
- * - The restore Job writes the snapshot to the first member's volume, after the members have stopped or in a new cluster.
- * - The relay Job serves the claim that holds the backups to Jobs on other nodes.
- */
+/** Reads the Jobs of a restore, which ../model/backup-port.ts describes, as part of observing a cluster. */
+import { spaceShortage } from "../../../src/backup/transfer/space.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
-import type { KubeApi, ObjectRef } from "../../kube/api.ts";
+import type { KubeApi } from "../../kube/api.ts";
 import { JOB } from "../../kube/resources.ts";
 import type { Admin } from "../../members/port.ts";
-import { type BackupPorts, SEARCHED_PLACES, type Search } from "../model/backup-port.ts";
+import {
+  type BackupPorts,
+  type FoundSnapshot,
+  type JobProgress,
+  type JobPurpose,
+  SEARCHED_PLACES,
+  type Search,
+} from "../model/backup-port.ts";
 import { isBeforeStop, isSearching } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
-import {
-  CLUSTER_LABEL,
-  checkJobName,
-  podName,
-  relayJobName,
-  restoreJobName,
-  searchJobName,
-} from "../model/names.ts";
+import { CLUSTER_LABEL, podName, restoreJobName } from "../model/names.ts";
 import type { ObservedState, StoredJournal } from "../model/observed-state.ts";
 
 interface Reader {
@@ -45,31 +39,43 @@ export async function readRestore(
   const jobs = items.filter((job) => !isTerminating(job)).map(({ metadata }) => metadata.name);
   // `restored` is the result of the restore Job. Once the journal has it, there is no more progress to read.
   if (operation?.type !== "Restore" || operation.restored !== null) return { ...noJobs, jobs };
-  const { nonce, source, origin, stage, isRelayed = false } = operation;
+  const { source, origin, isRelayed = false } = operation;
   const backups = restores(kube);
-  const jobRef = (job: string): ObjectRef => ({ namespace, name: job });
+  /** `lookUp` is called only if there is no Job. */
+  const read = async <Purpose extends JobPurpose, Source>(
+    job: { readonly purpose: Purpose; readonly place?: string },
+    lookUp: () => Source | Promise<Source>,
+  ): Promise<JobProgress<Purpose, Source>> => {
+    const ref = { namespace, name: restoreJobName(name, operation, job) };
+    return (
+      (await backups.readJob(job.purpose, ref, now())) ?? { kind: "absent", source: await lookUp() }
+    );
+  };
   if (isSearching(operation)) {
     const searches: Search[] = [];
     for (const place of SEARCHED_PLACES) {
       const folder = source.newest?.[place];
       if (folder === undefined) continue;
-      const job = jobRef(searchJobName(name, nonce, place));
-      searches.push({ place, folder, progress: await backups.searchProgress(job, folder, now()) });
+      const lookUp = () => backups.findFolder(namespace, folder);
+      searches.push({ place, folder, progress: await read({ purpose: "search", place }, lookUp) });
     }
     return { ...noJobs, jobs, searches };
   }
-  const relay = isRelayed
-    ? { relay: await backups.relayProgress(jobRef(relayJobName(name, nonce)), now()) }
-    : {};
+  const relay = isRelayed ? { relay: await read({ purpose: "relay" }, () => null) } : {};
   const observed = { ...noJobs, jobs, ...relay };
-  if (!isBeforeStop(journal.document, operation)) {
-    const job = jobRef(restoreJobName(name, nonce, stage));
-    return { ...observed, restore: await backups.progress(job, source, origin, now()) };
-  }
-  // The check also asks for the free space on the first member's volume. A member that is down, or of an older version, does not
-  // report it. A lack of space then shows only in the restore Job.
-  const freeBytes = (): Promise<number | null> =>
-    admin.freeBytes(podName(name, 0)).catch(() => null);
-  const job = jobRef(checkJobName(name, nonce));
-  return { ...observed, check: await backups.checkProgress(job, source, origin, now(), freeBytes) };
+  const locate = async (): Promise<FoundSnapshot> =>
+    origin === null ? await backups.findSnapshot(namespace, source) : { kind: "found", origin };
+  if (!isBeforeStop(journal.document, operation))
+    return { ...observed, restore: await read({ purpose: "restore" }, locate) };
+  const check = await read({ purpose: "check" }, locate);
+  if (check.kind !== "succeeded") return { ...observed, check };
+  // An intact snapshot must also fit on the first member's volume. A member that is down, or of an older version, does not report
+  // its free space. A lack of space then shows only in the restore Job.
+  const freeBytes = await admin.freeBytes(podName(name, 0)).catch(() => null);
+  const message = spaceShortage(freeBytes ?? Infinity, check.result.sizeBytes);
+  if (message === null) return { ...observed, check };
+  return {
+    ...observed,
+    check: { name: check.name, kind: "failed", reason: "VolumeFull", message },
+  };
 }

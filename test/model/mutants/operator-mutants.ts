@@ -101,7 +101,11 @@ export const MUTANTS: readonly Mutant[] = [
     theme: "restore",
     first: 30,
     edits: [
-      ["operator/cluster/plan/restore/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"],
+      [
+        "operator/cluster/plan/restore/restore-job.ts",
+        "(inPlace ? leavesDataAlone : isPermanent)(reason)",
+        "inPlace",
+      ],
     ],
     rule: /./,
   },
@@ -113,7 +117,7 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/restore/restore-check.ts",
-        "return { ...next, node };",
+        "return { ...next, job: { ...next.job, node } };",
         "return next;",
       ],
       ["operator/cluster/plan/restore/restore-relay.ts", "!cannotMountBackups ||", "true ||"],

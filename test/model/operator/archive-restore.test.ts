@@ -32,7 +32,9 @@ describe("a restore from an archive", () => {
       await sandbox.time.until("whole", 10 * MINUTE, () => sandbox.isSettled(3));
       const found = [7, 8, 9].map((id) => lineageOf(sandbox).has(id));
       assert.deepEqual(found, [true, true, false]);
-      const kinds = sandbox.actions.map(({ kind }) => kind);
+      const kinds = sandbox.actions.map((each) =>
+        each.kind === "createJob" ? `${each.job.purpose}Job` : each.kind,
+      );
       assert.ok(kinds.indexOf("checkJob") >= 0);
       assert.ok(kinds.indexOf("checkJob") < kinds.indexOf("restoreJob"));
     });

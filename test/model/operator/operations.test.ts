@@ -317,7 +317,9 @@ describe("a restore", () => {
       assert.ok(lineageOf(sandbox).has(7));
       assert.notEqual(lineageOf(sandbox).clusterId, before);
       assert.equal(sandbox.journal?.incarnation, 2);
-      const kinds = sandbox.actions.map(({ kind }) => kind);
+      const kinds = sandbox.actions.map((each) =>
+        each.kind === "createJob" ? `${each.job.purpose}Job` : each.kind,
+      );
       assert.ok(kinds.indexOf("deleteClaim") > kinds.indexOf("restoreJob"));
     });
   });

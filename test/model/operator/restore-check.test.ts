@@ -101,7 +101,9 @@ describe("a restore in place", () => {
       restoreFrom(sandbox, "back", "kv.db");
       const messages = heard(sandbox, "back");
       await ended(sandbox, "back", "Complete");
-      const kinds = sandbox.actions.map(({ kind }) => kind);
+      const kinds = sandbox.actions.map((each) =>
+        each.kind === "createJob" ? `${each.job.purpose}Job` : each.kind,
+      );
       assert.ok(kinds.indexOf("checkJob") >= 0);
       assert.ok(kinds.indexOf("checkJob") < kinds.indexOf("restoreJob"));
       assert.equal(checksAtStop, 0, "its Job is gone by then");

@@ -56,7 +56,7 @@ export function planDeletion(observed: ObservedState): Action {
   }
   // A Job that has finished transferring a snapshot may still have a pod, which would keep a claim from being deleted.
   const [job] = observed.heldJobs;
-  if (job !== undefined) return { kind: "deleteHeldJob", job };
+  if (job !== undefined) return { kind: "deleteJob", name: job };
   // All claims are being deleted by now. Wait for them, except for those of overdue pods. The claim of a pod is named `data-POD`.
   const awaitedClaims = [...claims.values()].filter(
     ({ metadata }) =>

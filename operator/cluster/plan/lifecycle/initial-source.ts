@@ -44,7 +44,7 @@ function planSourceChange(view: ClusterView, operation: Restore): Action | null 
   if (job !== null && job.kind !== "absent") {
     const isIdle = job.kind === "running" && job.idleMs !== undefined;
     const hasFailed = job.kind === "failed" && job.reason !== NODE_LOST;
-    return isIdle || hasFailed ? { kind: "deleteRestoreJob" } : null;
+    return isIdle || hasFailed ? { kind: "deleteJob", name: job.name } : null;
   }
   const start = firstOperation(observed, operation.size);
   return (
@@ -82,10 +82,11 @@ function planSearch(view: ClusterView, operation: Restore): Action {
 function planSearchJob(view: ClusterView, operation: Restore, search: Search): Action | null {
   const { place, progress } = search;
   switch (progress.kind) {
-    case "absent":
-      return { kind: "searchJob", place, origin: progress.origin };
-    case "missing":
-      return stalled(progress.reason, progress.message);
+    case "absent": {
+      const { source } = progress;
+      if (source.kind === "missing") return stalled(source.reason, source.message);
+      return { kind: "createJob", job: { purpose: "search", place, origin: source.origin } };
+    }
     case "running": {
       const note = progress.note === "" ? "" : `: ${progress.note}`;
       return wait("AwaitSource", `a Job is looking for the newest state in the ${place}${note}`);
@@ -159,14 +160,14 @@ function planSearchResult(
 /** The last cluster may have recorded its predecessors in only one of the folders, so the new cluster records them again. */
 function inheritedLineage(searches: readonly Search[]): LineageStatus {
   return searches
-    .flatMap(({ progress }) => (progress.kind === "succeeded" ? progress.continued : []))
+    .flatMap(({ progress }) => (progress.kind === "succeeded" ? progress.result.continued : []))
     .toSorted((a, b) => a.time.localeCompare(b.time))
     .reduce((lineage, { clusterID, time }) => withSource(lineage, clusterID, Date.parse(time)), {});
 }
 
 function candidateOf({ folder, progress }: Search): Candidate[] {
-  if (progress.kind !== "succeeded" || progress.newest === null) return [];
-  const { newest: state } = progress;
+  if (progress.kind !== "succeeded" || progress.result.newest === null) return [];
+  const { newest: state } = progress.result;
   const { clusterID, key } = state;
   if (key === undefined) return [{ state, source: { archive: { ...folder, clusterID } } }];
   const { storeRef, pvc } = folder;

@@ -65,7 +65,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   if (verdict !== null)
     return check.kind === "absent"
       ? applyVerdict(view, operation, verdict)
-      : { kind: "deleteCheckJob" };
+      : { kind: "deleteJob", name: check.name };
   const isOutOfTime = now - Date.parse(operation.startedAt) > CHECK_WAIT_MS;
   switch (check.kind) {
     case "absent":
@@ -77,8 +77,9 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
       return { kind: "deletePod", ...check.pod };
     case "failed":
       return recordVerdict(view, operation, check.message);
-    // The snapshot is intact.
-    case "sound":
+    // The snapshot is intact. The Job's success shows that even without its result.
+    case "succeeded":
+    case "lost":
       return recordVerdict(view, operation, null);
     default:
       return unreachable(check);
@@ -118,11 +119,11 @@ function taskAgeMs({ observed }: ClusterView, operation: Operation<"Restore">): 
 function planWhileJobRuns(
   view: ClusterView,
   operation: Operation<"Restore">,
-  job: RunningJob,
+  job: RunningJob & { readonly name: string },
   isOutOfTime: boolean,
 ): Action {
   // If the Job cannot mount the PersistentVolumeClaim with the backups, it is created again. It then reads them through a relay.
-  const switchToRelay = planSwitchToRelay(view, operation, job, "deleteCheckJob");
+  const switchToRelay = planSwitchToRelay(view, operation, job);
   if (switchToRelay !== null) return switchToRelay;
   const isIdleTooLong = (job.idleMs ?? 0) > CHECK_WAIT_MS;
   const problem = job.note || (isIdleTooLong ? "its pod has not started" : "");
@@ -163,14 +164,14 @@ function planCheckJob(
   operation: Operation<"Restore">,
   origin: SnapshotLocation,
 ): Action {
-  const next = withOrigin(view, operation, origin, "checkJob");
+  const next = withOrigin(view, operation, origin, "check");
   const mountsClaim =
     "place" in origin && origin.place.kind === "claim" && operation.isRelayed !== true;
-  if (next.kind !== "checkJob" || !mountsClaim) return next;
+  if (next.kind !== "createJob" || next.job.purpose !== "check" || !mountsClaim) return next;
   const first = slotOf(view, firstMemberOf(view));
   const node = first?.pod?.spec?.nodeName;
   if (first !== null && node !== undefined && !isOnSilentNode(view, first))
-    return { ...next, node };
+    return { ...next, job: { ...next.job, node } };
   // The first member has no node that answers. Unless that is an obstacle, the Job may run on any node.
   return planForObstacle(view, operation) ?? next;
 }

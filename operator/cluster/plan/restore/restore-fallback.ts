@@ -4,15 +4,8 @@
  * program in the members' image, which may be from an earlier release.
  */
 import type { Action, Wait } from "../../model/action.ts";
-import type {
-  CheckProgress,
-  RelayProgress,
-  RestoreProgress,
-  SearchProgress,
-} from "../../model/backup-port.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import type { Operation } from "../../model/journal.ts";
-import { relayJobName, searchJobName } from "../../model/names.ts";
 import { proceed } from "../../model/step.ts";
 import { restoreImagesOf } from "../../objects/restore-images.ts";
 
@@ -39,7 +32,7 @@ export function planImageFallback(
     view.journal,
   );
   if (memberImage === operatorImage) return null;
-  const deletion = planBlockedJobDeletion(view, operation, operatorImage);
+  const deletion = planBlockedJobDeletion(view, operatorImage);
   if (operation.lacksOperatorImage === true) return deletion;
   // `Refused` means that Kubernetes has rejected a request. The cause may be a policy against the operator's image.
   return deletion !== null || reason === "Refused"
@@ -49,25 +42,12 @@ export function planImageFallback(
 
 /** Plans to delete one of the restore's Jobs that cannot start with `image`. Returns null if none of them is blocked by it. */
 function planBlockedJobDeletion(
-  { observed: { cluster, check, restore, relay, searches = [] } }: ClusterView,
-  { nonce }: Operation<"Restore">,
+  { observed: { check, restore, relay, searches = [] } }: ClusterView,
   image: string,
 ): Action | null {
-  const isBlocked = (
-    job?: CheckProgress | RestoreProgress | RelayProgress | SearchProgress | null,
-  ): boolean =>
-    job?.kind === "running" &&
-    job.blockedImages?.includes(image) === true &&
-    (job.idleMs ?? 0) >= PULL_WAIT_MS;
-  const search = searches.find(({ progress }) => isBlocked(progress));
-  if (search !== undefined)
-    return {
-      kind: "deleteHeldJob",
-      job: searchJobName(cluster.metadata.name, nonce, search.place),
-    };
-  if (isBlocked(check)) return { kind: "deleteCheckJob" };
-  if (isBlocked(restore)) return { kind: "deleteRestoreJob" };
-  return isBlocked(relay)
-    ? { kind: "deleteHeldJob", job: relayJobName(cluster.metadata.name, nonce) }
-    : null;
+  for (const job of [...searches.map(({ progress }) => progress), check, restore, relay]) {
+    if (job?.kind !== "running" || job.blockedImages?.includes(image) !== true) continue;
+    if ((job.idleMs ?? 0) >= PULL_WAIT_MS) return { kind: "deleteJob", name: job.name };
+  }
+  return null;
 }

@@ -14,6 +14,7 @@
  * - A lookup (`FoundSnapshot`) is the result of searching for that source. While there is no Job, it is in `jobState.source`.
  * - An `origin` is the location that a lookup has found. `withOrigin` decides whether it is recorded as `operation.origin`.
  */
+import type { RestoreResult } from "../../../../src/backup/transfer/result.ts";
 import type { BootFile } from "../../../../src/api/boot.ts";
 import { unreachable } from "../../../../src/base/assert.ts";
 import { isSameJson } from "../../../base/json.ts";
@@ -24,16 +25,13 @@ import { type Journal, type Operation, isDiskInDoubt, isSearching } from "../../
 import {
   COPY_ANNOTATION,
   claimName,
-  relayJobName,
   restoreJobName,
   restoreJobPurpose,
-  searchJobName,
 } from "../../model/names.ts";
 import { type Claim, isOverdue, isTerminating } from "../../model/kube-types.ts";
 import {
   type FoundSnapshot,
-  type RestoreProgress,
-  type RestoredCluster,
+  type JobProgress,
   SEARCHED_PLACES,
   type SnapshotLocation,
   type VolumeCopy,
@@ -49,12 +47,16 @@ import {
   isCanceled,
   failAndRestartMembers,
 } from "./restore-cancel.ts";
+import { isPermanent, leavesDataAlone } from "./restore-failure.ts";
 import { withReachedRevision } from "./reached-revision.ts";
 import { recordOfOrigin } from "./restored-origin.ts";
 import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
 
 /** The message for an attempt to restore a VolumeSnapshot in place. */
 export const ONLY_INTO_NEW_CLUSTER = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
+
+/** Creates the Job for a claim that already has the data. */
+const RESTORE_FROM_CLAIM: Action = { kind: "createJob", job: { purpose: "restore", origin: null } };
 
 /** Returns the next action. Handles what must be settled before a Job may run, and leaves the Job itself to `planByJobState`. */
 export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
@@ -65,7 +67,8 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   // Falls back to one Job for both stages in two cases: an operator of an earlier release has created such a Job in the meantime,
   // or the built data was lost with its claim.
   const hasJobOfEarlierRelease =
-    stage === "Build" && observed.jobs.includes(restoreJobName(name, nonce));
+    stage === "Build" &&
+    observed.jobs.includes(restoreJobName(name, { nonce }, { purpose: "restore" }));
   const isBuiltDataLost =
     stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
   if (hasJobOfEarlierRelease || isBuiltDataLost)
@@ -88,12 +91,11 @@ function planByJobState(
   view: ClusterView,
   operation: Operation<"Restore">,
   claim: Claim | undefined,
-  jobState: RestoreProgress,
+  jobState: JobProgress<"restore">,
 ): Action {
   const { stage } = operation;
   // The stage `Replace` needs no origin, because the built data is on the volume.
-  if (jobState.kind === "absent" && stage === "Replace")
-    return { kind: "restoreJob", origin: null };
+  if (jobState.kind === "absent" && stage === "Replace") return RESTORE_FROM_CLAIM;
   if (jobState.kind === "absent")
     return planFromSource(
       view,
@@ -102,15 +104,15 @@ function planByJobState(
       lookUpFollowed(view, operation) ?? jobState.source,
     );
   // A Job whose claim is gone is deleted. The next reconcile then looks up the source, and creates the claim again.
-  if (claim === undefined) return { kind: "deleteRestoreJob" };
+  if (claim === undefined) return { kind: "deleteJob", name: jobState.name };
   switch (jobState.kind) {
     // The Job has succeeded, but its result is lost, so the Job has to run again.
     case "lost":
-      return { kind: "deleteRestoreJob" };
+      return { kind: "deleteJob", name: jobState.name };
     case "running": {
       const note = jobState.note === "" ? "" : `: ${jobState.note}`;
       return (
-        planSwitchToRelay(view, operation, jobState, "deleteRestoreJob") ??
+        planSwitchToRelay(view, operation, jobState) ??
         wait("AwaitJob", `the snapshot is being restored${note}`)
       );
     }
@@ -134,7 +136,7 @@ function planByJobState(
 function planFailedJob(
   view: ClusterView,
   operation: Operation<"Restore">,
-  { reason, message, harmless, lasting }: Extract<RestoreProgress, { readonly kind: "failed" }>,
+  { name, reason, message }: Extract<JobProgress<"restore">, { readonly kind: "failed" }>,
 ): Action {
   const { stage, step, inPlace, isRelayed = false } = operation;
   // The Job's image is of an earlier release, whose program has no stages. Falls back to one Job for both stages. That Job can
@@ -146,16 +148,16 @@ function planFailedJob(
   // The Job's node is lost. Its pod may still write to the volume, so no other pod may start.
   if (reason === NODE_LOST)
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
-  // A restore in place gives up only if the old data is certainly untouched (`harmless`). A new cluster has no old data, and
-  // gives up only if a retry cannot help (`lasting`). Neither gives up if the user has since changed `spec.follow`.
-  if ((inPlace ? harmless : lasting) && !hasNewFollowSettings(view, operation))
+  // A restore in place gives up only if the old data is certainly untouched. A new cluster has no old data, and gives up only if
+  // a retry cannot help. Neither gives up if the user has since changed `spec.follow`.
+  if ((inPlace ? leavesDataAlone : isPermanent)(reason) && !hasNewFollowSettings(view, operation))
     return giveUp(view, operation, reason, message);
   // The Job could not reach the relay. Tries without it again, because the network may block the relay, and there may now be a
   // node that can mount both volumes.
   if (isRelayed && reason === "StoreUnreachable")
     return proceed(view, operation, { step, isRelayed: false });
   // A new Job completes what the old one may have started, or finds that the store answers again.
-  return { kind: "deleteRestoreJob" };
+  return { kind: "deleteJob", name };
 }
 
 /** Looks up the followed cluster, with the spec's current settings. Returns null if the restore has another source. */
@@ -190,7 +192,7 @@ function planFromSource(
     case "found":
       return claim === undefined
         ? { kind: "createClaim", ordinal: 0, copy: null }
-        : withOrigin(view, operation, lookup.origin, "restoreJob");
+        : withOrigin(view, operation, lookup.origin, "restore");
     case "refused":
       return giveUp(view, operation, lookup.reason, lookup.message);
     case "missing":
@@ -216,7 +218,7 @@ function planCopiedClaim(
   // The Job needs no origin, because the copied data is on the volume. `vacated: null` deletes the claim without first checking
   // that its member has left the member list, which a new cluster does not have yet.
   return annotations?.[COPY_ANNOTATION] === copy.name
-    ? { kind: "restoreJob", origin: null }
+    ? RESTORE_FROM_CLAIM
     : { kind: "deleteClaim", name, uid, vacated: null };
 }
 
@@ -266,7 +268,7 @@ function giveUp(
 function recordRestoredCluster(
   view: ClusterView,
   operation: Operation<"Restore">,
-  result: RestoredCluster,
+  result: RestoreResult,
 ): Action {
   const { clusterId, memberId, revision } = result;
   const incarnation = incarnationOf(view.journal, operation);
@@ -301,7 +303,7 @@ export function incarnationOf(journal: Journal, { inPlace }: Operation<"Restore"
 }
 
 /**
- * Returns the action that creates the Job `kind`, which reads the snapshot at `origin`.
+ * Returns the action that creates the Job for `purpose`, which reads the snapshot at `origin`.
  *
  * In two cases, it first returns an action that records `origin` in the journal. The Jobs then use that record.
  */
@@ -309,7 +311,7 @@ export function withOrigin(
   view: ClusterView,
   operation: Operation<"Restore">,
   origin: SnapshotLocation,
-  kind: "checkJob" | "restoreJob",
+  purpose: "check" | "restore",
 ): Action {
   // A followed cluster is recorded whenever its settings change, so that `hasNewFollowSettings` knows those of the last Job.
   if ("followed" in origin && !isSameJson(origin, operation.origin))
@@ -318,7 +320,8 @@ export function withOrigin(
   // is restored, and a Job can be created again even if the QuorateBackup is deleted.
   if (operation.inPlace && operation.origin === null)
     return proceed(view, operation, { step: operation.step, origin });
-  return planRelay(view, operation, origin) ?? { kind, origin: operation.origin ?? origin };
+  const job = { purpose, origin: operation.origin ?? origin };
+  return planRelay(view, operation, origin) ?? { kind: "createJob", job };
 }
 
 /**
@@ -334,7 +337,7 @@ export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const isClaimDeleted = claim !== undefined && isTerminating(claim) && journal.size === 0;
   const isResultNeeded =
     operation?.type === "Restore" && operation.restored === null && !isClaimDeleted;
-  return job === undefined || isResultNeeded ? null : { kind: "deleteHeldJob", job };
+  return job === undefined || isResultNeeded ? null : { kind: "deleteJob", name: job };
 }
 
 /**
@@ -347,10 +350,14 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
   const { name } = observed.cluster.metadata;
   const needed: string[] = [];
   if (operation?.type === "Restore" && operation.restored === null) {
-    needed.push(restoreJobName(name, operation.nonce, operation.stage));
-    if (operation.isRelayed === true) needed.push(relayJobName(name, operation.nonce));
-    if (isSearching(operation))
-      needed.push(...SEARCHED_PLACES.map((place) => searchJobName(name, operation.nonce, place)));
+    const jobs = [
+      { purpose: "restore" },
+      ...(operation.isRelayed === true ? [{ purpose: "relay" }] : []),
+      ...(isSearching(operation)
+        ? SEARCHED_PLACES.map((place) => ({ purpose: "search", place }))
+        : []),
+    ];
+    needed.push(...jobs.map((job) => restoreJobName(name, operation, job)));
   }
   // Only an abandoned restore leaves the first member's disk in doubt, because it may or may not have replaced the data.
   const wasRestoreAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
@@ -360,11 +367,10 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
     "search",
     ...(wasRestoreAbandoned ? ["restore"] : []),
   ];
-  // Despite its name, `deleteHeldJob` deletes any Job, whether or not it is held.
   return observed.jobs
     .filter(
       (job) =>
         purposesToDelete.includes(restoreJobPurpose(name, job) ?? "") && !needed.includes(job),
     )
-    .map((job) => ({ kind: "deleteHeldJob", job }));
+    .map((job) => ({ kind: "deleteJob", name: job }));
 }

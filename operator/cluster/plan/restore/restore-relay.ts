@@ -7,7 +7,6 @@ import { type Action, stalled, wait } from "../../model/action.ts";
 import type { RunningJob, SnapshotLocation } from "../../model/backup-port.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { type Operation, isBeforeStop } from "../../model/journal.ts";
-import { relayJobName } from "../../model/names.ts";
 import { proceed, stepMs } from "../../model/step.ts";
 import { restoreImagesOf } from "../../objects/restore-images.ts";
 import { failAndRestartMembers } from "./restore-cancel.ts";
@@ -22,18 +21,17 @@ const RETRY_MS = 300_000;
 
 /**
  * Switches to the relay if the running Job cannot mount the backup claim. That takes two reconciles: the first records
- * `isRelayed` in the journal, and the second deletes the Job with the action `kind`, so that a new Job reads through the relay.
+ * `isRelayed` in the journal, and the second deletes the Job, so that a new Job reads through the relay.
  * Returns null unless the Job has been unable to mount the claim for `RELAY_AFTER_MS`.
  */
 export function planSwitchToRelay(
   view: ClusterView,
   operation: Operation<"Restore">,
-  { cannotMountBackups = false, idleMs = 0 }: RunningJob,
-  kind: "deleteCheckJob" | "deleteRestoreJob",
+  { name, cannotMountBackups = false, idleMs = 0 }: RunningJob & { readonly name: string },
 ): Action | null {
   if (!cannotMountBackups || idleMs < RELAY_AFTER_MS) return null;
   return operation.isRelayed === true
-    ? { kind }
+    ? { kind: "deleteJob", name }
     : proceed(view, operation, { step: operation.step, isRelayed: true });
 }
 
@@ -43,13 +41,15 @@ export function planRelay(
   operation: Operation<"Restore">,
   origin: SnapshotLocation,
 ): Action | null {
-  const { relay, cluster } = view.observed;
+  const { relay } = view.observed;
   // `relay` is absent unless the restore has switched to the relay. An origin with `followed` is a running cluster, not a claim.
   if (relay === undefined || "followed" in origin) return null;
-  if (relay.kind === "absent") return { kind: "relayJob", place: origin.place };
-  if (relay.kind === "unsupported") return planWithoutRelay(view, operation);
-  if (relay.kind === "ended")
-    return { kind: "deleteHeldJob", job: relayJobName(cluster.metadata.name, operation.nonce) };
+  if (relay.kind === "absent")
+    return { kind: "createJob", job: { purpose: "relay", place: origin.place } };
+  // If the Job's image is from an earlier release, its `quorate-operator` has no command `relay`, and fails with a usage error.
+  if (relay.kind === "failed" && /unknown (command|flag|option)/i.test(relay.message))
+    return planWithoutRelay(view, operation);
+  if (relay.kind !== "running") return { kind: "deleteJob", name: relay.name };
   // `idleMs` is absent while the relay's pod runs.
   if (relay.idleMs === undefined) return null;
   const note = relay.note === "" ? "" : `: ${relay.note}`;

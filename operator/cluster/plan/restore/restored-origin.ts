@@ -1,7 +1,7 @@
 /** Records in the journal where the data of a finished restore came from. */
+import type { RestoreResult } from "../../../../src/backup/transfer/result.ts";
 import { digestOf } from "../../../base/digest.ts";
 import { isSameJson } from "../../../base/json.ts";
-import type { RestoredCluster } from "../../model/backup-port.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { type DataSource, type Journal, type Operation, askedSource } from "../../model/journal.ts";
 import { withIdReplaced, withSource } from "../../model/lineage.ts";
@@ -10,7 +10,7 @@ import { initialDataSource } from "./restore-source.ts";
 export function recordOfOrigin(
   { journal, observed: { cluster, now } }: ClusterView,
   { inPlace, source }: Operation<"Restore">,
-  { sourceClusterId }: RestoredCluster,
+  { sourceClusterId }: RestoreResult,
 ): Partial<Journal> {
   const earlier = inPlace ? withIdReplaced(journal) : { ...journal.lineage, isComplete: true };
   const isComplete = earlier.isComplete === true && sourceClusterId !== undefined;

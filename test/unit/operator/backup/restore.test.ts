@@ -8,12 +8,10 @@ import {
   QUORATE_BACKUP,
   QUORATE_BACKUP_STORE,
 } from "../../../../operator/kube/resources.ts";
-import { buildCheckJob, readCheck } from "../../../../operator/backup/jobs/verify.ts";
-import {
-  buildRestoreJob,
-  leavesDataAlone,
-  readRestore,
-} from "../../../../operator/backup/jobs/restore.ts";
+import { buildCheckJob } from "../../../../operator/backup/jobs/verify.ts";
+import { buildRestoreJob } from "../../../../operator/backup/jobs/restore.ts";
+import { BackupService } from "../../../../operator/backup/backup-service.ts";
+import { leavesDataAlone } from "../../../../operator/cluster/plan/restore/restore-failure.ts";
 import { findSnapshot } from "../../../../operator/backup/find-snapshot.ts";
 import type { SnapshotLocation } from "../../../../operator/cluster/model/backup-port.ts";
 import { BackupSandbox, IMAGE, NAMESPACE, RESULT, at } from "./sandbox.ts";
@@ -181,14 +179,15 @@ describe("buildCheckJob", () => {
   });
 });
 
-describe("readCheck", () => {
+describe("the progress of a check", () => {
   it("reports that the Job runs, has failed, or has succeeded, even without its pod", async () => {
     const sandbox = new BackupSandbox();
     const { kube } = sandbox.host;
-    assert.equal(await readCheck(kube, at("c"), 0), null);
+    assert.equal(await new BackupService(kube).readJob("check", at("c"), 0), null);
     await sandbox.make(JOB, "c", { spec: { template: { spec: { containers: [] } } } });
     const created = Date.parse((await kube.get(JOB, at("c")))?.metadata.creationTimestamp ?? "");
-    assert.deepEqual(await readCheck(kube, at("c"), created + 5), {
+    assert.deepEqual(await new BackupService(kube).readJob("check", at("c"), created + 5), {
+      name: "c",
       kind: "running",
       note: "",
       idleMs: 5,
@@ -196,20 +195,24 @@ describe("readCheck", () => {
       blockedImages: [],
     });
     sandbox.setJob("c", "Complete");
-    assert.deepEqual(await readCheck(kube, at("c"), 0), { kind: "sound" });
+    assert.deepEqual(await new BackupService(kube).readJob("check", at("c"), 0), {
+      name: "c",
+      kind: "lost",
+    });
     const other = new BackupSandbox();
     await other.make(JOB, "c", { spec: {} });
     await other.fail("c", "StoreUnreachable");
-    const failed = await readCheck(other.host.kube, at("c"), 0);
+    const failed = await new BackupService(other.host.kube).readJob("check", at("c"), 0);
     assert.ok(failed?.kind === "failed" && failed.message !== "");
   });
 });
 
-describe("readRestore", () => {
+describe("the progress of a restore Job", () => {
   it("reports the result, the failure, or that the result is lost", async () => {
     const sandbox = new BackupSandbox();
     const { kube } = sandbox.host;
-    const look = async (): Promise<string> => (await readRestore(kube, at("r"), 0)).kind;
+    const look = async (): Promise<string> =>
+      (await new BackupService(kube).readJob("restore", at("r"), 0))?.kind ?? "absent";
     assert.equal(await look(), "absent");
     await sandbox.make(JOB, "r", { spec: { template: { spec: { containers: [] } } } });
     assert.equal(await look(), "running");
@@ -224,12 +227,16 @@ describe("readRestore", () => {
       seconds: 1,
     } as const;
     await sandbox.succeed("r", result);
-    assert.deepEqual(await readRestore(kube, at("r"), 0), { kind: "succeeded", result });
+    assert.deepEqual(await new BackupService(kube).readJob("restore", at("r"), 0), {
+      name: "r",
+      kind: "succeeded",
+      result,
+    });
     const other = new BackupSandbox();
     await other.make(JOB, "r", { spec: {} });
     await other.fail("r", "StoreConflict");
-    const failed = await readRestore(other.host.kube, at("r"), 0);
-    assert.ok(failed.kind === "failed" && failed.reason === "StoreConflict");
+    const failed = await new BackupService(other.host.kube).readJob("restore", at("r"), 0);
+    assert.ok(failed?.kind === "failed" && failed.reason === "StoreConflict");
   });
 
   it("distinguishes failures after which the old data are certainly in place", () => {

@@ -8,9 +8,8 @@ import type {
   Operation,
 } from "../../../../../../operator/cluster/model/journal.ts";
 import type {
-  CheckProgress,
+  JobProgress,
   SnapshotLocation,
-  RestoreProgress,
 } from "../../../../../../operator/cluster/model/backup-port.ts";
 import { next } from "../../next-action.ts";
 import { NOW } from "../../observed.ts";
@@ -24,7 +23,7 @@ const ORIGIN: SnapshotLocation = {
   sha256: null,
   authEnabled: null,
 };
-const FOUND: CheckProgress = { kind: "absent", source: { kind: "found", origin: ORIGIN } };
+const FOUND: JobProgress<"check"> = { kind: "absent", source: { kind: "found", origin: ORIGIN } };
 
 function operationOf(changes: Partial<Operation<"Restore">> = {}): Operation<"Restore"> {
   return {
@@ -49,7 +48,7 @@ function operationOf(changes: Partial<Operation<"Restore">> = {}): Operation<"Re
 
 interface Case {
   readonly claim: string;
-  readonly check: CheckProgress;
+  readonly check: JobProgress<"check">;
   readonly origin?: null;
   readonly verdict?: RestoreCheckResult;
   readonly minutes?: number;
@@ -59,6 +58,8 @@ interface Case {
 /** The action and its message, or the recorded state, in one line. */
 function reported(action: Action): string {
   if (action.kind === "wait") return `wait ${action.reason}: ${action.message}`;
+  if (action.kind === "createJob") return `create ${action.job.purpose}`;
+  if (action.kind === "deleteJob") return `delete ${action.name}`;
   if (action.kind !== "journal") return action.kind;
   const { operation, size, history } = action.document;
   if (operation?.type !== "Restore")
@@ -79,7 +80,7 @@ const CASES: readonly Case[] = [
   {
     claim: "creates a Job that verifies the snapshot",
     check: FOUND,
-    does: "checkJob",
+    does: "create check",
   },
   {
     claim: "waits for a snapshot that may still appear",
@@ -102,42 +103,42 @@ const CASES: readonly Case[] = [
   },
   {
     claim: "waits while the snapshot is read",
-    check: { kind: "running", note: "" },
+    check: { name: "c", kind: "running", note: "" },
     minutes: 9,
     does: "wait AwaitCheck: the snapshot is being verified before the members stop",
   },
   {
     claim: "reports after ten minutes that it takes long, and continues to wait",
-    check: { kind: "running", note: "" },
+    check: { name: "c", kind: "running", note: "" },
     minutes: 90,
     does: "wait AwaitCheck: Restore is taking longer than expected: the snapshot is being verified before the members stop",
   },
   {
     claim: "reports what the check waits for",
-    check: { kind: "running", note: "no node has room" },
+    check: { name: "c", kind: "running", note: "no node has room" },
     does: "wait AwaitCheck: the snapshot is being verified before the members stop: no node has room",
   },
   {
     claim: "fails if the check makes no progress for ten minutes",
-    check: { kind: "running", note: "no node has room" },
+    check: { name: "c", kind: "running", note: "no node has room" },
     minutes: 11,
     does: "CheckSource, size 3, at x.db, refusal: it could not be verified within ten minutes: no node has room",
   },
   {
     claim: "records the problem before it deletes the Job",
-    check: { kind: "failed", message: "it is damaged" },
+    check: { name: "c", kind: "failed", reason: "SnapshotDamaged", message: "it is damaged" },
     does: "CheckSource, size 3, at x.db, refusal: it is damaged",
   },
   {
     claim: "records that the snapshot is valid before it deletes the Job",
-    check: { kind: "sound" },
+    check: { name: "c", kind: "lost" },
     does: "CheckSource, size 3, at x.db, refusal: null",
   },
   {
     claim: "deletes the Job before the members stop",
-    check: { kind: "sound" },
+    check: { name: "c", kind: "lost" },
     verdict: SOUND,
-    does: "deleteCheckJob",
+    does: "delete c",
   },
   {
     claim: "stops the members when the snapshot is valid and the Job is gone",
@@ -147,9 +148,9 @@ const CASES: readonly Case[] = [
   },
   {
     claim: "deletes a Job that makes no progress",
-    check: { kind: "running", note: "no node has room" },
+    check: { name: "c", kind: "running", note: "no node has room" },
     verdict: { refusal: "it is damaged" },
-    does: "deleteCheckJob",
+    does: "delete c",
   },
   {
     claim: "ends without a change if the snapshot cannot be restored",
@@ -182,7 +183,7 @@ describe("a restore in place, before the members stop,", () => {
     };
     assert.equal(
       reported(next({ operation, observed: { check: FOUND, tasks: [task] } })),
-      "checkJob",
+      "create check",
     );
     assert.equal(
       reported(next({ operation, observed: { check: FOUND } })),
@@ -192,12 +193,11 @@ describe("a restore in place, before the members stop,", () => {
 });
 
 describe("a restore in place, once the members are stopped,", () => {
-  const failed: RestoreProgress = {
+  const failed: JobProgress<"restore"> = {
+    name: "r",
     kind: "failed",
     reason: "SnapshotDamaged",
     message: "it is damaged",
-    harmless: true,
-    lasting: true,
   };
 
   it("starts them again with their old data if the snapshot is damaged after all", () => {
