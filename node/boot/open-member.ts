@@ -26,6 +26,7 @@ import type { DiskSpace } from "../storage/disk-space.ts";
 import { explainDisk, fullDisk } from "../storage/disk-error.ts";
 import { RECOVERY_HINT } from "../integrity/damage.ts";
 import { LastRun } from "../storage/last-run.ts";
+import { markOriginal, Origin } from "../storage/origin.ts";
 import { LogTimes } from "../recorder/log-times.ts";
 import { savePeers, readPeers } from "../storage/peers-file.ts";
 import {
@@ -77,6 +78,7 @@ export interface Opened {
   readonly rebuilt: boolean;
   /** What the disk recorded about earlier runs and about the peers. It reveals a disk that is empty, or is an older copy. */
   readonly recollection: DiskAtStart;
+  readonly origin: Origin;
   readonly logTimes: LogTimes;
   readonly authors: Authors;
   readonly lastRun: LastRun;
@@ -201,7 +203,7 @@ interface Attempt {
 /** The part of `Opened` that `openNew` and `openExisting` provide: the log, the store, and what belongs to them. */
 type OpenedCore = Omit<
   Opened,
-  "dataDir" | "recollection" | "logTimes" | "authors" | "lastRun" | "unlock"
+  "dataDir" | "recollection" | "origin" | "logTimes" | "authors" | "lastRun" | "unlock"
 >;
 
 async function openLocked(
@@ -212,6 +214,7 @@ async function openLocked(
   await using undo = new AsyncDisposableStack();
   const attempt = { options, dataDir, lastRun, undo };
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
+  const origin = openOrigin(dataDir, data);
   const recollection = beginRunAndReadRecollection(dataDir, data);
   const logTimes = await LogTimes.open(dataDir.timesPath, options.logger, dataDir.space);
   const authors = await Authors.open({
@@ -224,7 +227,7 @@ async function openLocked(
   });
   lastRun.onStoreOpen();
   undo.move();
-  return { ...data, dataDir, recollection, logTimes, authors, lastRun };
+  return { ...data, dataDir, recollection, origin, logTimes, authors, lastRun };
 }
 
 /** Creates the data of a new member. The identity is written last, so that an interrupted attempt is simply repeated. */
@@ -245,6 +248,7 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
     data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
     await data.machine.buffer.drain();
     await data.machine.buffer.flush();
+    markOriginal(dataDir.storePath(), identity);
   }
   const hardState = await alignLogWithStore(data.wal, data.hardState, data.machine);
   savePeers(dataDir, members ?? peers, identity.memberId);
@@ -320,6 +324,12 @@ async function openLogAndStore(
   );
   const { hardState } = recovery;
   return { identity, wal, logDevice, machine, hardState, requestIds, openMachine };
+}
+
+function openOrigin(dataDir: DataDir, { identity, machine }: OpenedCore): Origin {
+  const store = { path: dataDir.storePath(), revision: machine.store.revision };
+  const isAlone = machine.members.list().length === 1;
+  return new Origin(store, identity, readRuns(dataDir).count, isAlone);
 }
 
 /** Records on the disk that a new run has begun, and returns what the disk knew at this start. */

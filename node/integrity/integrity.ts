@@ -3,12 +3,13 @@
  * hash checks compare the data with that of the peers. If possible, a damaged member is rebuilt: it restarts, and replaces its
  * data with a snapshot from a peer.
  *
- * If hashes differ, the verdict is "minority" or "split". With "minority", a majority agrees, and the other members are
- * divergent. With "split", no hash has a majority, so it is unknown which members are wrong.
+ * If hashes differ, the verdict is "minority" or "split" (src/base/witnesses.ts). With "minority", the other members than the
+ * majority are divergent. With "split", it is unknown which members are wrong, and a person decides.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { MEMBER_STATES } from "../../src/api/member-states.ts";
+import { SPLIT_REMEDY } from "../../src/api/split-remedy.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { Timer } from "../../src/base/timer.ts";
@@ -60,7 +61,7 @@ export class Integrity {
     this.scrub = new Scrub(context, context.config.integrity.scrubMs, (damage) =>
       this.#onScrubDamage(damage),
     );
-    this.checks = new HashCheck(context);
+    this.checks = new HashCheck(context, onFatal);
   }
 
   /**
@@ -91,7 +92,7 @@ export class Integrity {
       // The code is not "corruption", which would have this member rebuilt although it may be the one with the right data.
       throw new QuorateError(
         "failedPrecondition",
-        `${found}, and no majority shows which data is right: keep the data directory, and start the other members, or start without InitialCorruptCheck to compare them`,
+        `${found}, and no majority shows which data is right: keep the data directory, and start the other members, or start without InitialCorruptCheck. ${SPLIT_REMEDY}`,
       );
     }
     this.#rebuildSelf(difference);
@@ -210,6 +211,7 @@ export class Integrity {
     this.differences++;
     logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
     if (verdict.kind === "split") {
+      logger.error({ remedy: SPLIT_REMEDY }, "no majority shows which data is right");
       // It is unknown which members are wrong. As in etcd, the alarm names member 0, which stands for all.
       await this.#raiseCorruptAlarm(0n as MemberId);
       return;

@@ -2,7 +2,6 @@
  * Connects the parts of one member, and starts and stops them. The decisions are made in the parts, most of which get the member
  * itself as their context. A turn is one round of the Raft loop, which persists, sends, and applies what has arrived.
  */
-import { rm } from "node:fs/promises";
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Backend } from "../../src/backend/backend.ts";
@@ -23,6 +22,7 @@ import { HealthMonitor } from "../consensus/health-monitor.ts";
 import { requestTimeoutMs, type Config } from "../config/config.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
+import type { Origin } from "../storage/origin.ts";
 import { SelfRemoval } from "./self-removal.ts";
 import { Admission } from "../admission/admission.ts";
 import { Integrity } from "../integrity/integrity.ts";
@@ -158,6 +158,7 @@ export class Member implements Replica {
   readonly storeFormat: FormatKeeper;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
+  readonly origin: Origin;
   /** Looks for damaged data, and reacts to it. */
   readonly integrity: Integrity;
   /** Protects the cluster from members that have forgotten data, because they run on an empty disk or an older copy. */
@@ -198,6 +199,7 @@ export class Member implements Replica {
     this.authenticator = options.authenticator;
     this.identity = opened.identity;
     this.dataDir = opened.dataDir;
+    this.origin = opened.origin;
     this.openMachine = opened.openMachine;
     this.wal = opened.wal;
     this.logTimes = opened.logTimes;
@@ -527,7 +529,6 @@ export class Member implements Replica {
     const { path, machine } = this.snapshots.take(position);
     const old = this.#machine;
     const oldPath = this.#storePath;
-    this.dataDir.useStore(path);
     this.events.add({ kind: "dataReplaced", cause: "behind" });
     machine.auth.inheritTokens(old.auth);
     this.#machine = machine;
@@ -537,9 +538,7 @@ export class Member implements Replica {
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();
     this.#onMembers();
-    // Delete only the old store's directory. By the time that store has closed, the next snapshot may be arriving in another one.
-    const drop = (): Promise<void> => rm(oldPath, { recursive: true, force: true });
-    old.close().then(drop).catch(this.#options.onFatal);
+    this.snapshots.retire(old, oldPath).catch(this.#options.onFatal);
   }
 
   /** Updates the parts that depend on the member list. Called at the start, after the list changes, and after a snapshot. */

@@ -19,6 +19,7 @@ import type { SnapshotMessage } from "../../src/raft/message.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import type { Index, MemberId, Membership, SnapshotPosition, Term } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
+import type { Origin } from "../storage/origin.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { MemberStats } from "../stats/stats.ts";
@@ -42,6 +43,7 @@ export interface SnapshotTransferContext {
   readonly logger: Logger;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
+  readonly origin: Origin;
   readonly loop: RaftLoop;
   readonly machine: StateMachine;
   readonly peers: PeerCalls;
@@ -126,7 +128,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     return first;
   }
 
-  /** Returns the snapshot that was received for `position`. The caller owns it from then on. */
+  /** Makes the snapshot that was received for `position` the store on disk, and returns it. The caller owns it from then on. */
   take(position: SnapshotPosition): Candidate {
     const candidate = this.#candidate;
     if (candidate === null || candidate.machine.appliedIndex !== position.index) {
@@ -136,7 +138,16 @@ export class SnapshotTransfer implements SnapshotTarget {
       );
     }
     this.#candidate = null;
+    const { path, machine } = candidate;
+    this.#context.dataDir.useStore(path);
+    this.#context.origin.onReplaced({ path, revision: machine.store.revision });
     return candidate;
+  }
+
+  /** Closes and deletes the store that a snapshot has replaced. The next snapshot may already be arriving in another one. */
+  async retire(machine: StateMachine, path: string): Promise<void> {
+    await machine.close();
+    await rm(path, { recursive: true, force: true });
   }
 
   /**

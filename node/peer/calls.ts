@@ -144,8 +144,19 @@ export class PeerCalls {
       handshake,
       reason,
       condemned: [...condemned],
+      byWitnesses: true,
     });
     return rebuilds;
+  }
+
+  /** Reports to `peer` that all members had the hash with which it has answered. */
+  async reportAgreement(self: Identity, peer: MemberId, answer: HashKVResponse): Promise<void> {
+    const { copyId, hashRevision } = answer;
+    await this.ask(peer, Peer.agreed, {
+      handshake: makeHandshake(self, peer),
+      copyId,
+      hashRevision,
+    });
   }
 
   /**

@@ -21,6 +21,7 @@ import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
 import type { StoreFormat } from "../storage/data-dir.ts";
+import type { Origin } from "../storage/origin.ts";
 import type { Authors } from "../recorder/authors.ts";
 import type { LogTimes } from "../recorder/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
@@ -73,6 +74,7 @@ export interface ClusterContext extends CallContext {
 }
 
 export interface MaintenanceContext extends ClusterContext {
+  readonly origin: Origin;
   readonly space: StoreSpace;
   readonly usage: Usage;
   readonly writers: Writers;

@@ -31,6 +31,11 @@ export type AnyMethod = Omit<MethodSpec<unknown, unknown>, "encodeRequest" | "en
   readonly encodeResponse: (message: never) => Uint8Array;
 };
 
+/** Whether JSON leaves the field out, so that a strict parser of etcd's JSON accepts the message. Only integers and booleans. */
+export function isLeftOutOfJson(type: AnyMessage, field: FieldSpec): boolean {
+  return field.number > 1000 && type.fullName === "etcdserverpb.HashKVResponse";
+}
+
 export interface FieldSpec {
   /** The name in the `.proto` file and in JSON. */
   readonly name: string;

@@ -4,17 +4,19 @@
  */
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
-import type { FieldSpec } from "../../../src/api/method.ts";
+import { type FieldSpec, isLeftOutOfJson } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 
 /** Formats a message as JSON. `name` is the name of its type in `src/api/gen/registry.ts`. */
 export function messageJson(name: string, message: object): string {
-  const { fields } = assertDefined(MESSAGES[name], "the message is one of the protocol's");
+  const type = assertDefined(MESSAGES[name], "the message is one of the protocol's");
+  const { fields } = type;
   const record = message as Readonly<Record<string, unknown>>;
   const parts: string[] = [];
   // A oneof has several fields, but is written only once, at the position of the first.
   const writtenOneofs = new Set<string>();
   for (const field of fields) {
+    if (isLeftOutOfJson(type, field)) continue;
     if (field.oneof === null) {
       const value = record[field.property];
       if (!isZero(value)) parts.push(`"${field.name}":${valueJson(field, value)}`);

@@ -6,6 +6,7 @@ import { silentLogger } from "../../../src/base/ports.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
 import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
+import { markOriginal } from "../../storage/origin.ts";
 import {
   beginRestore,
   endRestore,
@@ -69,6 +70,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
         ),
         failed,
       ]);
+      markOriginal(dataDir.storePath(), bootstrap.identity);
       endRestore(dataDir);
       return revision;
     } finally {

@@ -6,7 +6,7 @@
 import { assertDefined } from "../../../src/base/assert.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { ENUMS, MESSAGES } from "../../../src/api/gen/registry.ts";
-import type { AnyMessage, FieldSpec } from "../../../src/api/method.ts";
+import { type AnyMessage, type FieldSpec, isLeftOutOfJson } from "../../../src/api/method.ts";
 
 /** A part of the JSON is yielded once it has at least this many characters. */
 const PART_CHARACTERS = 64 * 1024;
@@ -94,6 +94,10 @@ class MessageWriter {
       const size = wireType === LENGTH_DELIMITED ? Number(this.#varint()) : null;
       if (field === undefined || (wireType !== LENGTH_DELIMITED && wireType !== VARINT)) {
         throw new QuorateError("internal", `${type.fullName} has no field for the tag ${tag}`);
+      }
+      if (isLeftOutOfJson(type, field)) {
+        this.#varint();
+        continue;
       }
       const omitsDefault = !field.repeated && field.oneof === null;
       if (omitsDefault && this.#skipIfDefault(field, size)) continue;

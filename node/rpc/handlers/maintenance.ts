@@ -143,6 +143,8 @@ export function hashKvChecked(
   const abort = new AbortController();
   call.context = abort; // for `cancelHash`
   const began = performance.now();
+  // Read now, because a snapshot may replace the store before its hash is ready.
+  const { isWitness: witness, copyId } = context.origin;
   context.machine.store.hash(revision, abort.signal).then(
     (outcome) => {
       context.stats.revisionHashes.observe((performance.now() - began) / 1000);
@@ -164,8 +166,8 @@ export function hashKvChecked(
           hash,
           compactRevision,
           hashRevision,
-          witness: false,
-          copyId: 0n,
+          witness,
+          copyId,
         }),
       );
     },

@@ -102,6 +102,11 @@ export function buildPeerRouter(
     }),
     describe: unary(({ padding }) => describe(context, integrity, copyBytes(padding))),
     condemn: unary((request) => markDivergent(context, integrity, request)),
+    agreed: unary(({ handshake, copyId, hashRevision }) => {
+      checkedSender(context, handshake);
+      integrity.checks.onAgreed(copyId, hashRevision);
+      return {};
+    }),
     takeOver: unary((request) => takeOver(context, request)),
     forward: stream((call) => new HostedCall(context, clients, call)),
   };
@@ -287,10 +292,11 @@ async function renewLeases(
 function markDivergent(
   context: RpcContext,
   integrity: Integrity,
-  { handshake, reason, condemned }: CondemnRequest,
+  { handshake, reason, condemned, byWitnesses }: CondemnRequest,
 ): CondemnResponse {
   checkedSender(context, handshake);
-  const rebuilds = integrity.onDivergent(reason, condemned as readonly MemberId[]);
+  // An older leader may have counted copies of its own wrong data. It raises the alarm CORRUPT instead, and a person decides.
+  const rebuilds = byWitnesses && integrity.onDivergent(reason, condemned as readonly MemberId[]);
   return { rebuilds };
 }
 

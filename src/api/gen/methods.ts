@@ -27,8 +27,8 @@ import { encodeLogRequest, decodeLogRequest, encodeLogResponse, decodeLogRespons
 import type { LogRequest, LogResponse } from "./log.ts";
 import { encodeAlarmRequest, decodeAlarmRequest, encodeAlarmResponse, decodeAlarmResponse, encodeDefragmentRequest, decodeDefragmentRequest, encodeDefragmentResponse, decodeDefragmentResponse, encodeDowngradeRequest, decodeDowngradeRequest, encodeDowngradeResponse, decodeDowngradeResponse, encodeHashKVRequest, decodeHashKVRequest, encodeHashKVResponse, decodeHashKVResponse, encodeHashRequest, decodeHashRequest, encodeHashResponse, decodeHashResponse, encodeMoveLeaderRequest, decodeMoveLeaderRequest, encodeMoveLeaderResponse, decodeMoveLeaderResponse, encodeSnapshotRequest, decodeSnapshotRequest, encodeSnapshotResponse, decodeSnapshotResponse, encodeStatusRequest, decodeStatusRequest, encodeStatusResponse, decodeStatusResponse } from "./maintenance.ts";
 import type { AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeRequest, DowngradeResponse, HashKVRequest, HashKVResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse } from "./maintenance.ts";
-import { encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, decodeCondemnResponse, encodeDescribeRequest, decodeDescribeRequest, encodeDescribeResponse, decodeDescribeResponse, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, encodeForwardRequest, decodeForwardRequest, encodeForwardResponse, decodeForwardResponse, encodeLeaseRenewRequest, decodeLeaseRenewRequest, encodeLeaseRenewResponse, decodeLeaseRenewResponse, encodePeerMessages, decodePeerMessages, encodeRebuildRequest, decodeRebuildRequest, encodeSnapshotChunk, decodeSnapshotChunk, encodeSnapshotReply, decodeSnapshotReply, encodeTakeOverRequest, decodeTakeOverRequest, encodeTakeOverResponse, decodeTakeOverResponse } from "./peer.ts";
-import type { CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, ForwardRequest, ForwardResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply, TakeOverRequest, TakeOverResponse } from "./peer.ts";
+import { encodeAgreedRequest, decodeAgreedRequest, encodeAgreedResponse, decodeAgreedResponse, encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, decodeCondemnResponse, encodeDescribeRequest, decodeDescribeRequest, encodeDescribeResponse, decodeDescribeResponse, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, encodeForwardRequest, decodeForwardRequest, encodeForwardResponse, decodeForwardResponse, encodeLeaseRenewRequest, decodeLeaseRenewRequest, encodeLeaseRenewResponse, decodeLeaseRenewResponse, encodePeerMessages, decodePeerMessages, encodeRebuildRequest, decodeRebuildRequest, encodeSnapshotChunk, decodeSnapshotChunk, encodeSnapshotReply, decodeSnapshotReply, encodeTakeOverRequest, decodeTakeOverRequest, encodeTakeOverResponse, decodeTakeOverResponse } from "./peer.ts";
+import type { AgreedRequest, AgreedResponse, CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, ForwardRequest, ForwardResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply, TakeOverRequest, TakeOverResponse } from "./peer.ts";
 import { encodeServerReflectionRequest, decodeServerReflectionRequest, encodeServerReflectionResponse, decodeServerReflectionResponse } from "./reflection.ts";
 import type { ServerReflectionRequest, ServerReflectionResponse } from "./reflection.ts";
 import { encodeUsageRequest, decodeUsageRequest, encodeUsageResponse, decodeUsageResponse, encodeWritersRequest, decodeWritersRequest, encodeWritersResponse, decodeWritersResponse } from "./usage.ts";
@@ -987,6 +987,7 @@ export const Peer: {
   readonly describe: MethodSpec<DescribeRequest, DescribeResponse, "unary">;
   readonly rebuild: MethodSpec<RebuildRequest, SnapshotChunk, "bidiStream">;
   readonly condemn: MethodSpec<CondemnRequest, CondemnResponse, "unary">;
+  readonly agreed: MethodSpec<AgreedRequest, AgreedResponse, "unary">;
   readonly takeOver: MethodSpec<TakeOverRequest, TakeOverResponse, "unary">;
   readonly forward: MethodSpec<ForwardRequest, ForwardResponse, "bidiStream">;
 } = {
@@ -1197,6 +1198,19 @@ export const Peer: {
     decodeRequest: decodeCondemnRequest,
     encodeResponse: encodeCondemnResponse,
     decodeResponse: decodeCondemnResponse,
+  },
+  agreed: {
+    path: "/quorate.Peer/Agreed",
+    service: "quorate.Peer",
+    name: "Agreed",
+    kind: "unary",
+    rest: [],
+    requestType: "AgreedRequest",
+    responseType: "AgreedResponse",
+    encodeRequest: encodeAgreedRequest,
+    decodeRequest: decodeAgreedRequest,
+    encodeResponse: encodeAgreedResponse,
+    decodeResponse: decodeAgreedResponse,
   },
   takeOver: {
     path: "/quorate.Peer/TakeOver",

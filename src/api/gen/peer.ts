@@ -3368,14 +3368,19 @@ export interface CondemnRequest {
   reason: string;
   /** The members whose data differ. The receiver must not take a snapshot from them. */
   condemned: readonly bigint[];
+  /** Since 0.5.0: the majority consists of witnesses. Earlier releases also count the members that have copied each other. */
+  byWitnesses: boolean;
 }
 
 export function condemnRequest(init: Partial<CondemnRequest> | null = null): CondemnRequest {
-  const m: CondemnRequest = { handshake: null, reason: "", condemned: [] };
+  const m: CondemnRequest = { handshake: null, reason: "", condemned: [], byWitnesses: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendCondemnRequest(w: Writer, m: CondemnRequest): void {
+  if (m.byWitnesses) {
+    w.bool(32, m.byWitnesses);
+  }
   if (m.condemned.length > 0) {
     const before = w.size;
     for (let at = m.condemned.length - 1; at >= 0; at--) w.bigInteger(m.condemned[at] as bigint);
@@ -3397,7 +3402,7 @@ export function encodeCondemnRequest(m: CondemnRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_CondemnRequest: ReadonlySet<number> = new Set([1, 2, 3]);
+const KNOWN_CondemnRequest: ReadonlySet<number> = new Set([1, 2, 3, 4]);
 
 export function mergeCondemnRequest(r: Reader, m: CondemnRequest): CondemnRequest {
   let condemnedList: bigint[] | null = null;
@@ -3422,6 +3427,10 @@ export function mergeCondemnRequest(r: Reader, m: CondemnRequest): CondemnReques
         const outer = r.enter();
         while (r.at < r.end) m.condemned = condemnedList = appended(condemnedList, m.condemned, r.uint64Id());
         r.leave(outer);
+        break;
+      }
+      case 32: {
+        m.byWitnesses = r.bool();
         break;
       }
       default:
@@ -3476,4 +3485,101 @@ export function mergeCondemnResponse(r: Reader, m: CondemnResponse): CondemnResp
 
 export function decodeCondemnResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): CondemnResponse {
   return mergeCondemnResponse(openReader(buffer, start, end), condemnResponse());
+}
+
+export interface AgreedRequest {
+  handshake: Handshake | null;
+  /** From the receiver's HashKVResponse. */
+  copyId: bigint;
+  hashRevision: number;
+}
+
+export function agreedRequest(init: Partial<AgreedRequest> | null = null): AgreedRequest {
+  const m: AgreedRequest = { handshake: null, copyId: 0n, hashRevision: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendAgreedRequest(w: Writer, m: AgreedRequest): void {
+  if (m.hashRevision !== 0) {
+    w.int(24, m.hashRevision);
+  }
+  if (m.copyId !== 0n) {
+    w.id(16, m.copyId);
+  }
+  if (m.handshake !== null) {
+    const before = w.size;
+    appendHandshake(w, m.handshake);
+    w.wrap(10, before);
+  }
+}
+
+export function encodeAgreedRequest(m: AgreedRequest): Uint8Array {
+  const w = openWriter();
+  appendAgreedRequest(w, m);
+  return w.finish();
+}
+
+const KNOWN_AgreedRequest: ReadonlySet<number> = new Set([1, 2, 3]);
+
+export function mergeAgreedRequest(r: Reader, m: AgreedRequest): AgreedRequest {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.handshake = mergeHandshake(r, (m.handshake) ?? handshake());
+        r.leave(outer);
+        break;
+      }
+      case 16: {
+        m.copyId = r.uint64Id();
+        break;
+      }
+      case 24: {
+        m.hashRevision = r.int64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_AgreedRequest);
+    }
+  }
+  return m;
+}
+
+export function decodeAgreedRequest(buffer: Uint8Array, start = 0, end: number = buffer.length): AgreedRequest {
+  return mergeAgreedRequest(openReader(buffer, start, end), agreedRequest());
+}
+
+export interface AgreedResponse {
+}
+
+export function agreedResponse(init: Partial<AgreedResponse> | null = null): AgreedResponse {
+  const m: AgreedResponse = {};
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendAgreedResponse(_w: Writer, _m: AgreedResponse): void {
+}
+
+export function encodeAgreedResponse(m: AgreedResponse): Uint8Array {
+  const w = openWriter();
+  appendAgreedResponse(w, m);
+  return w.finish();
+}
+
+const KNOWN_AgreedResponse: ReadonlySet<number> = new Set([]);
+
+export function mergeAgreedResponse(r: Reader, m: AgreedResponse): AgreedResponse {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      default:
+        r.skip(tag, KNOWN_AgreedResponse);
+    }
+  }
+  return m;
+}
+
+export function decodeAgreedResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): AgreedResponse {
+  return mergeAgreedResponse(openReader(buffer, start, end), agreedResponse());
 }

@@ -90,7 +90,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   differs: [
     "Clients get different answers from different members.",
-    "Replace or rebuild the member that differs from the majority. If no majority agrees, restore a snapshot (docs/recovery.md).",
+    "Replace or rebuild the member that differs from the majority (docs/recovery.md).",
   ],
   frozen: [
     "It rejects writes.",

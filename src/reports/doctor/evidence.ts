@@ -115,5 +115,9 @@ export interface Alarm {
 export interface Hashes {
   readonly revision: number;
   /** Only the members with the same compact revision, since only their hashes can be compared. */
-  readonly members: readonly { readonly name: string; readonly hash: number }[];
+  readonly members: readonly {
+    readonly name: string;
+    readonly hash: number;
+    readonly isWitness: boolean;
+  }[];
 }

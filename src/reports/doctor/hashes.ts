@@ -66,7 +66,11 @@ export async function compareHashes(
   for (const { name } of otherGroups.flat())
     whyLeftOut.set(name, "compacted during the comparison");
   const reasons = describeLeftOut(whyLeftOut);
-  const compared = largestGroup.map(({ name, hash }) => ({ name, hash }));
+  const compared = largestGroup.map(({ name, hash, witness }) => ({
+    name,
+    hash,
+    isWitness: witness,
+  }));
   return {
     hashes: compared.length < 2 ? null : { revision, members: compared },
     uncompared: reasons.length === 0 ? null : reasons.join("; "),

@@ -10,6 +10,8 @@
  * severe faults are merged into one finding, the fault with the highest `weight` describes it; the default weight is 0. The
  * report lists a fault with `isSymptom` after its likely causes. "The alert" is the Prometheus alert for the same condition.
  */
+import { SPLIT_REMEDY } from "../../api/split-remedy.ts";
+import { compareHashes } from "../../base/witnesses.ts";
 import { MEMBER_STATES, type MemberState } from "../../api/member-states.ts";
 import { span } from "../../base/time-text.ts";
 import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
@@ -364,7 +366,10 @@ function alarmFaults(evidence: Evidence): Fault[] {
     }
     const cause = `The alarm CORRUPT says that the data of ${member ?? "some members"} differs from that of the others.`;
     const effect = "The cluster rejects writes until the alarm is disarmed.";
-    const remedy = `${member === null ? "Restore a snapshot" : "Replace or rebuild that member, and then disarm the alarm"} (docs/recovery.md).`;
+    const remedy =
+      member === null
+        ? SPLIT_REMEDY
+        : "Replace or rebuild that member, and then disarm the alarm (docs/recovery.md).";
     // The weight makes the finding describe the alarm, rather than the different hash that `hashFaults` finds.
     return [{ ...fault, kind: "differs", cause, effect, remedy, weight: 1 }];
   });
@@ -373,17 +378,22 @@ function alarmFaults(evidence: Evidence): Fault[] {
 /** Reports the members whose hash of the data differs from the majority's, or that no majority agrees. */
 function hashFaults(evidence: Evidence): Fault[] {
   const { revision, members = [] } = evidence.hashes ?? {};
-  const groups = [...Map.groupBy(members, ({ hash }) => hash).values()];
-  if (groups.length <= 1) return [];
+  const testimonies = members.map((member) => ({ ...member, id: member.name }));
+  const verdict = compareHashes(testimonies, quorumOf(evidence).voters.length);
+  if (verdict.kind === "equal") return [];
   const fault = { ...ongoingPeriod(evidence), kind: "differs", severity: "problem" } as const;
-  const majority = groups.find(({ length }) => length >= quorumOf(evidence).needed);
-  if (majority === undefined) {
-    const cause = `The data of ${list(members.map(({ name }) => name))} differs at revision ${revision}, and no majority agrees.`;
-    return [{ ...fault, member: null, cause }];
+  const names = members.map(({ name }) => name);
+  if (verdict.kind === "split") {
+    const copies = members.filter(({ isWitness }) => !isWitness).map(({ name }) => name);
+    const uncounted =
+      copies.length === 0
+        ? ""
+        : ` The data of ${list(copies)} may be copied from another member, and does not count.`;
+    const cause = `The data of ${list(names)} differs at revision ${revision}, and no majority agrees.${uncounted}`;
+    return [{ ...fault, member: null, cause, remedy: SPLIT_REMEDY }];
   }
-  const majorityNames = list(majority.map(({ name }) => name));
-  const minority = members.filter((member) => !majority.includes(member));
-  return minority.map(({ name }) => {
+  const majorityNames = list(names.filter((name) => !verdict.divergent.includes(name)));
+  return verdict.divergent.map((name) => {
     const cause = `The data of ${name} differs from that of ${majorityNames} at revision ${revision}.`;
     return { ...fault, member: name, cause };
   });

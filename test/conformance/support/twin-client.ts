@@ -72,6 +72,8 @@ export function decode(type: protobuf.Type, bytes: Uint8Array): Fields {
   const message = type.decode(bytes);
   const lost = bytes.length - type.encode(message).finish().length;
   const fields = type.toObject(message, { longs: String, bytes: Buffer }) as Fields;
+  // etcd has no witnesses, and its clients skip these two fields.
+  if (type.name === "HashKVResponse") for (const name of ["witness", "copyId"]) delete fields[name];
   // Reports fields that the definitions do not have. Otherwise they would be missing on both sides, and never compared.
   return lost === 0 ? fields : { ...fields, "bytes of unknown fields": lost };
 }

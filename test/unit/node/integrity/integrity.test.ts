@@ -38,7 +38,6 @@ import {
   writeRebuildRequest,
 } from "../../../../node/storage/rebuild-request.ts";
 import { savePeers, readPeers } from "../../../../node/storage/peers-file.ts";
-import { compareHashes } from "../../../../node/integrity/verdict.ts";
 
 const id = (value: bigint): MemberId => value as MemberId;
 const [one, two, three, four, five] = [id(1n), id(2n), id(3n), id(4n), id(5n)];
@@ -56,31 +55,6 @@ function config(values: Readonly<Record<string, string>>): Config {
     {},
   );
 }
-
-describe("the comparison of hashes", () => {
-  const hashes = (
-    ...each: readonly (readonly [MemberId, number])[]
-  ): Parameters<typeof compareHashes>[0] => each.map(([member, hash]) => ({ id: member, hash }));
-
-  it("finds no difference if all members that answered have the same hash, or none answered", () => {
-    assert.deepEqual(compareHashes(hashes([one, 7], [two, 7]), 3), { kind: "equal" });
-    assert.deepEqual(compareHashes(hashes([one, 7]), 5), { kind: "equal" });
-  });
-
-  it("finds the members that differ from a majority of all members", () => {
-    const verdict = compareHashes(hashes([one, 7], [two, 8], [three, 7]), 3);
-    assert.deepEqual(verdict, { kind: "minority", divergent: [two] });
-    const both = compareHashes(hashes([one, 1], [two, 7], [three, 7], [four, 2], [five, 7]), 5);
-    assert.deepEqual(both, { kind: "minority", divergent: [one, four] });
-  });
-
-  it("names no member without such a majority", () => {
-    assert.deepEqual(compareHashes(hashes([one, 7], [two, 8]), 2), { kind: "split" });
-    assert.deepEqual(compareHashes(hashes([one, 1], [two, 2], [three, 3]), 3), { kind: "split" });
-    // Two of the three that answered agree, but two of five are no majority.
-    assert.deepEqual(compareHashes(hashes([one, 7], [two, 7], [three, 8]), 5), { kind: "split" });
-  });
-});
 
 describe("a rebuild request", () => {
   it("is read as it was written, until it is deleted", () => {

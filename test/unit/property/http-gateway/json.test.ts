@@ -23,7 +23,8 @@ describe("the gateway's JSON", () => {
           assert.doesNotThrow(() => JSON.parse(text));
           assert.equal(checkJson(text), text.length);
           const back = decodeJson(messageSpec(name), text) as Fields;
-          assert.deepEqual(plain(name, back), plain(name, record));
+          const leftOut = name === "HashKVResponse" ? { witness: false, copyId: 0n } : {};
+          assert.deepEqual(plain(name, back), plain(name, { ...record, ...leftOut }));
         }),
         { numRuns: runs(30) },
       );

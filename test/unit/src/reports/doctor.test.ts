@@ -394,7 +394,10 @@ describe("findings", () => {
 
   it("name the member whose hash differs only if a majority agrees", () => {
     const hashed = (...hashes: number[]): Partial<Evidence> => ({
-      hashes: { revision: 9, members: hashes.map((hash, at) => ({ name: NAMES[at] ?? "", hash })) },
+      hashes: {
+        revision: 9,
+        members: hashes.map((hash, at) => ({ name: NAMES[at] ?? "", hash, isWitness: true })),
+      },
     });
     assert.deepEqual(found([], hashed(1, 2, 1)), ["problem differs b"]);
     assert.deepEqual(found([], hashed(1, 2)), ["problem differs -"]);
