@@ -339,6 +339,11 @@ spec:
                         format: int64
                         minimum: 0
                         type: integer
+                      storedBytes:
+                        description: The size of that backup, or of its files in the archive.
+                        format: int64
+                        minimum: 0
+                        type: integer
                       time:
                         description: The time of its last state.
                         format: date-time
@@ -3025,6 +3030,11 @@ spec:
                             type: string
                           revision:
                             description: The etcd revision of its last state.
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          storedBytes:
+                            description: The size of that backup, or of its files in the archive.
                             format: int64
                             minimum: 0
                             type: integer

@@ -2169,6 +2169,11 @@ spec:
                             type: string
                             maxLength: 1024
                             description: The file of its newest backup. Not set for an archive.
+                          storedBytes:
+                            type: integer
+                            format: int64
+                            minimum: 0
+                            description: The size of that backup, or of its files in the archive.
                         description: The last state of another cluster.
                       description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
                     message:

@@ -4,13 +4,14 @@ import type { LeftBehind } from "../../src/backup/succession.ts";
 import { type Rule, STRING, arrayOf, nullable, object, optional } from "../../src/client/check.ts";
 import { NUMBER, parsePodReport } from "../members/pod-report.ts";
 
-export type ArchiveReport = Omit<ArchiveStatus, "index">;
+export type ArchiveReport = Omit<ArchiveStatus, "index" | "kept">;
 
 const LEFT_BEHIND = object<LeftBehind>({
   clusterID: STRING,
   time: STRING,
   revision: NUMBER,
   key: optional(STRING),
+  storedBytes: optional(NUMBER),
 });
 
 /** Any field may be absent, except `restorableTo`, by which a report is recognized. */

@@ -3,7 +3,7 @@ import { dirname } from "node:path/posix";
 import { type BrokenBackup, listBackups } from "./list-backups.ts";
 import type { ObjectStore } from "./store.ts";
 import { type LeftBehind, type Lineage, type Period, leftBehindBy } from "./succession.ts";
-import { lastStateOf, updateNotes } from "./succession-notes.ts";
+import { lastStateOf, readNotes, updateNotes } from "./succession-notes.ts";
 
 /** The backups of all clusters that have had one name. Clusters with other names or namespaces may share the folder. */
 export interface BackupFolder {
@@ -15,6 +15,8 @@ export interface BackupFolder {
 
 interface BackupPeriod extends Period {
   readonly key: string;
+  /** When the snapshot was written, by the clock of the store; null if that is unknown. */
+  readonly storedMs: number | null;
 }
 
 export interface FolderContents {
@@ -41,10 +43,11 @@ export async function readBackupFolder(
   const own = named.filter(
     (each) => each.path === folder && each.manifest.backup.namespace === namespace,
   );
-  const periods = own.toReversed().map(({ snapshot: { key }, manifest }): BackupPeriod => {
+  const periods = own.toReversed().map(({ snapshot, manifest }): BackupPeriod => {
     const { clusterId, revision, created } = manifest;
     const times = { fromMs: Date.parse(created), toMs: Date.parse(created) };
-    return { name: clusterId, clusterId, ...times, firstRevision: revision, revision, key };
+    const file = { key: snapshot.key, storedBytes: snapshot.bytes, storedMs: snapshot.modifiedMs };
+    return { name: clusterId, clusterId, ...times, firstRevision: revision, revision, ...file };
   });
   const doubts = named
     .filter((each) => !own.includes(each))
@@ -64,7 +67,8 @@ export async function reviewBackups(
   { own, lineage }: { readonly own: string; readonly lineage: Lineage },
   signal: AbortSignal,
 ): Promise<LeftBehind[]> {
-  const { folder, periods } = await readBackupFolder(store, wanted, signal);
-  const succession = await updateNotes(store, folder, { own, lineage, periods }, signal);
+  const { folder: path, periods } = await readBackupFolder(store, wanted, signal);
+  const folder = { periods, notes: await readNotes(store, path, signal) };
+  const succession = await updateNotes(store, path, { own, lineage, folder }, signal);
   return leftBehindBy(succession, own).map(lastStateOf);
 }

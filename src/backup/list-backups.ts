@@ -77,7 +77,14 @@ export async function backupsAmong(
   }
   const existing = found.filter((each) => each !== null);
   return {
-    backups: existing.filter((each) => "snapshot" in each).toSorted(byNewest),
+    backups: newestFirst(
+      existing.filter((each) => "snapshot" in each),
+      ({ path, manifest: { clusterId, created, revision } }) => ({
+        history: `${path}/${clusterId}`,
+        unixMs: Date.parse(created),
+        revision,
+      }),
+    ),
     broken: existing.filter((each) => "fault" in each),
   };
 }
@@ -123,6 +130,20 @@ async function readBackup(
   return { path: folder.split("/").slice(0, -1).join("/"), snapshot, manifest };
 }
 
-function byNewest({ manifest: a }: ListedBackup, { manifest: b }: ListedBackup): number {
-  return Date.parse(b.created) - Date.parse(a.created) || b.revision - a.revision;
+/**
+ * Sorts states by their times. The states of each history then take its places in the order of their revisions, because the clock
+ * of one Job can be wrong.
+ */
+export function newestFirst<State>(
+  states: readonly State[],
+  rankOf: (state: State) => { history: string; unixMs: number; revision: number },
+): State[] {
+  const byTime = states
+    .map((state) => ({ state, ...rankOf(state) }))
+    .toSorted((a, b) => b.unixMs - a.unixMs || b.revision - a.revision);
+  const byRevision = Map.groupBy(
+    byTime.toSorted((a, b) => b.revision - a.revision),
+    ({ history }) => history,
+  );
+  return byTime.map((place) => (byRevision.get(place.history)?.shift() ?? place).state);
 }

@@ -3,6 +3,7 @@
  *
  * ```
  * FOLDER/succession/NAME.FATE.UNTIL.json
+ * FOLDER/succession/NAME.replaced.UNTIL.REVISION.json      a dismissal, which 0.4.0 ignores
  * ```
  */
 import type { ObjectStore } from "./store.ts";
@@ -23,7 +24,7 @@ import { misconfigured } from "./transfer/result.ts";
  */
 export const LINEAGE_VARIABLE = "CLUSTER_LINEAGE";
 
-const NOTE_PATTERN = /^([0-9a-f-]+)\.(replaced|restored|open)\.(\d+)\.json$/;
+const NOTE_PATTERN = /^([0-9a-f-]+)\.(replaced|restored|open)\.(\d+)(?:\.(\d+))?\.json$/;
 
 /** Returns the lineage from the environment, with the histories that --dismiss names. */
 export function readLineage(dismissed: readonly string[] = []): Lineage {
@@ -44,9 +45,16 @@ export async function readNotes(
 ): Promise<readonly Note[]> {
   const prefix = notePrefix(folder);
   const notes: Note[] = [];
-  for await (const { key } of store.list(prefix, signal)) {
-    const [, name, fate, until] = NOTE_PATTERN.exec(key.slice(prefix.length)) ?? [];
-    if (name !== undefined) notes.push({ name, fate: fate as Fate, untilMs: Number(until) });
+  for await (const { key, modifiedMs } of store.list(prefix, signal)) {
+    const [, name, fate, until, revision] = NOTE_PATTERN.exec(key.slice(prefix.length)) ?? [];
+    if (name === undefined) continue;
+    notes.push({
+      name,
+      fate: fate as Fate,
+      untilMs: Number(until),
+      ...(revision === undefined ? {} : { revision: Number(revision) }),
+      ...(modifiedMs === null ? {} : { storedMs: modifiedMs }),
+    });
   }
   return notes;
 }
@@ -54,25 +62,31 @@ export async function readNotes(
 /** Stores the notes that the cluster with the name `own` has to add, and returns the folder's contents with them. */
 export async function updateNotes<Each extends Period>(
   store: ObjectStore,
-  folder: string,
-  writer: { readonly own: string; readonly lineage: Lineage; readonly periods: readonly Each[] },
+  path: string,
+  writer: { readonly own: string; readonly lineage: Lineage; readonly folder: Succession<Each> },
   signal: AbortSignal,
+  plan: typeof planNotes = planNotes,
 ): Promise<Succession<Each>> {
-  const { own, lineage, periods } = writer;
-  const notes = await readNotes(store, folder, signal);
-  const added = planNotes({ periods, notes }, own, lineage);
-  for (const { name, fate, untilMs } of added) {
-    const key = `${notePrefix(folder)}${name}.${fate}.${Math.ceil(untilMs)}.json`;
+  const { own, lineage, folder } = writer;
+  const added = plan(folder, own, lineage);
+  for (const { name, fate, untilMs, revision } of added) {
+    const parts = [name, fate, Math.ceil(untilMs), ...(revision === undefined ? [] : [revision])];
+    const key = `${notePrefix(path)}${parts.join(".")}.json`;
     await store.put(key, asJson({ writtenBy: own }), { owner: "succession", signal });
   }
-  return { periods, notes: [...notes, ...added] };
+  return { ...folder, notes: [...folder.notes, ...added] };
 }
 
 /** Describes the end of a period for a status. */
-export function lastStateOf(period: Period & { readonly key?: string }): LeftBehind {
-  const { clusterId: clusterID, toMs, revision, key } = period;
-  const time = new Date(toMs).toISOString();
-  return { clusterID, time, revision, ...(key === undefined ? {} : { key }) };
+export function lastStateOf(period: Period): LeftBehind {
+  const { clusterId: clusterID, toMs, revision, key, storedBytes } = period;
+  return {
+    clusterID,
+    time: new Date(toMs).toISOString(),
+    revision,
+    ...(key === undefined ? {} : { key }),
+    ...(storedBytes === undefined ? {} : { storedBytes }),
+  };
 }
 
 function notePrefix(folder: string): string {

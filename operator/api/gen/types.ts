@@ -1579,6 +1579,8 @@ export interface LeftBehind {
   readonly revision: number;
   /** The file of its newest backup. Not set for an archive. */
   readonly key?: string | undefined;
+  /** The size of that backup, or of its files in the archive. */
+  readonly storedBytes?: number | undefined;
 }
 
 /**

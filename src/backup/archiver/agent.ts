@@ -341,8 +341,10 @@ export class ArchiveAgent {
     await this.#writer?.flush();
     await this.#writer?.storeTail();
     const { folder, history } = await findPlace(archive, clusterId, signal);
-    if (history === null && !(await this.#hasPredecessorHere()))
+    if (history === null && !(await this.#hasPredecessorHere())) {
+      await upkeep.pinDismissals(clusterId.toString(16));
       await assertFolderIsFree(archive, this.#archived?.folder ?? null, time, signal);
+    }
     const archived = { clusterId, folder };
     const resume = history === null ? null : await findResume(archive, history, signal);
     state.onLogStart(resume?.position.index ?? 0);

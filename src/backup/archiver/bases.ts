@@ -10,19 +10,15 @@ import { randomBytes } from "node:crypto";
 import { encodeManifest, type Manifest, manifestKey } from "../layout.ts";
 import { coldErrorOf, lookUp } from "../store.ts";
 import type { Lineage } from "../succession.ts";
-import { updateNotes } from "../succession-notes.ts";
 import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type SourceOptions, openSource } from "../transfer/source.ts";
 import { hex16 } from "../../archive/segment-names.ts";
-import { verifySnapshot } from "../transfer/verify.ts";
-import { type ArchiveStore, isRetentionError, nullIfDamaged } from "./archive-store.ts";
+import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
+import { cleanArchive } from "./cleanup.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History } from "./inventory.ts";
 import { baseFolder } from "./layout.ts";
-import { readContents } from "./lineage.ts";
-import { firstMark } from "./restorable.ts";
-import { type Anchor, type Batch, anchorsOf, keptEnds, planRemoval, planTrims } from "./window.ts";
 
 /** A new snapshot is due after this many entries, which take some minutes to replay. */
 const REPLAY_ENTRIES_MAX = 5_000_000;
@@ -165,70 +161,7 @@ export class Bases {
 
   /** Deletes the objects that are not needed to restore this cluster to any time in the window. Returns how many it deleted. */
   async clean(clusterId: string): Promise<number> {
-    const { archive, windowMs, everyMs, signal, now } = this.#options;
-    const histories = await archive.inventory(signal);
-    // The lineage lists the restorable periods of this cluster and of the clusters that it has replaced, the oldest first.
-    // Nothing is deleted until this cluster has such a period itself.
-    const { lineage, periods } = await readContents(archive, histories, clusterId, signal);
-    const own = periods.findLast((period) => period.clusterId === clusterId)?.name;
-    if (own === undefined) return 0;
-    // The notes come first, because the deletion may remove the snapshot which shows that the revision fell.
-    const writer = { own, lineage: this.#options.lineage, periods };
-    const kept = keptEnds(await updateNotes(archive.objects, archive.folder, writer, signal), own);
-    // An anchor is a snapshot that is older than the window. Take the newest usable one, and delete what precedes it.
-    for (const anchor of anchorsOf(lineage, { windowMs, everyMs, nowMs: now() })) {
-      const batches = planRemoval(histories, lineage, anchor, kept);
-      const trims = planTrims(lineage, anchor, kept);
-      if (batches.length + trims.length === 0) break;
-      if (!(await this.#restoresWindow(anchor))) continue;
-      let deleted = 0;
-      for (const keys of batches) deleted += await this.#delete(keys);
-      for (const trim of trims) {
-        if (!(await this.#restoresWindow(trim.anchor))) continue;
-        for (const keys of trim.batches) deleted += await this.#delete(keys);
-      }
-      return deleted;
-    }
-    return 0;
-  }
-
-  /**
-   * Whether the snapshot is intact and can restore the beginning of the window. It is read again because it was last read a
-   * window ago, and the older snapshots that are about to be deleted are its only replacement.
-   */
-  async #restoresWindow({ span, base, sinceMs: windowStartMs }: Anchor): Promise<boolean> {
-    const { archive, signal, log } = this.#options;
-    // The earliest time that the snapshot can restore is that of the first mark (timestamp) in the log after it.
-    const mark = await firstMark(archive, span.history, span.stretch, base.index, signal);
-    if (mark === null || mark.unixMs > windowStartMs) return false;
-    try {
-      const manifest = await readManifest(archive.objects, base.folder, signal);
-      if (manifest === null) return false;
-      const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
-      await verifySnapshot(archive.objects, `${base.folder}/${manifest.file}`, expected, signal);
-      return true;
-    } catch (thrown) {
-      nullIfDamaged(thrown); // rethrows every error except damage
-      log(`${archive.objects.uri(base.folder)} is damaged, so the previous snapshot is kept`);
-      return false;
-    }
-  }
-
-  /** Deletes the keys in order, and stops at the first one that a retention policy protects. Returns how many it deleted. */
-  async #delete(keys: Batch): Promise<number> {
-    const { archive, signal, log } = this.#options;
-    for (const [deleted, key] of keys.entries()) {
-      try {
-        await archive.objects.delete(key, signal);
-      } catch (thrown) {
-        if (!isRetentionError(thrown)) throw thrown;
-        log(
-          `the store retains ${archive.objects.uri(key)}: deletion will be retried after a later snapshot`,
-        );
-        return deleted;
-      }
-    }
-    return keys.length;
+    return await cleanArchive(this.#options, clusterId);
   }
 }
 

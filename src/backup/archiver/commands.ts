@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { accessSync, constants, statSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { columnsOf } from "../../base/terminal-text.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { FlagValues } from "../../process/flag.ts";
@@ -35,7 +35,7 @@ import {
   transferIo,
 } from "../program.ts";
 import { leftBehindBy } from "../succession.ts";
-import { lastStateOf, readNotes } from "../succession-notes.ts";
+import { lastStateOf } from "../succession-notes.ts";
 import {
   archiveIn,
   openStore,
@@ -57,7 +57,8 @@ import {
 import { fetchSnapshot } from "../transfer/stored-snapshot.ts";
 import { fetchArchive } from "./fetch.ts";
 import { findSpans } from "./find-restore.ts";
-import { periodOf } from "./lineage.ts";
+import { keptIn } from "./kept.ts";
+import { readContents, readSuccession } from "./lineage.ts";
 import { listSources } from "./list.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import { outcomeText } from "./outcome-text.ts";
@@ -115,7 +116,8 @@ const status = command(
     using store = await openStore(options);
     const archive = archiveIn(store, options);
     const histories = await archive.inventory(signal);
-    const spans = await findSpans(archive, histories, options["cluster-id"], signal);
+    const clusterId = options["cluster-id"];
+    const spans = await findSpans(archive, histories, clusterId, signal);
     // `ArchiveState` computes the status, as in a running archiver that has just started. Its lag is then the greater of the
     // archiver's uptime and the age of the archive's end. A clock that stands still makes the uptime 0, which leaves the age.
     const stoppedClock = (): number => 0;
@@ -123,11 +125,13 @@ const status = command(
     const lastSpan = spans.at(-1);
     // Treats the last span as current, so that the status takes its revision and the lag from that span.
     state.onSpans(spans, "current");
-    const periods = spans.map(periodOf);
-    const notes = await readNotes(store, archive.folder, signal);
-    state.leftBehind = leftBehindBy({ periods, notes }, periods.at(-1)?.name ?? "").map(
-      lastStateOf,
-    );
+    const folder =
+      clusterId === null
+        ? await readSuccession(archive, histories, spans, signal)
+        : await readContents(archive, histories, clusterId, signal);
+    const own = basename(lastSpan?.history.folder ?? "");
+    state.leftBehind = leftBehindBy(folder, own).map(lastStateOf);
+    state.kept = keptIn(folder, own);
     // `run` is the span's range of log indexes.
     state.index = lastSpan?.stretch.last ?? 0;
     state.onProof(

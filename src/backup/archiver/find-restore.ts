@@ -7,15 +7,19 @@
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Manifest } from "../layout.ts";
-import { endsWith } from "../succession.ts";
-import { readNotes } from "../succession-notes.ts";
+import { type Succession, endsWith, fateOf } from "../succession.ts";
 import { readManifest } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History, StoredBase } from "./inventory.ts";
-import { originKey } from "./layout.ts";
-import { periodOf, readContents, rivalsOf } from "./lineage.ts";
+import {
+  type ArchivedPeriod,
+  readContents,
+  readSuccession,
+  rivalsOf,
+  unreadableText,
+} from "./lineage.ts";
 import { type Span, firstMark, restorableSpans } from "./restorable.ts";
 
 export interface Wanted {
@@ -28,6 +32,8 @@ export interface Wanted {
   readonly clusterId?: string | null;
   /** If true, only the histories of `clusterId` itself are searched. In a replaced cluster, a revision may mean other data. */
   readonly isOwnOnly?: boolean;
+  /** If true, the latest of several unrelated histories is taken. Otherwise they are an error. */
+  readonly takesLatest?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -69,7 +75,8 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   const all = await archive.inventory(signal);
   const histories = isOwnOnly ? all.filter((history) => history.clusterId === clusterId) : all;
   const spans = await findSpans(archive, histories, clusterId, signal);
-  const open = await openHistories(wanted, spans);
+  const folder = await successionFor(wanted, histories, spans);
+  const open = endsWith("open", folder).map(({ history }) => history);
   const isOpen = ({ history }: Span): boolean => open.includes(history);
   // The newest state is that of a history that nothing has continued, even if a dismissed one began later.
   const candidates = target.kind === "end" && open.length > 0 ? spans.filter(isOpen) : spans;
@@ -77,19 +84,29 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   const span = containing.at(-1);
   if (span === undefined) throw outsideSpansError(wanted, spans, histories);
   // Clusters that were archived at the same time are unrelated, so the user has to choose one.
-  const rivals = rivalsOf(span, containing);
+  const choices = wanted.takesLatest === true ? [span] : containing;
+  const rivals = rivalsOf(span, choices);
   if (rivals.length > 0)
     throw notRestorableError(
       wanted,
       `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${SPECIFY_CLUSTER_HINT}`,
     );
-  const other = containing.findLast((each) => isOpen(each) && each.history !== span.history);
+  const other = choices.findLast((each) => isOpen(each) && each.history !== span.history);
   if (other !== undefined) throw unrelatedHistoriesError(wanted, other, span);
   // If the log continues after the last span, the end of that span is not the newest state.
-  if (target.kind === "end" && (await hasNewerLog(wanted, span, histories)))
+  if (target.kind === "end" && hasNewerLog(wanted, span, histories))
     throw notRestorableError(
       wanted,
       `its newest log has no snapshot yet. The earlier history ends at ${timeText(span.toMs)} with revision ${span.revision}: specify that revision to restore it`,
+    );
+  // A history that cannot be read may be the successor. Its time is the store's, which may differ by `SKEW_MS_MAX`.
+  const unreadable = folder.unreadable?.find(
+    (last) => last.toMs > span.toMs - SKEW_MS_MAX && fateOf(last, folder) === "open",
+  );
+  if (target.kind === "end" && unreadable !== undefined)
+    throw notRestorableError(
+      wanted,
+      `${unreadableText(archive, unreadable)}. The cluster ${span.history.clusterId} ends at ${timeText(span.toMs)} with revision ${span.revision}: to restore that, ${SPECIFY_CLUSTER_HINT}`,
     );
   // Take the newest snapshot that is known to precede the target. If there is none, the loop ends with the oldest one. The target
   // may then lie between that snapshot and the first mark after it, and only the restore itself can tell.
@@ -106,20 +123,18 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
 }
 
 /**
- * Returns the histories whose data no other history has continued, as far as the target leaves a choice between them. A time
- * selects a history by itself, and a cluster's ID excludes the histories of other clusters.
+ * Returns the histories between which the target leaves a choice. A time selects a history by itself, and a cluster's ID excludes
+ * the histories of other clusters.
  */
-async function openHistories(
+async function successionFor(
   { archive, target, clusterId = null, isOwnOnly = false, signal }: Wanted,
+  histories: readonly History[],
   spans: readonly Span[],
-): Promise<readonly History[]> {
-  const periods = spans
-    .map(periodOf)
-    .filter((each) => (clusterId ?? each.clusterId) === each.clusterId);
-  const hasChoice = new Set(periods.map(({ name }) => name)).size > 1;
-  if (target.kind === "time" || isOwnOnly || !hasChoice) return [];
-  const notes = await readNotes(archive.objects, archive.folder, signal);
-  return endsWith("open", { periods, notes }).map(({ history }) => history);
+): Promise<Succession<ArchivedPeriod>> {
+  const choices = histories.filter((each) => (clusterId ?? each.clusterId) === each.clusterId);
+  if (target.kind === "time" || isOwnOnly || choices.length < 2) return { periods: [], notes: [] };
+  const theirSpans = spans.filter(({ history }) => choices.includes(history));
+  return await readSuccession(archive, choices, theirSpans, signal);
 }
 
 function unrelatedHistoriesError(wanted: Wanted, earlier: Span, later: Span): TransferError {
@@ -158,30 +173,19 @@ function contains(span: Span, target: RestoreTarget): boolean {
 }
 
 /** Whether the archive has log that is newer than `span`, its last span. Such log has no snapshot to be restored from yet. */
-async function hasNewerLog(
-  { archive, clusterId = null, signal }: Wanted,
-  span: Span,
+function hasNewerLog(
+  { clusterId = null }: Wanted,
+  { history, stretch }: Span,
   histories: readonly History[],
-): Promise<boolean> {
-  const { history, stretch, toMs } = span;
+): boolean {
   const continuesAfterGap = history.segments.some(({ last }) => last > stretch.last);
-  if (continuesAfterGap) return true;
   // If the last span is that of a replaced cluster, the wanted cluster has a history but no span yet.
   const isSpanOfPredecessor = clusterId !== null && clusterId !== history.clusterId;
-  if (isSpanOfPredecessor) return true;
-  for (const other of histories) {
-    if (other.clusterId === history.clusterId) {
-      // A cluster begins a history with the next number if its log goes back, because its members got older disks.
-      if (other.number > history.number) return true;
-    } else if (clusterId === null && !other.bases.some(({ isComplete }) => isComplete)) {
-      // Another cluster without a snapshot has no span. Its log is newer if its history was created after this span ended.
-      // The two times come from different clocks, which may differ by `SKEW_MS_MAX`.
-      const origin = await archive.json(originKey(other.folder), signal).catch(nullIfDamaged);
-      const createdMs = Date.parse(String(origin?.["created"]));
-      if (createdMs > toMs - SKEW_MS_MAX) return true;
-    }
-  }
-  return false;
+  // A cluster begins a history with the next number if its log goes back, because its members got older disks.
+  const hasGoneBack = histories.some(
+    (other) => other.clusterId === history.clusterId && other.number > history.number,
+  );
+  return continuesAfterGap || isSpanOfPredecessor || hasGoneBack;
 }
 
 /** Whether the snapshot is known to precede the target. It does if the first mark after the snapshot is not past the target. */

@@ -52,6 +52,8 @@ export interface History {
   readonly proofs: readonly StoredFile[];
   /** The keys of all objects, for deleting the history. */
   readonly keys: readonly string[];
+  /** The size of all objects. */
+  readonly bytes: number;
 }
 
 /** A stretch is a part of a history's log in which no entry is missing. */
@@ -98,6 +100,7 @@ class HistoryBuilder {
   readonly #bases = new Map<string, { readonly index: number; readonly files: StoredFile[] }>();
   readonly #tails: StoredTail[] = [];
   readonly #proofs: StoredFile[] = [];
+  #bytes = 0;
 
   constructor(name: HistoryName) {
     this.#name = name;
@@ -109,6 +112,7 @@ class HistoryBuilder {
     if (parsed.kind === "other") return;
     const file = { key, modifiedMs };
     this.#files.push(file);
+    this.#bytes += bytes;
     if (parsed.kind === "segment")
       this.#segments.push({ first: parsed.first, last: parsed.last, bytes });
     if (parsed.kind === "tail") this.#tails.push({ ...file, index: parsed.index });
@@ -133,6 +137,7 @@ class HistoryBuilder {
       tails: this.#tails.toSorted((a, b) => a.index - b.index || (a.key < b.key ? -1 : 1)),
       proofs: this.#proofs.toSorted((a, b) => byAge(a, b) || (a.key < b.key ? -1 : 1)),
       keys: this.#files.map(({ key }) => key),
+      bytes: this.#bytes,
     };
   }
 }

@@ -6,25 +6,25 @@
  * has rivals. Whether a later cluster has the data of an earlier one is decided in `../succession.ts`.
  */
 import { basename } from "node:path/posix";
-import type { Period } from "../succession.ts";
+import type { Period, Succession } from "../succession.ts";
+import { readNotes } from "../succession-notes.ts";
 import { readManifest } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History } from "./inventory.ts";
+import { originKey } from "./layout.ts";
 import { type Span, restorableSpans } from "./restorable.ts";
 
 export interface ArchivedPeriod extends Period {
   readonly history: History;
-  /** Null if the history cannot be decrypted. */
+  /** Null if the history cannot be read or decrypted. */
   readonly span: Span | null;
 }
 
-export interface ArchiveContents {
+export interface ArchiveContents extends Succession<ArchivedPeriod> {
   /** The spans (restorable periods) of the cluster and of those before it, without its rivals, the oldest first. */
   readonly lineage: readonly Span[];
-  /** The periods of all clusters. */
-  readonly periods: readonly ArchivedPeriod[];
 }
 
 /** Reads an archive for the cluster with the hexadecimal ID `clusterId`. */
@@ -36,7 +36,8 @@ export async function readContents(
 ): Promise<ArchiveContents> {
   try {
     const spans = await restorableSpans(archive, histories, signal);
-    return { lineage: lineageAmong(spans, clusterId), periods: spans.map(periodOf) };
+    const folder = await readSuccession(archive, histories, spans, signal);
+    return { ...folder, lineage: lineageAmong(spans, clusterId) };
   } catch (thrown) {
     if (!(thrown instanceof TransferError && thrown.reason === "Misconfigured")) throw thrown;
   }
@@ -46,23 +47,75 @@ export async function readContents(
   const others: ArchivedPeriod[] = [];
   for (const history of histories.filter((each) => !isOwn(each)))
     others.push(...(await periodFromManifest(archive, history, signal)));
-  const periods = [...others.toSorted((a, b) => a.fromMs - b.fromMs), ...lineage.map(periodOf)];
-  return { lineage, periods };
+  const folder = await readSuccession(archive, histories, lineage, signal);
+  const periods = [...others.toSorted((a, b) => a.fromMs - b.fromMs), ...folder.periods];
+  const unreadable = folder.unreadable.filter(({ name }) => !others.some((it) => it.name === name));
+  return { ...folder, lineage, periods, unreadable };
 }
 
-export function periodOf(span: Span): ArchivedPeriod {
-  const { history, fromMs, toMs, firstRevision, revision } = span;
-  const { folder, clusterId } = history;
-  return {
-    name: basename(folder),
-    clusterId,
-    fromMs,
-    toMs,
-    firstRevision,
-    revision,
-    history,
-    span,
-  };
+/** Reads what `../succession.ts` needs to know about these histories. `spans` are all their spans. */
+export async function readSuccession(
+  archive: ArchiveStore,
+  histories: readonly History[],
+  spans: readonly Span[],
+  signal: AbortSignal,
+): Promise<Required<Succession<ArchivedPeriod>>> {
+  const periods: ArchivedPeriod[] = [];
+  for (const span of spans) {
+    const { history, stretch, fromMs, toMs, firstRevision, revision } = span;
+    const goesOn =
+      history.segments.some(({ last }) => last > stretch.last) ||
+      history.bases.some(({ index }) => index > stretch.last);
+    periods.push({
+      ...identityOf(history),
+      fromMs,
+      toMs,
+      firstRevision,
+      revision,
+      span,
+      beganEmpty: await beganEmpty(archive, history, signal),
+      ...(goesOn ? { unreadableUntilMs: lastWriteOf(history) } : {}),
+    });
+  }
+  const unreadable = histories
+    .filter((history) => hasData(history) && !spans.some((span) => span.history === history))
+    .map((history): ArchivedPeriod => {
+      const toMs = lastWriteOf(history);
+      const range = { fromMs: toMs, toMs, firstRevision: 0, revision: 0 };
+      return { ...identityOf(history), ...range, span: null, unreadableUntilMs: toMs };
+    });
+  return { periods, unreadable, notes: await readNotes(archive.objects, archive.folder, signal) };
+}
+
+export function hasData({ segments, bases }: History): boolean {
+  return segments.length + bases.length > 0;
+}
+
+/** Describes a period that has `unreadableUntilMs`. */
+export function unreadableText({ objects }: ArchiveStore, last: ArchivedPeriod): string {
+  const until = new Date(last.unreadableUntilMs ?? last.toMs).toISOString();
+  return `${objects.uri(last.history.folder)} has files up to ${until} that cannot be restored, because a snapshot or its log is missing or damaged`;
+}
+
+function identityOf(
+  history: History,
+): Pick<ArchivedPeriod, "name" | "clusterId" | "storedBytes" | "history"> {
+  const { folder, clusterId, bytes } = history;
+  return { name: basename(folder), clusterId, storedBytes: bytes, history };
+}
+
+/** Without the store's time, this is the last one that can be printed, so that no earlier dismissal covers the files. */
+function lastWriteOf({ modifiedMs }: History): number {
+  return Math.floor(modifiedMs ?? Date.UTC(9999, 0));
+}
+
+async function beganEmpty(
+  archive: ArchiveStore,
+  { folder }: History,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const origin = await archive.json(originKey(folder), signal).catch(nullIfDamaged);
+  return origin?.["beganEmpty"] === true;
 }
 
 /** Estimates the last period of a history from its newest snapshot. Returns none if there is no snapshot. */
@@ -71,7 +124,7 @@ async function periodFromManifest(
   history: History,
   signal: AbortSignal,
 ): Promise<ArchivedPeriod[]> {
-  const { folder, clusterId, bases, modifiedMs } = history;
+  const { bases, modifiedMs } = history;
   const base = bases.findLast(({ isComplete }) => isComplete);
   if (base === undefined) return [];
   const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
@@ -79,7 +132,9 @@ async function periodFromManifest(
   const { revision } = manifest;
   const fromMs = Date.parse(manifest.created);
   const times = { fromMs, toMs: modifiedMs ?? fromMs, firstRevision: revision, revision };
-  return [{ name: basename(folder), clusterId, ...times, history, span: null }];
+  return [
+    { ...identityOf(history), ...times, span: null, unreadableUntilMs: lastWriteOf(history) },
+  ];
 }
 
 function lineageAmong(allSpans: readonly Span[], clusterId: string): readonly Span[] {

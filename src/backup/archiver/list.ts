@@ -1,11 +1,14 @@
 /** Implements `quorate archive list`, which finds everything that can be restored from a store: archives and backups. */
+import { basename } from "node:path/posix";
 import { timeText } from "../../base/time-text.ts";
-import { backupsAmong, type ListedBackup, listFolder } from "../list-backups.ts";
+import { backupsAmong, type ListedBackup, listFolder, newestFirst } from "../list-backups.ts";
 import { coldErrorOf, type ObjectStore, StoreError } from "../store.ts";
 import { type ListedSource, type ListResult, TransferError } from "../transfer/result.ts";
 import { ArchiveStore } from "./archive-store.ts";
 import type { History } from "./inventory.ts";
 import { archiveOfKey } from "./layout.ts";
+import { keptIn } from "./kept.ts";
+import { readContents } from "./lineage.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import { restorableSpans } from "./restorable.ts";
 import { gapsBetween, spanStartText } from "./state.ts";
@@ -27,11 +30,14 @@ export async function listSources(store: ObjectStore, options: ListOptions): Pro
     if (folder === null || (cluster !== null && placeOf(folder).cluster !== cluster)) continue;
     const archive = new ArchiveStore(store, folder);
     const histories = await archive.inventory(signal);
+    const dismissals = await dismissalsIn(archive, histories, signal);
     for (const history of histories) {
       const sharesId = histories.some(
         (other) => other !== history && other.clusterId === history.clusterId,
       );
-      sources.push(await archiveSource(archive, history, sharesId, signal));
+      const source = await archiveSource(archive, history, sharesId, signal);
+      const dismissal = dismissals.get(basename(history.folder));
+      sources.push(dismissal === undefined ? source : { ...source, dismissal });
     }
   }
   const { backups, broken } = await backupsAmong(store, objects, signal);
@@ -40,9 +46,38 @@ export async function listSources(store: ObjectStore, options: ListOptions): Pro
       sources.push(await backupSource(store, backup, signal));
   return {
     kind: "list",
-    sources: sources.toSorted((a, b) => (b.to ?? "").localeCompare(a.to ?? "")),
+    sources: newestFirst(sources, ({ clusterId, to, revision, flags }) => ({
+      // Only a time selects one of several histories with the same ID.
+      history: `${clusterId}${flags.find((flag) => flag.startsWith("--to-time")) ?? ""}`,
+      unixMs: to === null ? 0 : Date.parse(to),
+      revision: revision ?? 0,
+    })),
     broken: broken.map(({ message }) => message),
   };
+}
+
+/** Returns what dismisses each history that is kept beside the one that was written last, by the name of the history. */
+async function dismissalsIn(
+  archive: ArchiveStore,
+  histories: readonly History[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, string>> {
+  const [current] = histories.toSorted((a, b) => (b.modifiedMs ?? 0) - (a.modifiedMs ?? 0));
+  if (current === undefined || histories.length === 1) return new Map();
+  try {
+    const folder = await readContents(archive, histories, current.clusterId, signal);
+    const kept = keptIn(folder, basename(current.folder));
+    return new Map(kept.map(({ history, dismissal }) => [history, dismissal]));
+  } catch (thrown) {
+    if (!isOutOfReach(thrown)) throw thrown;
+    return new Map();
+  }
+}
+
+/** One archive with another encryption key, or with a cold log, must not hide the others. */
+function isOutOfReach(thrown: unknown): thrown is Error {
+  const lacksKey = thrown instanceof TransferError && thrown.reason === "Misconfigured";
+  return lacksKey || (thrown instanceof StoreError && thrown.kind === "cold");
 }
 
 /** Splits the folder of an archive. An archive at the root gets the path "/", because a missing path has a default. */
@@ -64,7 +99,7 @@ async function archiveSource(
   const { clusterId } = history;
   const { path, cluster } = placeOf(archive.folder);
   const flags = [`--path=${path}`, `--cluster=${cluster}`, `--cluster-id=${clusterId}`];
-  const named = { type: "archive", cluster, clusterId, flags } as const;
+  const named = { type: "archive", cluster, clusterId, flags, storedBytes: history.bytes } as const;
   const unknown = { from: null, to: null, revision: null, gaps: [] };
   try {
     const spans = await restorableSpans(archive, [history], signal);
@@ -83,10 +118,7 @@ async function archiveSource(
       problem: (await checkOldestSnapshots(archive, spans, signal)).coldError?.message ?? null,
     };
   } catch (thrown) {
-    // One archive with another encryption key, or with a cold log, must not hide the others.
-    const lacksKey = thrown instanceof TransferError && thrown.reason === "Misconfigured";
-    const isCold = thrown instanceof StoreError && thrown.kind === "cold";
-    if (!lacksKey && !isCold) throw thrown;
+    if (!isOutOfReach(thrown)) throw thrown;
     return { ...named, ...unknown, problem: thrown.message };
   }
 }
@@ -106,6 +138,7 @@ async function backupSource(
     to: Number.isNaN(createdMs) ? null : timeText(createdMs),
     revision,
     gaps: [],
+    storedBytes: snapshot.bytes,
     problem: (await coldErrorOf(store, snapshot, signal))?.message ?? null,
   };
 }

@@ -1,7 +1,7 @@
 /** Formats the result of a one-time archive command for a terminal. A pipe gets JSON instead. */
-import { dismissalOf } from "../../api/dismissal.ts";
-import { columns } from "../../base/columns.ts";
+import { columns, size } from "../../base/columns.ts";
 import type { ListResult, TransferResult } from "../transfer/result.ts";
+import type { KeptHistory } from "./kept.ts";
 import type { ArchiveStatus } from "./state.ts";
 
 export function outcomeText(outcome: TransferResult | ArchiveStatus): string {
@@ -20,22 +20,25 @@ export function outcomeText(outcome: TransferResult | ArchiveStatus): string {
 }
 
 function listText({ sources, broken }: ListResult): string {
-  const rows = sources.map(({ type, cluster, from, to, revision, flags, problem }) => [
+  const rows = sources.map(({ type, cluster, from, to, revision, storedBytes, flags, problem }) => [
     `${type}${problem === null ? "" : " (!)"}`,
     ...[cluster, from, to, revision].map((cell) => `${cell ?? "-"}`),
+    size(storedBytes),
     flags.join(" "),
   ]);
-  const notes = sources.flatMap(({ flags, gaps, problem }) =>
-    [...(problem === null ? [] : [`(!) ${problem}`]), ...gapLines(gaps)].map(
-      (note) => `${flags.join(" ")}: ${note}`,
-    ),
+  const notes = sources.flatMap(({ flags, gaps, problem, dismissal }) =>
+    [
+      ...(problem === null ? [] : [`(!) ${problem}`]),
+      ...gapLines(gaps),
+      ...(dismissal === undefined ? [] : [`Kept beyond the window. ${dismissalText(dismissal)}`]),
+    ].map((note) => `${flags.join(" ")}: ${note}`),
   );
   // The table is not wrapped, so that the flags can be copied.
   const table =
     rows.length === 0
       ? "There is no archive and no complete backup."
       : columns(
-          ["TYPE", "CLUSTER", "FROM", "TO", "REVISION", "RESTORE WITH"],
+          ["TYPE", "CLUSTER", "FROM", "TO", "REVISION", "SIZE", "RESTORE WITH"],
           rows,
           null,
         ).trimEnd();
@@ -49,13 +52,29 @@ function statusText(status: ArchiveStatus): string {
       ? "Nothing can be restored: the archive has no snapshot with the log after it."
       : `Restorable from ${restorableFrom} to ${restorableTo}, revision ${revision}.`,
     ...gapLines(gaps),
-    ...(status.leftBehind ?? []).map(
-      (left) =>
-        `No cluster has continued the data of the cluster ${left.clusterID}, which ends at ${left.time} with revision ${left.revision}. To let it expire, run the archiver with --dismiss=${dismissalOf(left)}`,
-    ),
+    ...(status.kept ?? []).map(keptText),
     provedAt === null ? "Never proved." : `Last proved at ${provedAt}.`,
     ...(problem === null ? [] : [`Problem: ${problem.message}`]),
   ].join("\n");
+}
+
+function keptText(kept: KeptHistory): string {
+  const { clusterID, time, revision, storedBytes, reason, flags, dismissal } = kept;
+  const data = `the data of the cluster ${clusterID}, which ends at ${time}`;
+  const why = {
+    leftBehind: `No cluster has continued ${data} with revision ${revision}.`,
+    succeeded: `A later cluster has taken over from ${data} with revision ${revision}.`,
+    unreadable: `The archive cannot restore ${data}: a snapshot or its log is missing or damaged.`,
+  }[reason];
+  const restore =
+    flags.length === 0
+      ? ""
+      : ` To restore it, run 'quorate archive fetch' with ${flags.join(" ")}.`;
+  return `${why} It is kept, and takes ${size(storedBytes)}.${restore} ${dismissalText(dismissal)}`;
+}
+
+function dismissalText(dismissal: string): string {
+  return `To let it expire, run the archiver with --dismiss=${dismissal}`;
 }
 
 function gapLines(gaps: ArchiveStatus["gaps"]): string[] {

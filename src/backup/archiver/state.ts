@@ -14,6 +14,7 @@ import { timeText } from "../../base/time-text.ts";
 import type { Time } from "../../process/time.ts";
 import type { LeftBehind } from "../succession.ts";
 import { type TransferFailure, toFailure } from "../transfer/result.ts";
+import type { KeptHistory } from "./kept.ts";
 import { Progress } from "./progress.ts";
 import type { Span } from "./restorable.ts";
 
@@ -33,6 +34,8 @@ export interface ArchiveStatus {
   readonly provedAt: string | null;
   /** The other clusters in the folder whose data this one did not get. Absent if there are none. */
   readonly leftBehind?: readonly LeftBehind[];
+  /** The other histories whose last state outlasts the window, including those above. Absent if there are none. */
+  readonly kept?: readonly KeptHistory[];
   /** Why the archive does not proceed; null if it does. */
   readonly problem: Pick<TransferFailure, "reason" | "message"> | null;
 }
@@ -96,6 +99,7 @@ export class ArchiveState {
   revision = 0;
   provedAtMs: number | null = null;
   leftBehind: readonly LeftBehind[] = [];
+  kept: readonly KeptHistory[] = [];
   uploadedBytes = 0;
   failures = 0;
   /**
@@ -203,6 +207,7 @@ export class ArchiveState {
       gaps: gapsBetween(this.#timedSpans),
       provedAt: provedAtMs === null ? null : timeText(provedAtMs),
       ...(this.leftBehind.length === 0 ? {} : { leftBehind: this.leftBehind }),
+      ...(this.kept.length === 0 ? {} : { kept: this.kept }),
       problem: problem === null ? null : { reason: problem.reason, message: problem.message },
     };
   }

@@ -17,12 +17,13 @@ import { basename } from "node:path/posix";
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { Time } from "../../process/time.ts";
-import { type Lineage, leftBehindBy } from "../succession.ts";
+import { type Lineage, REPORTED_MAX, leftBehindBy, planDismissals } from "../succession.ts";
 import { lastStateOf, updateNotes } from "../succession-notes.ts";
 import type { ArchiveStore } from "./archive-store.ts";
 import type { Bases } from "./bases.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import type { History } from "./inventory.ts";
+import { keptIn } from "./kept.ts";
 import { readContents } from "./lineage.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { findPlace } from "./place.ts";
@@ -134,6 +135,18 @@ export class Upkeep {
     return writer === this.#writerOfLostLog;
   }
 
+  /**
+   * Notes the dismissals although the folder is in use by another cluster. Otherwise an ID without a time would wait until that
+   * cluster is lost, and then dismiss its final state.
+   */
+  async pinDismissals(clusterId: string): Promise<void> {
+    const { archive, lineage, signal } = this.#options;
+    if (lineage.dismissed?.some((dismissal) => !dismissal.includes("@")) !== true) return;
+    const folder = await readContents(archive, await archive.inventory(signal), clusterId, signal);
+    const writer = { own: clusterId, lineage, folder };
+    await updateNotes(archive.objects, archive.folder, writer, signal, planDismissals);
+  }
+
   /** Resolves when the chores that are running have ended. */
   async settle(): Promise<void> {
     await Promise.all(this.#runningChores.values());
@@ -185,10 +198,12 @@ export class Upkeep {
     try {
       const histories = await archive.inventory(signal);
       const id = clusterId.toString(16);
-      const { lineage: spans, periods } = await readContents(archive, histories, id, signal);
-      const writer = { own: basename(folder), lineage, periods };
+      const contents = await readContents(archive, histories, id, signal);
+      const spans = contents.lineage;
+      const writer = { own: basename(folder), lineage, folder: contents };
       const succession = await updateNotes(archive.objects, archive.folder, writer, signal);
       state.leftBehind = leftBehindBy(succession, writer.own).map(lastStateOf);
+      state.kept = keptIn(succession, writer.own).slice(-REPORTED_MAX);
       const lastSpan = spans.at(-1);
       // The span must belong to the log that is being written, and its stretch must include the newest entry.
       const reachesLogEnd =

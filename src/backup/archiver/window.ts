@@ -1,14 +1,12 @@
 /**
- * Decides which files an archive no longer needs for its window, the period that must stay restorable, such as the last week. No
- * other code deletes from an archive, except for a snapshot that has just been found damaged. Pure.
+ * Finds the files that an archive no longer needs for its window, the period that must stay restorable, such as the last week.
+ * Pure.
  *
- * The cleanup in `bases.ts` picks an anchor, which is a snapshot from before the window, and deletes what precedes it.
+ * `cleanup.ts` picks an anchor, which is a snapshot from before the window, and deletes what precedes it if it may.
  */
 import { manifestKey } from "../layout.ts";
-import { CLUSTERS_KEPT, type Succession, endsWith } from "../succession.ts";
 import type { History, StoredBase, StoredFile } from "./inventory.ts";
 import { originKey, segmentKey } from "./layout.ts";
-import type { ArchivedPeriod } from "./lineage.ts";
 import type { Span } from "./restorable.ts";
 
 export interface Window {
@@ -59,59 +57,12 @@ export function anchorsOf(lineage: readonly Span[], window: Window): readonly An
     .toReversed();
 }
 
-/**
- * Returns the last period of each history whose last state is kept beyond the window. The two kinds are counted separately, so
- * that histories which were restored do not push out one that was not.
- */
-export function keptEnds(
-  folder: Succession<ArchivedPeriod>,
-  own: string,
-): readonly ArchivedPeriod[] {
-  return (["open", "restored"] as const).flatMap((fate) =>
-    endsWith(fate, folder)
-      .filter(({ name }) => name !== own)
-      .slice(-CLUSTERS_KEPT),
-  );
-}
-
-/**
- * Returns the keys to delete, in batches from old to new. If the object store's retention policy protects a key, only the rest of
- * that batch has to wait. The caller must have read the anchor, and found that it restores the beginning of the window. The plan
- * does not depend on the files that it deletes, so after an interruption the next plan continues the work.
- */
-export function planRemoval(
-  histories: readonly History[],
+/** Whether the window needs nothing of this history. */
+export function isBeforeWindow(
+  history: History,
   lineage: readonly Span[],
   anchor: Anchor,
-  kept: readonly ArchivedPeriod[],
-): readonly Batch[] {
-  const batches = histories
-    .filter((history) => isBeforeWindow(history, lineage, anchor))
-    .filter((history) => !kept.some((end) => end.history === history))
-    .map(({ folder, keys }) => inDeletionOrder(keys, folder));
-  return [...batches, ...removalWithin(anchor)].filter((keys) => keys.length > 0);
-}
-
-/**
- * Plans to reduce each kept history that lies before the window to its last snapshot and the log after it. Each of these
- * snapshots is an anchor of its own, which the caller must read before it deletes the batches.
- */
-export function planTrims(
-  lineage: readonly Span[],
-  windowAnchor: Anchor,
-  kept: readonly ArchivedPeriod[],
-): readonly { readonly anchor: Anchor; readonly batches: readonly Batch[] }[] {
-  return kept.flatMap(({ history, span }) => {
-    const base = span?.stretch.bases.at(-1);
-    if (span === null || base === undefined || !isBeforeWindow(history, lineage, windowAnchor))
-      return [];
-    const anchor = { ...windowAnchor, span, base, sinceMs: span.toMs };
-    const batches = removalWithin(anchor).filter((keys) => keys.length > 0);
-    return batches.length === 0 ? [] : [{ anchor, batches }];
-  });
-}
-
-function isBeforeWindow(history: History, lineage: readonly Span[], anchor: Anchor): boolean {
+): boolean {
   const isNeeded = lineage
     .slice(lineage.indexOf(anchor.span))
     .some((span) => span.history === history);
@@ -123,36 +74,43 @@ function wasLastWrittenBy({ modifiedMs }: Pick<StoredFile, "modifiedMs">, timeMs
 }
 
 /**
- * Returns the batches for the anchor's own history: older or incomplete snapshots, segments, tails, and all proofs but the last.
+ * Returns the snapshots that the anchor and the log after it make unnecessary: older ones, and incomplete ones. An incomplete one
+ * beyond that log may have lost only its manifest, and is then the only copy of its data.
  */
-function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): readonly Batch[] {
+export function basesBefore({ span, base, storedSinceMs }: Anchor): readonly StoredBase[] {
+  const { bases } = span.history;
+  return bases.filter(
+    (each, at) =>
+      (at < bases.indexOf(base) || (!each.isComplete && each.index <= span.stretch.last)) &&
+      wasLastWrittenBy(each, storedSinceMs),
+  );
+}
+
+/** Returns the batches of the segments and tails before the anchor, and of all proofs but the last. */
+export function logBefore({ span: { history }, base, storedSinceMs }: Anchor): readonly Batch[] {
   const { folder, tails, proofs } = history;
   const isOld = (file: Pick<StoredFile, "modifiedMs">): boolean =>
     wasLastWrittenBy(file, storedSinceMs);
-  const bases = history.bases.filter(
-    (each, at) => (at < history.bases.indexOf(base) || !each.isComplete) && isOld(each),
-  );
   // The segment with the snapshot's last entry is kept, because it tells the time of that entry.
   const segments = history.segments.filter(({ last }) => last < base.index);
   // A tail is obsolete if its entry precedes the snapshot's last entry, or if the same entry has a newer tail.
   const isObsolete = (index: number, at: number): boolean =>
     index < base.index || tails[at + 1]?.index === index;
   return [
-    bases.flatMap(({ keys }) => inDeletionOrder(keys, folder)),
     segments.map((segment) => segmentKey(folder, segment)),
     tails.filter((tail, at) => isObsolete(tail.index, at) && isOld(tail)).map(({ key }) => key),
     proofs
       .slice(0, -1)
       .filter(isOld)
       .map(({ key }) => key),
-  ];
+  ].filter((keys) => keys.length > 0);
 }
 
 /**
  * Sorts keys for deletion. Manifests go first, so that a partly deleted snapshot does not look complete. The origin, the file
  * that describes the history, goes last.
  */
-function inDeletionOrder(keys: readonly string[], historyFolder: string): readonly string[] {
+export function inDeletionOrder(keys: readonly string[], historyFolder: string): readonly string[] {
   const rank = (key: string): number => {
     const isManifest = key.endsWith(manifestKey(""));
     if (isManifest) return 0;

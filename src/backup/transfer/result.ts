@@ -4,7 +4,8 @@
  * transfer. The commands of `quorate archive` use the same types. "Store" means the object store that holds the backups.
  */
 import { StoreError, type StoreErrorKind } from "../store.ts";
-import type { LeftBehind, Lineage } from "../succession.ts";
+import type { Findings } from "../newest-state.ts";
+import type { LeftBehind } from "../succession.ts";
 
 /** Why a transfer failed; also the reason of conditions and events. */
 export type FailureReason =
@@ -71,12 +72,12 @@ export interface VerifyResult {
   readonly seconds: number;
 }
 
-export interface NewestResult {
-  readonly kind: "newest";
-  /** Null if the folder has no files of an earlier cluster. */
-  readonly newest: LeftBehind | null;
-  /** The other clusters whose data was continued, according to the notes in the folder. */
-  readonly continued: NonNullable<Lineage["restoredFrom"]>;
+export interface NewestResult extends Findings {
+  /**
+   * "undecided": the folder has several candidates, and the other folder may tell which is the newest. That is a kind of its own,
+   * so that an operator of 0.4.0 cannot take it for an empty folder.
+   */
+  readonly kind: "newest" | "undecided";
 }
 
 export interface DeleteResult {
@@ -129,6 +130,10 @@ export interface ListedSource {
   readonly gaps: ArchiveVerifyResult["gaps"];
   /** Selects the newest state in `archive fetch` and in `kubectl quorate restore`. */
   readonly flags: readonly string[];
+  /** The size of the backup, or of the history's files. */
+  readonly storedBytes: number;
+  /** For a history that the archiver keeps beyond its window: the value of `archive run --dismiss` that lets it expire. */
+  readonly dismissal?: string;
   /** Why a restore may fail; null if no reason is known. */
   readonly problem: string | null;
 }
@@ -169,10 +174,12 @@ export type TransferResult =
   | TransferFailure;
 
 /** Kubernetes truncates termination messages after 4096 bytes, which would break the JSON. */
+const TERMINATION_BYTES_MAX = 4_000;
 const MESSAGE_BYTES_MAX = 3_000;
 
 export function encodeResult(result: TransferResult): string {
   if (result.kind === "backup") return encodeBackup(result);
+  if ("continued" in result) return encodeNewest(result);
   if (result.kind !== "failure") return JSON.stringify(result);
   const message = truncateForJson(result.message, MESSAGE_BYTES_MAX);
   return JSON.stringify({ ...result, message });
@@ -184,6 +191,19 @@ function encodeBackup(result: BackupResult): string {
   const [, ...leftBehind] = result.leftBehind ?? [];
   const isFinal = Buffer.byteLength(text) <= MESSAGE_BYTES_MAX || leftBehind.length === 0;
   return isFinal ? text : encodeBackup({ ...result, leftBehind });
+}
+
+/** Leaves out what was skipped if it does not fit, but says so. Without all candidates, the search has failed. */
+function encodeNewest(result: NewestResult): string {
+  const { skipped = [], candidates = [] } = result;
+  for (let count = skipped.length; count >= 0; count--) {
+    const rest = `${skipped.length - count} more were skipped, which 'quorate archive list' shows`;
+    const shortened = count < skipped.length ? { skipped: [...skipped.slice(0, count), rest] } : {};
+    const text = JSON.stringify({ ...result, ...shortened });
+    if (Buffer.byteLength(text) <= TERMINATION_BYTES_MAX) return text;
+  }
+  const message = `the folder ends with ${candidates.length} unrelated clusters, which 'quorate archive list' shows`;
+  return JSON.stringify({ kind: "failure", reason: "NotFound", message });
 }
 
 /** Shortens a text whose JSON exceeds `bytesMax`. Assumes the worst case, in which each character takes six bytes (`\u0000`). */
@@ -209,6 +229,7 @@ const KINDS: ReadonlySet<string> = new Set([
   "restore",
   "verify",
   "newest",
+  "undecided",
   "delete",
   "exists",
   "archiveVerify",

@@ -140,11 +140,11 @@ describe("the window of an archive", () => {
     assert.deepEqual([own.left(), other.left().length], [[5, 6, 7, 8], 7]);
   });
 
-  it("keeps an earlier cluster while it is needed, and then deletes it in spite of failures", async () => {
+  it("keeps a dismissed cluster while it is needed, and then deletes it in spite of failures", async () => {
     const machine = await MachineFixture.open();
     const earlier = await written("line", 4n, 2, 0, machine);
     const { history } = await written("line", 5n, 2, 20, machine);
-    await clean("line", history.nowMs);
+    await clean("line", history.nowMs, undefined, { dismissed: ["4"] });
     assert.deepEqual(earlier.left(), [0, 1]);
     for (let at = 0; at < 2; at++) {
       history.write(10);
@@ -217,10 +217,11 @@ describe("the window of an archive", () => {
     ],
     [
       "place",
-      "deletes a cluster that was restored in place",
+      "keeps the last state of a cluster that was restored in place",
       { isComplete: true, replaced: ["4"] },
-      [],
+      [1],
     ],
+    ["machine", "keeps the last state of a cluster about which nothing is known", {}, [1]],
   ] as const)
     it(`${what}, although the revision has risen`, async () => {
       const machine = await MachineFixture.open();
@@ -232,7 +233,7 @@ describe("the window of an archive", () => {
       assert.deepEqual(earlier.left(), kept);
     });
 
-  it("keeps the last state of only ten such clusters", async () => {
+  it("keeps the last state of any number of such clusters", async () => {
     const earlier = [];
     for (let at = 0; at < 11; at++) {
       earlier.push(await written("many", BigInt(0x10 + at), 1, at * 30));
@@ -242,7 +243,7 @@ describe("the window of an archive", () => {
     await clean("many", history.nowMs);
     assert.deepEqual(
       earlier.map(({ left }) => left().length),
-      [0, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1],
+      [1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1],
     );
   });
 

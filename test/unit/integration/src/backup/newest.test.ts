@@ -8,6 +8,7 @@ import { runArchive } from "../../../../../src/backup/archiver/commands.ts";
 import { reviewBackups } from "../../../../../src/backup/backup-succession.ts";
 import { ClaimStore } from "../../../../../src/backup/claim.ts";
 import { encodeManifest } from "../../../../../src/backup/layout.ts";
+import { type Findings, chooseNewest } from "../../../../../src/backup/newest-state.ts";
 import type { LeftBehind, Lineage } from "../../../../../src/backup/succession.ts";
 import { runTransfer } from "../../../../../src/backup/transfer/transfer.ts";
 import { timeText } from "../../../../../src/base/time-text.ts";
@@ -23,11 +24,15 @@ const folder = scratch();
 const root = folder.path;
 after(() => folder[Symbol.dispose]());
 
-/** Returns the ID of the newest cluster, null if there is none, or else the error. */
+/** Returns the ID of the newest cluster, null if there is none, or else the candidates or the error. */
 async function newest(...args: readonly string[]): Promise<string | null> {
   const { result } = await captured(runTransfer, [...args, `--store-dir=${root}`]);
   if (result["kind"] === "failure") return `error: ${String(result["message"])}`;
-  return (result["newest"] as LeftBehind | null)?.clusterID ?? null;
+  const choice = chooseNewest([result as unknown as Findings]);
+  if (choice.kind !== "unclear") return choice.kind === "found" ? choice.newest.clusterID : null;
+  assert.equal(result["kind"], "undecided", "an operator of 0.4.0 must not start empty");
+  const ids = choice.candidates.map(({ clusterID }) => clusterID);
+  return `unrelated: ${ids.toSorted().join(", ")}`;
 }
 
 describe("the newest state of an archive", () => {
@@ -64,15 +69,17 @@ describe("the newest state of an archive", () => {
       archive("fetch", `--dir=${join(root, dir)}`, ...flags);
     assert.match(String((await fetch("end"))["message"]), choice);
     assert.match(String((await fetch("revision", "--to-revision=4"))["message"]), choice);
-    assert.match((await search("fell")) ?? "", choice);
+    assert.equal(await search("fell"), "unrelated: a, b");
     assert.equal((await fetch("id", "--cluster-id=a"))["kind"], "archiveFetch");
     assert.equal(
       (await fetch("time", `--to-time=${timeText(NOON + 3_000)}`))["kind"],
       "archiveFetch",
     );
-    assert.deepEqual((await archive("status"))["leftBehind"], [
-      { clusterID: "a", time: "2026-12-19T12:00:06.000Z", revision: 7 },
-    ]);
+    const { leftBehind } = (await archive("status")) as { leftBehind: LeftBehind[] };
+    assert.deepEqual(
+      leftBehind.map((state) => ({ ...state, storedBytes: Number(state.storedBytes) > 0 })),
+      [{ clusterID: "a", time: "2026-12-19T12:00:06.000Z", revision: 7, storedBytes: true }],
+    );
   });
 });
 
@@ -162,7 +169,7 @@ describe("the newest backup", () => {
     store("empty", "a", 0, 9);
     store("empty", "b", 1, 20);
     assert.deepEqual(await review("empty", "b", { isComplete: true }), ["a"]);
-    assert.match((await search("empty")) ?? "", /^error: .*unrelated clusters/);
+    assert.equal(await search("empty"), "unrelated: a, b");
     assert.deepEqual(await review("empty", "b", { isComplete: true, dismissed: ["a"] }), []);
     assert.equal(await search("empty"), "b");
   });
@@ -180,7 +187,7 @@ describe("the newest backup", () => {
     assert.deepEqual(await review("copied", "a", { isComplete: true }), ["c"]);
     store("copied", "c", 4, 1e12);
     assert.deepEqual(await review("copied", "c", copy), ["a"]);
-    assert.match((await search("copied")) ?? "", /^error: .*unrelated clusters/);
+    assert.equal(await search("copied"), "unrelated: a, c");
     await review("copied", "a", { isComplete: true, dismissed: ["c"] });
     assert.equal(await search("copied"), "a");
   });

@@ -1,0 +1,43 @@
+/** Describes the histories whose last state an archive keeps beyond its window, until a person dismisses it. Pure. */
+import { dismissalOf } from "../../api/dismissal.ts";
+import { type LeftBehind, type Succession, endsOf, fateOf } from "../succession.ts";
+import { lastStateOf } from "../succession-notes.ts";
+import type { ArchivedPeriod } from "./lineage.ts";
+
+export interface KeptHistory extends LeftBehind {
+  /** The name of its folder. */
+  readonly history: string;
+  readonly storedBytes: number;
+  /** If it is "unreadable", the time is that of the last file, and the revision is 0. */
+  readonly reason: "leftBehind" | "succeeded" | "unreadable";
+  /** Selects the last state in `archive fetch`. Empty if nothing can be restored. */
+  readonly flags: readonly string[];
+  /** The value of `--dismiss`, or of the operator's annotation, that lets it expire. */
+  readonly dismissal: string;
+}
+
+/** Returns the kept histories besides the one with the name `own`, the oldest first. */
+export function keptIn(folder: Succession<ArchivedPeriod>, own: string): KeptHistory[] {
+  const ends = endsOf(folder);
+  return ends
+    .filter((last) => last.name !== own && fateOf(last, folder) !== "replaced")
+    .toSorted((a, b) => a.toMs - b.toMs)
+    .map((last) => {
+      const { name, clusterId, toMs, unreadableUntilMs } = last;
+      const state = { ...lastStateOf(last), history: name, storedBytes: last.history.bytes };
+      const time = new Date(unreadableUntilMs ?? toMs).toISOString();
+      const dismissal = dismissalOf({ clusterID: clusterId, time });
+      if (!folder.periods.includes(last))
+        return { ...state, reason: "unreadable", flags: [], dismissal };
+      // Without a time, the ID would select a later history or later files.
+      const needsTime =
+        (last.span !== null && unreadableUntilMs !== undefined) ||
+        ends.some((other) => other !== last && other.clusterId === clusterId);
+      const flags = [
+        `--cluster-id=${clusterId}`,
+        ...(needsTime ? [`--to-time=${state.time}`] : []),
+      ];
+      const reason = fateOf(last, folder) === "open" ? "leftBehind" : "succeeded";
+      return { ...state, reason, flags, dismissal };
+    });
+}
