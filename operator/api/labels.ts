@@ -52,6 +52,13 @@ export const KEY_DOCS: readonly KeyDoc[] = [
       "IDs of other clusters, separated by commas, whose data you no longer need. Their archives expire with the window, and HistoryLeftBehind ignores them. ID@TIME means only the history that ends at that time.",
   },
   {
+    name: "quorate.io/released-mismatch",
+    kind: "annotation",
+    on: "QuorateCluster",
+    means:
+      "The ID of one mismatch between members, from the status. The operator deletes volumes and adds members despite it.",
+  },
+  {
     name: "quorate.io/allow-repeat",
     kind: "annotation",
     on: "QuorateTask that destroys data",

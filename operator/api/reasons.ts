@@ -226,8 +226,12 @@ export const STALLED_REASONS = {
     "Correct the cause that the message names, such as a webhook that does not answer.",
   ),
   RetainedClaim: info(
-    "The volume for a new member holds the data of another one.",
-    "Delete the claim and its pod if you do not need the data.",
+    "A member's volume holds the data of another member or cluster, and the operator does not delete it.",
+    "Run the command in the message that uses the data, or the one that gives it up.",
+  ),
+  MembersDiffer: info(
+    "The members have different data. The operator keeps their volumes.",
+    "Replace the members that have wrong data. The message has the commands.",
   ),
   SeedLost: info(
     "The first member lost its disk before the cluster had a second one.",

@@ -19,6 +19,7 @@ import type {
 } from "../../api/gen/types.ts";
 import type { OperationType } from "../../api/operations.ts";
 import type { RestoreStage, SearchedPlace, SnapshotLocation } from "./backup-port.ts";
+import type { Comparison, CoveredState, Doubt } from "./findings.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
@@ -100,7 +101,7 @@ export type MemberReplacement =
   /** The member is in the member list, and its disk is empty. */
   | "DiskEmpty"
   /**
-   * The disk has the data of a member that was removed. Also used if a restore was abandoned while it exchanged the data on this
+   * The disk has the data of another member. Also used if a restore was abandoned while it exchanged the data on this
    * disk, so that the disk may have the restored data instead of the member's own (see `isDiskInDoubt`).
    */
   | "DiskOfAnother"
@@ -228,6 +229,8 @@ interface OperationStates {
     readonly nonce: string;
     /** Claims of all other members. The administrator has acknowledged their loss. */
     readonly claimUids: readonly string[];
+    /** The state of each of those claims that the acknowledgment covers. Absent if an earlier release began the operation. */
+    readonly covered?: Readonly<Record<string, CoveredState>>;
   };
   MovePeers: {
     /** Scheme of the new peer URLs. */
@@ -250,6 +253,8 @@ interface OperationStates {
     readonly size: number;
     /** Claims of all members but the first. The administrator has acknowledged their loss. */
     readonly claimUids: readonly string[];
+    /** As in a recovery. */
+    readonly covered?: Readonly<Record<string, CoveredState>>;
     /**
      * For a restore in place, where the snapshot was found. The location is stored because the objects that point to it may be
      * deleted later. Null before the snapshot is found.
@@ -399,6 +404,10 @@ export interface Journal {
   readonly operation: Operation | null;
   /** Replacements that may have removed their member and left its claim. Absent if there are none. */
   readonly abandonedReplacements?: readonly AbandonedReplacement[] | undefined;
+  /** What is known against claims, by their UIDs. Absent if nothing is. */
+  readonly doubts?: Readonly<Record<string, Doubt>> | undefined;
+  /** Absent before the members are first compared. */
+  readonly comparison?: Comparison | undefined;
   /** Number of operations so far. */
   readonly counter: number;
   /** For each member, how often its unready pod was recreated, and when that last happened. */

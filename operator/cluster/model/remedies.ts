@@ -57,6 +57,8 @@ export const REMEDIES = {
     `kubectl quorate restore ${cluster} -n ${namespace} ${flags} --acknowledge-data-loss`,
   dismiss: (cluster: string, namespace: string, annotation: string): string =>
     `kubectl annotate quoratecluster ${cluster} -n ${namespace} --overwrite ${annotation}`,
+  releaseHold: (cluster: string, namespace: string, annotation: string): string =>
+    REMEDIES.dismiss(cluster, namespace, annotation),
   createWithoutClaims: (): string =>
     "Delete this cluster and its volume claims, and create it again",
   createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",
@@ -70,8 +72,7 @@ export const REMEDIES = {
   removeStranger: (): string =>
     "If you do not need that member, remove it with quorate ctl member remove",
   createReplaceTask: (): string => "create a replaceMember QuorateTask",
-  replaceWrongMembers: (): string =>
-    "replace the members that have wrong data, using QuorateTasks. A replacement copies the leader's data, so make sure that the leader has the correct data",
+  replaceWrongMembers: (): string => "replace the members that have wrong data, using QuorateTasks",
   addMembers: (): string => "add members first",
   renameTask: (): string => "To run the task, create it with another name",
   allowRepeat: (annotation: string): string =>

@@ -9,6 +9,7 @@
  */
 import { type Wait, wait } from "./action.ts";
 import { type ClusterView, type MemberSlot, mayServe } from "./cluster-view.ts";
+import { doubtOf } from "./doubts.ts";
 import { isTerminating } from "./kube-types.ts";
 
 /** The smallest number of voters that leaves two copies of the data when one voter is removed. */
@@ -55,13 +56,14 @@ export function neededMembers(view: ClusterView, replicas: number = view.spec.re
 
 /**
  * Returns what the operator must wait for before it removes this member, or null if it need not wait. This rule does not hold
- * back a member that is down. One that may still serve has a copy of the data, so it stays in these cases:
+ * back a member that is down, or whose data was given up. Any other has a copy of the data, so it stays in these cases:
  *
  * - A surge is over, and its pod still exists without being a member.
  * - The cluster has fewer voters than it needs.
  */
 export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | null {
   const { voters, journal } = view;
+  if (doubtOf(view, slot)?.isGivenUp === true) return null;
   const isClaimDeleted = isOnDeletedClaim(view, slot);
   // With up to two voters, the member list is readable only if all of them answer. So this voter runs, even if it seems down.
   const mustBeRunning = isClaimDeleted && voters.length <= 2;
@@ -93,6 +95,7 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
  */
 export function whyRemovalIsUnsafe(view: ClusterView, slot: MemberSlot): string | null {
   if (slot.member?.isLearner !== false || isUnsafe(view, slot)) return null;
+  if (doubtOf(view, slot)?.isGivenUp === true) return null;
   const other = view.slots.find((each) => isUnsafe(view, each));
   return other === undefined
     ? null

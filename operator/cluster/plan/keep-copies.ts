@@ -18,6 +18,9 @@ import {
 import { write } from "../model/step.ts";
 import { inNamespace, REMEDIES } from "../model/remedies.ts";
 import { interrupt } from "./operations.ts";
+import { isClaimKept } from "./claim-deletion.ts";
+import { awaitDecision } from "./kept-claims.ts";
+import { deletesClaim } from "./membership/remove-member.ts";
 
 /**
  * Returns `step`, the next step of the operation, unless it would take away a copy that is needed. The operation is then
@@ -45,9 +48,12 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   if (step.kind !== "memberRemove") return null;
   const slot = view.slots.find(({ member }) => member?.id === step.id);
   if (slot === undefined) return null;
+  // Something may have become known against the claim since the operation began.
+  const deletes =
+    operation.type === "ReplaceMember" ||
+    (operation.type === "RemoveMember" && deletesClaim(view, slot));
+  if (deletes && isClaimKept(view, slot)) return awaitDecision(view, slot)?.message ?? null;
   if (operation.type !== "ReplaceMember") return whyRemovalIsUnsafe(view, slot);
-  // Data that differs from the majority's is not a copy worth keeping.
-  if (operation.reason === "Diverged") return null;
   // A member that has a safe copy and may still serve is replaced only after the voters that have none. A member that is down
   // does not wait for them, because their replacements may in turn be waiting for it.
   const unsafeCopyMessage = mayServe(view, slot) ? whyRemovalIsUnsafe(view, slot) : null;

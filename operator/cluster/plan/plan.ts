@@ -46,6 +46,7 @@ import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
 import { planFencing, planUnfencing } from "./membership/fencing.ts";
 import { planFollowedCluster, planSeedAgain } from "./lifecycle/following.ts";
 import { keepingCopies, planDeletedClaims } from "./keep-copies.ts";
+import { planDoubtRecords } from "./kept-claims.ts";
 import { planKeptSecrets } from "./security/kept-secrets.ts";
 import { planFrozen } from "./lifecycle/frozen.ts";
 import { planHibernationStart } from "./lifecycle/hibernation.ts";
@@ -166,6 +167,7 @@ const ALWAYS: readonly Upkeep[] = [
     // A size of 0 means that no pod may run. A restore relies on that, so nothing continues until the StatefulSet is scaled.
     holdsUp: ({ journal }) => (journal.size === 0 ? "everything" : "nothing"),
   },
+  { decide: planDoubtRecords, holdsUp: "nothing" },
   { decide: planDeletedUsers, holdsUp: "nothing" },
   { decide: planPodLabels, holdsUp: "nothing" },
   { decide: planHeldJob, holdsUp: "nothing" },

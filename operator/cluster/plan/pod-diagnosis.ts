@@ -298,15 +298,6 @@ export function indicatesDamagedData({ exitCode, message = "" }: ContainerEnd): 
   return message.split("\n").some((line) => DAMAGE.test(line) && !NONFATAL_LINE.test(line));
 }
 
-/**
- * Whether the member has writes that the majority lacks, because the majority has continued from older copies of its disks.
- * Earlier releases exit in that case, so the container's last output is checked too.
- */
-export function hasOtherHistory({ pod, boot }: MemberSlot): boolean {
-  const end = pod === null || boot !== null ? null : lastContainerEndOf(pod);
-  return (boot?.reason ?? end?.message)?.includes("the only copy of acknowledged writes") === true;
-}
-
 /** Whether the pod cannot run because the node of its local volume does not exist any more. */
 export function isStranded(view: ClusterView, { pod, claim }: MemberSlot): boolean {
   if (pod === null || pod.status?.phase !== "Pending" || claim === null) return false;

@@ -9,6 +9,7 @@ import { REMEDIES } from "../model/remedies.ts";
 import { corruptionRepairFailure } from "../plan/repair/corruption-repair.ts";
 import { fenceRefusal } from "../plan/membership/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
+import { decisionWaits } from "../plan/kept-claims.ts";
 import { overduePodsMessage, silentNodesMessage } from "../plan/repair/overdue-pods.ts";
 import { lacksMemory, lacksStorageClass } from "../plan/pod-diagnosis.ts";
 import { bestSurvivor, emptiedMajority, recoveryCommand } from "../plan/repair/quorum-recovery.ts";
@@ -64,11 +65,13 @@ export function problemsOf(
   if (view === null) return actionProblems;
   // Reports voters whose claims are being deleted. It is listed early if it is stalled, and last if it is not.
   const claimsWait = deletedClaimsWait(view);
+  const decisions = decisionWaits(view);
   const outOfMemorySlots = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
     // What is wrong with the members, their pods, and their disks. A null message adds no problem.
     ...stalling("DataLost", lostQuorumMessage(view)),
     ...(claimsWait?.stalled === true ? stalling(claimsWait.reason, claimsWait.message) : []),
+    ...decisions.flatMap(({ reason, message }) => stalling(reason, message)),
     ...stalling("PodNotStopped", overduePodsMessage(view)),
     ...stalling("RollFailed", failedRolloutMessage(view)),
     ...stalling("OutOfMemory", outOfMemoryMessage(outOfMemorySlots)),
@@ -80,8 +83,11 @@ export function problemsOf(
     ...cordonProblems(view),
     ...stalling("NoNodeForVolume", volumesWithoutNodeMessage(view)),
 
-    // What the operator cannot get done. The action may be the wait for deleted claims, which is not listed again.
-    ...actionProblems.filter(({ reason }) => reason !== claimsWait?.reason),
+    // What the operator cannot get done. The action may be one of the waits above, which is not listed again.
+    ...actionProblems.filter(
+      ({ reason, message }) =>
+        reason !== claimsWait?.reason && !decisions.some((each) => each.message === message),
+    ),
     // A setback may be what the action waits for, and is then not listed again.
     ...setbacks.flatMap(({ wait }) =>
       wait.stalled && wait.message !== actionProblems[0]?.message

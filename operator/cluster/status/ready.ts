@@ -22,6 +22,7 @@ import { valueOf } from "../model/observed-state.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
 import { type Problem, messageOf } from "./problems.ts";
 import { awaitsProof } from "../model/proven-volumes.ts";
+import { spareClaimsText } from "../plan/kept-claims.ts";
 import { askedSpec } from "../plan/spec-acceptance.ts";
 import { inNamespace, REMEDIES } from "../model/remedies.ts";
 
@@ -127,7 +128,7 @@ function isPutOff(action: Action): boolean {
  * - Tools that follow kstatus, such as Flux, do not read a condition's generation, so they continue.
  */
 function buildAtRest(view: ClusterView, action: Action): Ready {
-  const healthy = `all ${view.spec.replicas} members are healthy${unprovenVolumesText(view)}`;
+  const healthy = `all ${view.spec.replicas} members are healthy${unprovenVolumesText(view)}${spareClaimsText(view)}`;
   const isPaused = action.kind === "wait" && action.reason === "Paused";
   const reason = isPaused ? "Paused" : "AllMembers";
   const message = isPaused ? `${healthy}; ${action.message}` : healthy;

@@ -37,6 +37,7 @@ import {
 } from "../../model/volumes.ts";
 import { oversizedClaimsOf, withProvenVolumes } from "../../model/proven-volumes.ts";
 import type { DefaultedClusterSpec } from "../../../api/gen/types.ts";
+import { deleteEmptyClaim } from "../claim-deletion.ts";
 
 /**
  * Returns the next action for a cluster without a journal. Existing claims may hold the data of an earlier cluster, so the
@@ -96,11 +97,11 @@ export function planClusterCreation(observed: ObservedState): Action {
  */
 export function planUnfinishedCopyDeletion({ claims }: ObservedState): Action | null {
   for (const claim of claims.values()) {
-    const { name, uid = "", annotations } = claim.metadata;
+    const { name, annotations } = claim.metadata;
     if (annotations?.[COPY_ANNOTATION] === undefined) continue;
     return isTerminating(claim)
       ? wait("AwaitDiskGone", `the claim ${name}, an unfinished copy, is still being deleted`)
-      : { kind: "deleteClaim", name, uid, vacated: null };
+      : deleteEmptyClaim(claim);
   }
   return null;
 }

@@ -7,6 +7,7 @@ import { type Action, wait } from "../../model/action.ts";
 import { isOwned } from "../../model/drift.ts";
 import { type ObservedState, specOf } from "../../model/observed-state.ts";
 import { isOverdue, isTerminating } from "../../model/kube-types.ts";
+import { deleteClaimWithCluster } from "../claim-deletion.ts";
 
 /** Set while `storage.retention.onDelete` is `Delete`. */
 export const FINALIZER = "quorate.io/volumes";
@@ -50,10 +51,8 @@ export function planDeletion(observed: ObservedState): Action {
   const awaitsStatefulSet = statefulSet !== null && pods.size === 0;
   if (stoppingPods.length > 0 || awaitsStatefulSet)
     return wait("AwaitPodsGone", `${stoppingPods.length} pods have not stopped yet`);
-  for (const { metadata } of claims.values()) {
-    if (metadata.deletionTimestamp === undefined)
-      return { kind: "deleteClaim", name: metadata.name, uid: metadata.uid ?? "", vacated: null };
-  }
+  for (const claim of claims.values())
+    if (!isTerminating(claim)) return deleteClaimWithCluster(claim);
   // A Job that has finished transferring a snapshot may still have a pod, which would keep a claim from being deleted.
   const [job] = observed.heldJobs;
   if (job !== undefined) return { kind: "deleteJob", name: job };

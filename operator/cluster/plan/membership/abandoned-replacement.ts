@@ -11,6 +11,7 @@ import type { Action } from "../../model/action.ts";
 import { type ClusterView, type MemberSlot, slotOf } from "../../model/cluster-view.ts";
 import type { AbandonedReplacement, Journal, Operation } from "../../model/journal.ts";
 import { begin, write } from "../../model/step.ts";
+import { isClaimKept } from "../claim-deletion.ts";
 
 /** Returns the change to the journal that records this replacement as abandoned. */
 export function withAbandonedReplacement(
@@ -32,7 +33,9 @@ export function planAbandonedReplacementCleanup(view: ClusterView): Action | nul
 /** Begins an unfinished replacement again, and drops its record. */
 export function planUnfinishedReplacement(view: ClusterView): Action | null {
   const { abandonedReplacements: records = [] } = view.journal;
-  const record = records.find((each) => isUnfinished(view, each));
+  const mayDelete = ({ member }: AbandonedReplacement): boolean =>
+    view.slots.some((slot) => slot.name === member && !isClaimKept(view, slot));
+  const record = records.find((each) => isUnfinished(view, each) && mayDelete(each));
   if (record === undefined) return null;
   const others = withRecords(records.filter((each) => each !== record));
   return begin(view, { ...record, type: "ReplaceMember", step: "Remove" }, others);

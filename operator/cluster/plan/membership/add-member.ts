@@ -3,12 +3,12 @@
  * list as a learner. The operator then gives the learner a boot ticket, and promotes it when it has caught up. New members and
  * replaced ones join in the same way.
  */
-import type { BootFile, BootReport } from "../../../../src/api/boot.ts";
+import type { BootFile } from "../../../../src/api/boot.ts";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import { type Action, stalled, awaitMemberList, wait } from "../../model/action.ts";
 import { withBootFile, type Operation } from "../../model/journal.ts";
 import { isTerminating } from "../../model/kube-types.ts";
-import { awaitReplacement, neededMembers } from "../../model/safe-copies.ts";
+import { awaitReplacement, isReplacementManual, neededMembers } from "../../model/safe-copies.ts";
 import { wipe } from "./wipe.ts";
 import {
   STEP_MS,
@@ -35,6 +35,10 @@ import { needsReplacement } from "../repair/member-repair.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import type { Exit } from "../../model/exit.ts";
 import { isMoveWanted } from "../../model/proven-volumes.ts";
+import { holdOf, mismatchOf } from "../../model/doubts.ts";
+import { deleteEmptyClaim, deleteMemberClaim, isClaimKept } from "../claim-deletion.ts";
+import { awaitDecision, keptClaimWait, mismatchWait } from "../kept-claims.ts";
+import { corruptAlarms } from "../repair/corruption-repair.ts";
 
 export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMember">): Action {
   if (view.memberList === null) return awaitMemberList();
@@ -138,6 +142,7 @@ function whyReplacementComesFirst(
     (slot) =>
       slot.name !== operation.member &&
       needsReplacement(view, slot) !== null &&
+      !isClaimKept(view, slot) &&
       awaitReplacement(view, slot) === null,
   );
   if (broken !== undefined && view.voters.length > 2)
@@ -157,6 +162,8 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
       `the claim ${claim.metadata.name} is still being deleted. After that, ${slot.name} starts with a new claim`,
     );
   if (pod === null) return wait("AwaitPod", `${slot.name} has no pod yet`);
+  const keptClaim = keptClaimWait(view, slot);
+  if (keptClaim !== null) return keptClaim;
   const [otherLearner] = view.learners;
   if (otherLearner !== undefined)
     return wait(
@@ -167,15 +174,7 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   const hasOldBootFile = ticket !== null || fence !== null;
   if (hasOldBootFile) return write(view, { boot: withBootFile(view.journal, slot.name, null) });
   // The disk is not empty: it has the data of an earlier member.
-  if (boot !== null && boot.memberId !== null) {
-    if (isOfRemovedMember(view, boot) && view.spec.storage.retention.onScaleIn === "Delete")
-      return wipe(slot);
-    return stalled(
-      "RetainedClaim",
-      `the claim ${claim?.metadata.name ?? ""} has the data of member ${boot.memberId}, which does not belong to the cluster: ` +
-        REMEDIES.deleteRetainedClaim(),
-    );
-  }
+  if (boot !== null && boot.memberId !== null) return planUsedDisk(view, slot, boot.memberId);
   if (boot === null || boot.phase !== "AwaitingTicket")
     return wait("AwaitIdle", `${slot.name} is not ready to join: ${describePod(view, slot)}`);
   // While the cluster moves to TLS or away from it, the pod may still advertise the old scheme. The pod would then look for its
@@ -187,7 +186,37 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   const quorum = quorumOf(view.voters.length + 1);
   if (view.voters.length > 1 && healthyVoters(view) < quorum)
     return wait("AwaitQuorum", `${quorum} healthy members are needed before ${slot.name} is added`);
-  return { kind: "memberAdd", peerUrl: slot.peerUrl };
+  return awaitAgreement(view) ?? { kind: "memberAdd", peerUrl: slot.peerUrl };
+}
+
+/** Deletes the disk of an earlier member, unless the retention policy keeps it, or that member is listed at another pod. */
+function planUsedDisk(view: ClusterView, slot: MemberSlot, memberId: string): Action {
+  const isListed = view.memberList?.some(({ id }) => id === memberId) ?? true;
+  const isRetained = isListed || view.spec.storage.retention.onScaleIn !== "Delete";
+  const deletion = isRetained ? null : deleteMemberClaim(view, slot);
+  if (deletion !== null) return wipe(slot, deletion);
+  return (
+    (isRetained ? null : awaitDecision(view, slot)) ??
+    stalled(
+      "RetainedClaim",
+      `the claim ${slot.claim?.metadata.name ?? ""} has the data of member ${memberId}, which does not belong to the cluster: ` +
+        REMEDIES.deleteRetainedClaim(),
+    )
+  );
+}
+
+/** A new member copies the leader's data, so none joins while that data may be wrong. Returns null if a member may join. */
+function awaitAgreement(view: ClusterView): Action | null {
+  if (holdOf(view) !== null) return mismatchWait(view);
+  // Under the alarm, the join waits only for the repair's comparison. If that has found a mismatch, a person has released it.
+  const awaitsRepair =
+    corruptAlarms(view).length > 0 && !isReplacementManual(view) && mismatchOf(view) === null;
+  return awaitsRepair
+    ? wait(
+        "AwaitAlarms",
+        "no member joins until the data of the members has been compared for the alarm CORRUPT",
+      )
+    : null;
 }
 
 /** Returns the next step for the learner `id`: issue its ticket, wait until it has started and caught up, and promote it. */
@@ -284,16 +313,7 @@ function planJoinRollback(
   if (view.journal.boot[operation.member] !== undefined) return write(view, { boot });
   const idOnDisk = slot?.boot?.memberId ?? null;
   const hasLearnerData = idOnDisk !== null && idOnDisk === operation.memberId;
-  if (slot !== null && hasLearnerData) return wipe(slot);
+  if (slot?.claim != null && hasLearnerData)
+    return wipe(slot, deleteEmptyClaim(slot.claim, slot.peerUrl));
   return finish(view, "Abandoned", reason);
-}
-
-/** Whether the disk belongs to a removed member of this cluster. */
-function isOfRemovedMember(view: ClusterView, { clusterId, memberId }: BootReport): boolean {
-  return (
-    clusterId !== null &&
-    clusterId === view.journal.clusterId &&
-    view.memberList !== null &&
-    !view.memberList.some(({ id }) => id === memberId)
-  );
 }

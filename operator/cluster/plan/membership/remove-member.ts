@@ -21,6 +21,7 @@ import { isSurge } from "../../model/surge.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
 import type { Exit } from "../../model/exit.ts";
+import { deleteMemberClaim } from "../claim-deletion.ts";
 
 /** After this many attempts to transfer leadership, the leader is removed anyway. */
 const TRANSFERS_MAX = 3;
@@ -128,8 +129,7 @@ function deletePodAndDisk(
   if (operation.claimUid === null)
     return proceed(view, operation, { step: "StopPod", claimUid: uid });
   if (uid !== operation.claimUid) return done;
-  // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.
-  if (!isTerminating(slot.claim)) return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+  if (!isTerminating(slot.claim)) return deleteMemberClaim(view, slot) ?? done;
   return isDoneWaiting ? done : wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
 }
 

@@ -20,6 +20,7 @@ import { REMEDIES } from "../../model/remedies.ts";
 import type { Exit } from "../../model/exit.ts";
 import { withAbandonedReplacement } from "./abandoned-replacement.ts";
 import { exitOfRemoval, yieldToAlarm } from "./remove-member.ts";
+import { deleteMemberClaim } from "../claim-deletion.ts";
 
 export function planReplaceMemberStep(
   view: ClusterView,
@@ -104,13 +105,15 @@ function deleteDiskAndPod(
   // The new claim and the new pod have the same names as the old ones, so the old ones are recognized by their UIDs.
   if (claim !== null && claimUid !== null && claimUid === operation.claimUid) {
     if (!isTerminating(claim))
-      return {
-        kind: "deleteClaim",
-        name: claim.metadata.name,
-        uid: claimUid,
-        // The deletion fails if a member still has this peer URL.
-        vacated: slot.peerUrl,
-      };
+      return (
+        deleteMemberClaim(view, slot) ??
+        finish(
+          view,
+          "Failed",
+          `${slot.name} was removed, but its claim ${claim.metadata.name} is kept`,
+          withAbandonedReplacement(journal, operation),
+        )
+      );
     // Kubernetes keeps a deleted claim until the pod that uses it is gone.
     if (pod !== null && !isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: pod.metadata.uid ?? "" };

@@ -30,6 +30,7 @@ import {
   quorumOf,
 } from "../../model/cluster-view.ts";
 import { REMEDIES } from "../../model/remedies.ts";
+import { deleteMemberClaim, isClaimKept } from "../claim-deletion.ts";
 
 /**
  * Begins the join of a pod that is not a voter yet. The operation begins only when its first step is possible, because no other
@@ -144,6 +145,8 @@ function mustStay(view: ClusterView, slot: MemberSlot): boolean {
   if (neededMembers(view) >= view.journal.size) return true;
   // The remaining reasons protect a member, and this pod has not joined.
   if (slot.member === null) return false;
+  // The status asks a person to decide about the claim first.
+  if (deletesClaim(view, slot) && isClaimKept(view, slot)) return true;
   // A pod too many does not mean a voter too many. Suppose that the spec asks for three members, and the voters are 0, 2, and 3,
   // because pod 1 cannot join yet. Member 3 then stands in for it, and stays. The exception is a surge member whose pod may have
   // taken the only node on which pod 1 fits.
@@ -171,9 +174,12 @@ export function planLeftoverClaim(view: ClusterView): Action | null {
     if (ordinal < journal.size || member !== null) continue;
     if (claim === null || isTerminating(claim)) continue;
     const last = journal.history.findLast((each) => each.member === slot.name);
-    const { name, uid = "" } = claim.metadata;
-    if (last?.claimUid !== uid) continue;
-    if (deletesClaim(view, slot)) return { kind: "deleteClaim", name, uid, vacated: slot.peerUrl };
+    if (last?.claimUid !== (claim.metadata.uid ?? "")) continue;
+    if (deletesClaim(view, slot)) {
+      const deletion = deleteMemberClaim(view, slot);
+      if (deletion === null) continue;
+      return deletion;
+    }
     // The claim is retained and belongs to the user now, so a later policy must not delete it.
     const history = journal.history.with(journal.history.indexOf(last), {
       ...last,

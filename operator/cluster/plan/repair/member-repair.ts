@@ -7,7 +7,6 @@
 import { type Action, stalled } from "../../model/action.ts";
 import {
   lastContainerEndOf,
-  hasOtherHistory,
   isOomKilled,
   isStranded,
   indicatesDamagedData,
@@ -32,26 +31,34 @@ import {
 import { type MemberReplacement, isDiskInDoubt } from "../../model/journal.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { isStaleReplica } from "../../model/observed-state.ts";
+import {
+  claimUidOf,
+  doubtOf,
+  doubtsWith,
+  isDecisionAbout,
+  isSetAside,
+  newDoubt,
+} from "../../model/doubts.ts";
+import type { Doubt } from "../../model/findings.ts";
+import { isClaimKept } from "../claim-deletion.ts";
+import { awaitDecision } from "../kept-claims.ts";
 
 /** Failed restarts of a container before its member is replaced. */
 const FAILURES_MIN = 3;
 
 export function planMemberRepair(view: ClusterView): Action | null {
   if (view.spec.repair.mode === "Manual") return null;
-  return planReplacementStart(view) ?? planPodRecreationStart(view) ?? planOtherHistory(view);
+  return planReplacementStart(view) ?? planPodRecreationStart(view) ?? planKeptMember(view);
 }
 
-/**
- * Reports a member that has writes which the others lack. A replacement would delete them, so the administrator must ask for it.
- */
-function planOtherHistory({ slots }: ClusterView): Action | null {
-  const slot = slots.find((each) => each.member !== null && hasOtherHistory(each));
-  if (slot === undefined) return null;
-  return stalled(
-    "DataLost",
-    `the other members have continued from older copies of their disks, and lack writes that only ${slot.name} has. ` +
-      `If you need these writes, copy the volume of ${slot.name}. Then ${REMEDIES.createReplaceTask()}`,
+/** Waits for a person if a member that is down or must be replaced has a claim that stays. */
+function planKeptMember(view: ClusterView): Action | null {
+  const isBroken = (slot: MemberSlot): boolean =>
+    isSetAside(view, slot) || needsReplacement(view, slot) !== null;
+  const slot = view.slots.find(
+    (each) => each.member !== null && isBroken(each) && isClaimKept(view, each),
   );
+  return slot === undefined ? null : awaitDecision(view, slot);
 }
 
 /**
@@ -63,7 +70,7 @@ export function planReplacementStart(view: ClusterView): Action | null {
   const unhealthyFirst = view.slots.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
   for (const slot of unhealthyFirst) {
     const reason = needsReplacement(view, slot);
-    if (reason === null) continue;
+    if (reason === null || isClaimKept(view, slot)) continue;
     // A member that may still serve has a copy of the data, and stays until enough other members have joined.
     const isCopyNeeded = awaitReplacement(view, slot) !== null;
     if (isCopyNeeded) continue;
@@ -89,7 +96,7 @@ export function planReplacementStart(view: ClusterView): Action | null {
 
 /**
  * Begins to replace a member. If that member still works, this first adds a surge member. The caller calls again once the surge
- * member votes. `task` is the UID of the QuorateTask that asks for this, if there is one.
+ * member votes. `task` is the UID of the QuorateTask that asks for this, if there is one. Waits for a person if the claim must stay.
  */
 export function beginReplacement(
   view: ClusterView,
@@ -97,6 +104,8 @@ export function beginReplacement(
   reason: MemberReplacement,
   task: string | null,
 ): Action {
+  const decision = isClaimKept(view, slot) ? awaitDecision(view, slot) : null;
+  if (decision !== null) return decision;
   const hasData = reason === "Asked" || reason === "ClaimDeleted";
   const surge = hasData && mayServe(view, slot) ? beginSurge(view) : null;
   if (surge !== null) return surge;
@@ -117,17 +126,41 @@ export function beginReplacement(
 }
 
 /**
+ * Begins the replacement that a task asks for, if the claim would otherwise stay. The task gives up the claim's data, unless it is
+ * older than what is known against the claim. Returns null in that case.
+ */
+export function beginGivingUp(view: ClusterView, slot: MemberSlot, task: string): Action | null {
+  if (!isDecisionAbout(view, slot, task)) return null;
+  const known = doubtOf(view, slot) ?? newDoubt(view, slot, "differs");
+  const end = known.end === null ? null : Math.max(known.end, slot.boot?.lastIndex ?? 0);
+  const doubts = doubtsWith(
+    view,
+    new Map([[claimUidOf(slot), { ...known, end, isGivenUp: true }]]),
+  );
+  const journal = { ...view.journal, doubts };
+  return beginReplacement({ ...view, journal }, slot, replacementFor(known), task);
+}
+
+function replacementFor({ reason }: Doubt): MemberReplacement {
+  return reason === "otherHistory" ? "DiskOfAnother" : "Diverged";
+}
+
+/**
  * Returns the first member that must be replaced, for any reason of `needsReplacement`. That includes a member that still runs,
  * but whose claim is being deleted. An operation that waits for healthy members must then end, so that the replacement can begin.
  */
 export function lostMember(view: ClusterView): MemberSlot | null {
-  return view.slots.find((slot) => needsReplacement(view, slot) !== null) ?? null;
+  const isLost = (slot: MemberSlot): boolean => needsReplacement(view, slot) !== null;
+  return view.slots.find((slot) => isLost(slot) && awaitDecision(view, slot) === null) ?? null;
 }
 
 /** Why this member must be replaced; null if it need not, or if that is unknown. */
 export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberReplacement | null {
   const { member, boot, pod, claim } = slot;
-  if (member === null || isFencedByUser(view.journal, slot.name)) return null;
+  if (member === null) return null;
+  const doubt = doubtOf(view, slot);
+  if (doubt?.isGivenUp === true) return replacementFor(doubt);
+  if (isFencedByUser(view.journal, slot.name)) return null;
   if (claim !== null && isTerminating(claim)) return "ClaimDeleted";
   // A member that has a boot ticket is about to join, so its empty disk is expected.
   const hasTicket = view.journal.boot[slot.name]?.ticket != null;
@@ -145,8 +178,6 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   if (isStranded(view, slot)) return "NodeGone";
   // The remaining reasons apply to a member that does not answer because its container has exited.
   if (pod === null || boot !== null) return null;
-  // Earlier releases also exit if they have writes that the other members lack. A replacement would delete those writes.
-  if (hasOtherHistory(slot)) return null;
   const lastExit = lastContainerEndOf(pod);
   // Neither a lack of memory nor a clean exit points to the disk.
   if (lastExit === null || isOomKilled(pod) || lastExit.exitCode === 0) return null;
@@ -212,8 +243,8 @@ function mustKeepPod(view: ClusterView, slot: MemberSlot): boolean {
     isFencedByUser(view.journal, slot.name) ||
     // Kubernetes deletes the claim, and with it the data, as soon as the pod stops.
     isOnDeletedClaim(view, slot) ||
-    // The member has writes that the others lack, and the administrator must decide about them (see `planOtherHistory`).
-    hasOtherHistory(slot)
+    // A new pod would have the same disk, about which a person must decide.
+    isSetAside(view, slot)
   );
 }
 

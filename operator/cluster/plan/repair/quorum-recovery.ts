@@ -4,7 +4,8 @@
  * The steps of a recovery are:
  * 1. Raise the incarnation in every fence, so that lost members that return later stay out.
  * 2. Give the survivor a boot ticket to continue alone.
- * 3. Delete the claims of the other members, which then join with empty disks.
+ * 3. Delete the claims of the other members, which then join with empty disks. A claim stays if its member returns
+ *    with a longer log than was known.
  */
 import { type BootFile, CANNOT_FORCE } from "../../../../src/api/boot.ts";
 import { hasTrait } from "../../../api/operations.ts";
@@ -25,6 +26,7 @@ import {
 } from "../../model/cluster-view.ts";
 import { deleteDownPod, describePod, lastContainerEndOf } from "../pod-diagnosis.ts";
 import { REMEDIES } from "../../model/remedies.ts";
+import { deleteDiscardedClaim, discardedClaims } from "../claim-deletion.ts";
 
 /**
  * Whether there are members that should have a quorum. That is so once the cluster has started. It is also so if `Bootstrap`,
@@ -107,9 +109,11 @@ export function beginQuorumRecovery(
   const { name: member, peerUrl } = survivor;
   const nonce = view.observed.entropy;
   // The claims of all other members, which `deleteOtherDisks` deletes after the survivor has recovered.
-  const claimUids = view.slots.flatMap(({ name, claim }) =>
-    name === member || claim === null ? [] : [claim.metadata.uid ?? ""],
-  );
+  const discarded = discardedClaims(view, {
+    keeps: survivor,
+    isAsked: task !== null,
+    stopsLater: false,
+  });
   const fenced = fencesOfNextIncarnation(view);
   const { incarnation } = fenced;
   const file: BootFile = {
@@ -124,7 +128,7 @@ export function beginQuorumRecovery(
   };
   return begin(
     view,
-    { type: "RecoverQuorum", step: "RaiseFences", member, nonce, claimUids },
+    { type: "RecoverQuorum", step: "RaiseFences", member, nonce, ...discarded },
     { ...fenced, boot: { ...fenced.boot, [member]: file }, lineage: withIdReplaced(view.journal) },
     task,
   );
@@ -162,6 +166,10 @@ export function planQuorumRecoveryStep(
   const [entryWithOldUrl] = view.unknownMembers.filter(({ id }) => id === boot.memberId);
   if (entryWithOldUrl !== undefined)
     return { kind: "memberMove", id: entryWithOldUrl.id, peerUrl: survivor.peerUrl };
+  // The member list may come from the old cluster as long as its members serve.
+  const unfenced = view.slots.find((slot) => slot !== survivor && slot.isHealthy);
+  if (unfenced !== undefined)
+    return wait("AwaitSurvivor", `${unfenced.name} has not stopped serving the old data yet`);
   if (!survivor.isHealthy)
     return wait(
       "AwaitSurvivor",
@@ -207,15 +215,16 @@ function planSurvivorStart(
  * It does not wait until a pod is gone, since the pod's node may be dead.
  */
 function deleteOtherDisks(view: ClusterView, operation: Operation<"RecoverQuorum">): Action | null {
-  for (const { name, claim, pod, member } of view.slots) {
+  for (const slot of view.slots) {
+    const { name, claim, pod, member } = slot;
     const isSurvivor = name === operation.member;
     const isInMemberList = member !== null;
     if (isSurvivor || isInMemberList || claim === null) continue;
     const uid = claim.metadata.uid ?? "";
     if (!operation.claimUids.includes(uid)) continue;
-    if (!isTerminating(claim))
-      return { kind: "deleteClaim", name: claim.metadata.name, uid, vacated: null };
-    if (pod !== null && !isTerminating(pod))
+    const deletion = isTerminating(claim) ? null : deleteDiscardedClaim(view, slot);
+    if (deletion !== null) return deletion;
+    if (isTerminating(claim) && pod !== null && !isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: pod.metadata.uid ?? "" };
   }
   return null;

@@ -51,6 +51,7 @@ import { isPermanent, leavesDataAlone } from "./restore-failure.ts";
 import { withReachedRevision } from "./reached-revision.ts";
 import { recordOfOrigin } from "./restored-origin.ts";
 import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
+import { deleteEmptyClaim } from "../claim-deletion.ts";
 
 /** The message for an attempt to restore a VolumeSnapshot in place. */
 export const ONLY_INTO_NEW_CLUSTER = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
@@ -214,12 +215,11 @@ function planCopiedClaim(
 ): Action {
   if (operation.inPlace) return giveUp(view, operation, "BackupUnusable", ONLY_INTO_NEW_CLUSTER);
   if (claim === undefined) return { kind: "createClaim", ordinal: 0, copy };
-  const { name, uid = "", annotations } = claim.metadata;
-  // The Job needs no origin, because the copied data is on the volume. `vacated: null` deletes the claim without first checking
-  // that its member has left the member list, which a new cluster does not have yet.
+  const { annotations } = claim.metadata;
+  // The Job needs no origin, because the copied data is on the volume.
   return annotations?.[COPY_ANNOTATION] === copy.name
     ? RESTORE_FROM_CLAIM
-    : { kind: "deleteClaim", name, uid, vacated: null };
+    : deleteEmptyClaim(claim);
 }
 
 /**

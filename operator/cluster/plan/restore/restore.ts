@@ -8,7 +8,6 @@
 import { type Action, wait } from "../../model/action.ts";
 import { type DataSource, isBeforeStop, type Operation } from "../../model/journal.ts";
 import type { ObservedState } from "../../model/observed-state.ts";
-import { podName } from "../../model/names.ts";
 import { isOverdue, isTerminating } from "../../model/kube-types.ts";
 import { type OperationStart, finish, isLate, proceed } from "../../model/step.ts";
 import { type ClusterView, slotOf } from "../../model/cluster-view.ts";
@@ -16,17 +15,14 @@ import { describePod } from "../pod-diagnosis.ts";
 import { planSnapshotCheck, stopMembers } from "./restore-check.ts";
 import { firstMemberOf } from "./restore-cancel.ts";
 import { planRestoreJob } from "./restore-job.ts";
+import { deleteDiscardedClaim, discardedClaims } from "../claim-deletion.ts";
 
 /** Returns the operation that replaces the data of an existing cluster. */
-export function restoreInPlace(
-  { observed, journal, slots, spec }: ClusterView,
-  source: DataSource,
-): OperationStart {
-  const first = podName(observed.cluster.metadata.name, 0);
-  // The claims to delete once the data is restored. The first member's claim is not among them, because it receives that data.
-  const claimUids = slots.flatMap(({ name, claim }) =>
-    name === first || claim === null ? [] : [claim.metadata.uid ?? ""],
-  );
+export function restoreInPlace(view: ClusterView, source: DataSource): OperationStart {
+  const { observed, journal, spec } = view;
+  // The first member's claim stays, because it receives the restored data. No person asks for the new seed of a standby.
+  const keeps = slotOf(view, firstMemberOf(view));
+  const isAsked = source.followed === undefined;
   const { size, wakeSize } = journal;
   return {
     type: "Restore",
@@ -37,7 +33,7 @@ export function restoreInPlace(
     nonce: observed.entropy,
     // A hibernating cluster has no pods, and `wakeSize` is its size before hibernation.
     size: size === 0 ? (wakeSize ?? spec.replicas) : size,
-    claimUids,
+    ...discardedClaims(view, { keeps, isAsked, stopsLater: true }),
     // Later steps fill in where the snapshot was found, the result of its check, and the result of the restore Job.
     origin: null,
     verdict: null,
@@ -115,15 +111,16 @@ function planRestoredStart(
 
 /** Deletes the next old claim, or waits for its deletion. Returns null if no claim is left to wait for. */
 function planOldClaimDeletion(view: ClusterView, operation: Operation<"Restore">): Action | null {
-  for (const { claim, pod } of view.slots) {
+  for (const slot of view.slots) {
+    const { claim, pod } = slot;
     if (claim === null || !operation.claimUids.includes(claim.metadata.uid ?? "")) continue;
     // A deleted pod that does not go away, usually because its machine is off, keeps its claim. The restore does not wait for it.
     const isHeldByPod = pod !== null && isOverdue(pod, view.observed.now);
     if (isTerminating(claim) && isHeldByPod) continue;
     if (isTerminating(claim))
       return wait("AwaitDiskGone", `the claim ${claim.metadata.name} is still being deleted`);
-    const { name, uid = "" } = claim.metadata;
-    return { kind: "deleteClaim", name, uid, vacated: null };
+    const deletion = deleteDiscardedClaim(view, slot);
+    if (deletion !== null) return deletion;
   }
   return null;
 }

@@ -25,11 +25,14 @@ import {
   leadershipCandidatesOf,
   isDistant,
 } from "../../model/cluster-view.ts";
+import { isDecisionAbout } from "../../model/doubts.ts";
 import { isTerminating } from "../../model/kube-types.ts";
 import { lastContainerEndOf, indicatesDamagedData } from "../pod-diagnosis.ts";
 import { beginQuorumRecovery } from "../repair/quorum-recovery.ts";
 import { awaitReplacement } from "../../model/safe-copies.ts";
-import { beginReplacement } from "../repair/member-repair.ts";
+import { isClaimKept } from "../claim-deletion.ts";
+import { awaitDecision } from "../kept-claims.ts";
+import { beginGivingUp, beginReplacement } from "../repair/member-repair.ts";
 import { restoreInPlace, describeRestoreProgress } from "../restore/restore.ts";
 import { withArchiveDefaults } from "../restore/restore-source.ts";
 import {
@@ -182,20 +185,34 @@ export function planRecoveryTask(view: ClusterView): Action | null {
 }
 
 /**
- * Begins a requested replacement if the member does not answer or is impaired. Such a replacement goes before other tasks,
- * repairs, and rollouts, because they may be waiting for this member.
+ * Begins a requested replacement if the member does not answer, is impaired, or has a claim that is kept. Such a replacement
+ * goes before other tasks, repairs, and rollouts, because they may be waiting for this member.
  */
 export function planUrgentReplacement(view: ClusterView): Action | null {
-  for (const { spec, metadata } of openTasks(view)) {
+  if (view.memberList === null) return null;
+  for (const task of openTasks(view)) {
+    const { spec, metadata } = task;
     // Tasks of other kinds name no member, and so find no slot.
     const slot = slotOf(view, spec.replaceMember?.member ?? "");
-    if (slot === null || slot.member === null) continue;
+    if (slot === null) continue;
+    if (isClaimKept(view, slot) && (slot.member === null || canRemove(view, slot)))
+      return planKeptClaimTask(view, task, slot);
+    if (slot.member === null) continue;
     const isUrgent = slot.boot === null || slot.isImpaired;
     if (!isUrgent) continue;
     if (canRemove(view, slot) && awaitReplacement(view, slot) === null)
       return beginReplacement(view, slot, "Asked", metadata.uid ?? "");
   }
   return null;
+}
+
+/** Gives up a kept claim, or rejects a task whose author cannot have known why the claim is kept. */
+function planKeptClaimTask(view: ClusterView, task: QuorateTask, slot: MemberSlot): Action {
+  const finding = awaitDecision(view, slot)?.message ?? "";
+  return (
+    beginGivingUp(view, slot, task.metadata.uid ?? "") ??
+    refuse(view, task, `this was not known when the task was created: ${finding}`)
+  );
 }
 
 /** Begins the next task. Every task needs a quorum, except for the tasks that `planRecoveryTask` begins. */
@@ -226,6 +243,7 @@ export function planTask(view: ClusterView): Action | null {
         task,
         `${slot.name} is the only voter and has the only copy of the data: ${REMEDIES.addMembers()}`,
       );
+    if (isClaimKept(view, slot)) return planKeptClaimTask(view, task, slot);
     return awaitReplacement(view, slot) ?? beginReplacement(view, slot, "Asked", taskUid);
   }
   if (downgrade !== undefined) {
@@ -255,7 +273,9 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
   );
   const slot = slotOf(view, survivor);
   if (!acknowledgeDataLoss) return refuse(view, task, "acknowledgeDataLoss must be true");
-  if (view.memberList !== null)
+  // A person may prefer the data on a kept claim to that of the quorum.
+  const choosesKeptClaim = slot !== null && isDecisionAbout(view, slot, task.metadata.uid ?? "");
+  if (view.memberList !== null && !choosesKeptClaim)
     return refuse(
       view,
       task,

@@ -5,6 +5,7 @@ import { type ClusterView, type MemberSlot, isDown } from "../../model/cluster-v
 import { isBeingRestored, isTerminating } from "../../model/kube-types.ts";
 import { CLUSTER_LABEL } from "../../model/names.ts";
 import { deleteDownPod } from "../pod-diagnosis.ts";
+import { deleteEmptyClaim } from "../claim-deletion.ts";
 
 /**
  * Deletes an unbound claim whose class or access mode differs from the spec, so that the claim is recreated from the spec. An
@@ -15,7 +16,7 @@ import { deleteDownPod } from "../pod-diagnosis.ts";
 export function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[]): Action | null {
   for (const { claim, pod } of prior) {
     if (claim === null || isTerminating(claim) || (pod !== null && isBeingRestored(pod))) continue;
-    const { name, uid = "", labels } = claim.metadata;
+    const { labels } = claim.metadata;
     const { storageClassName, volumeName, dataSource, dataSourceRef, selector } = claim.spec ?? {};
     const isEmpty =
       claim.status?.phase === "Pending" &&
@@ -24,7 +25,7 @@ export function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[
     const { storage } = view.spec;
     const differs =
       storageClassName !== storage.storageClassName || accessModeOf(claim) !== storage.accessMode;
-    if (isEmpty && isOwn && differs) return { kind: "deleteClaim", name, uid, vacated: null };
+    if (isEmpty && isOwn && differs) return deleteEmptyClaim(claim);
   }
   // The pod is deleted too, because the StatefulSet creates a claim only together with a pod.
   const isGone = ({ claim }: MemberSlot): boolean =>

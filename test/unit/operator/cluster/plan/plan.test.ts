@@ -262,7 +262,10 @@ describe("a join", () => {
       ready: false,
       boot: { phase: "Fenced", memberId: "77", clusterId: "other" },
     } as const;
-    const reported = waits({ members: [{ leads: true }, {}, kept], operation: adding("kv-2") });
+    const sketch = { members: [{ leads: true }, {}, kept], operation: adding("kv-2") };
+    const record = next(sketch);
+    assert.ok(record.kind === "journal");
+    const reported = waits({ ...sketch, journal: { doubts: record.document.doubts } });
     assert.deepEqual([reported.reason, reported.stalled], ["RetainedClaim", true]);
   });
 });

@@ -1,0 +1,60 @@
+/**
+ * Declares what the journal records about the data on the members' volumes. It is recorded because a member that is stopped or
+ * restarting cannot report it again. Earlier releases keep these records, but ignore them.
+ */
+
+/** Why the other members may not contain the data on a claim. */
+export interface Doubt {
+  /**
+   * - "differs": its hash is not that of the other members.
+   * - "apart": it has, or may have, writes that the other members never had.
+   * - "otherHistory": it has the data of another cluster.
+   */
+  readonly reason: "differs" | "apart" | "otherHistory";
+  /** The cluster whose data the disk has. Null if the member has never reported it. */
+  readonly clusterId: string | null;
+  /** The last index of the disk's log. Null if it is unknown, or if the member still receives the cluster's entries. */
+  readonly end: number | null;
+  /** The UIDs of the tasks that existed before this was known, and so cannot be a decision about it. */
+  readonly earlierTasks: readonly string[];
+  /** Set if the operator has fenced the member, so that the others can serve without it. */
+  readonly isFenced?: true;
+  /** Set once the data up to `end` is no longer wanted. */
+  readonly isGivenUp?: true;
+}
+
+/** The state of a claim when a recovery or a restore began. The operation may delete the claim only in that state. */
+export interface CoveredState {
+  /** Null if any cluster's data is covered. */
+  readonly clusterId: string | null;
+  /** The last index of the log that is covered. Null if the member takes writes until the operation stops it. */
+  readonly end: number | null;
+  /** What the status had reported against the claim when a person asked for the operation. */
+  readonly doubt?: Doubt["reason"];
+}
+
+/** Members whose hashes differ. */
+export interface Mismatch {
+  /** The IDs of the members, with one group for each hash. */
+  readonly groups: readonly (readonly string[])[];
+  /** The IDs of the members that a majority of witnesses has outvoted. Empty if there is no such majority. */
+  readonly outvoted: readonly string[];
+  /** False after the first of two comparisons. */
+  readonly isConfirmed: boolean;
+  /** As in `Doubt`. */
+  readonly earlierTasks: readonly string[];
+}
+
+/** The last comparison of the members' hashes. */
+export interface Comparison {
+  /** The number of comparisons so far. */
+  readonly count: number;
+  readonly at: string;
+  readonly clusterId: string | null;
+  /** The `copyId` of each member, by member ID, when all members last agreed. */
+  readonly witnesses: Readonly<Record<string, string>>;
+  /** Absent if the hashes were equal. */
+  readonly mismatch?: Mismatch;
+  /** The operation RepairCorruption that asked for the comparison, and the members that alarms named when it began. */
+  readonly repair?: { readonly operation: string; readonly alarms: readonly string[] };
+}

@@ -1,0 +1,90 @@
+/** Records what is known against claims, and tells the user about the claims that stay and about members that differ. */
+import { isSameJson } from "../../base/json.ts";
+import { type Action, type Wait, stalled } from "../model/action.ts";
+import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
+import {
+  RELEASE_ANNOTATION,
+  doubtOf,
+  doubtsWith,
+  holdOf,
+  idOfMismatch,
+  membersAmong,
+  mismatchOf,
+} from "../model/doubts.ts";
+import type { Doubt } from "../model/findings.ts";
+import { REMEDIES, inNamespace } from "../model/remedies.ts";
+import { write } from "../model/step.ts";
+
+/** Keeps `journal.doubts` up to date. */
+export function planDoubtRecords(view: ClusterView): Action | null {
+  const doubts = doubtsWith(view);
+  return isSameJson(doubts ?? {}, view.journal.doubts ?? {}) ? null : write(view, { doubts });
+}
+
+/** Returns the wait that says why this claim stays and who can decide, or null if nothing is known against it or holds it. */
+export function awaitDecision(view: ClusterView, slot: MemberSlot): Wait | null {
+  return keptClaimWait(view, slot) ?? (holdOf(view) === null ? null : mismatchWait(view));
+}
+
+/** Returns the wait that reports this claim, or null unless something is known against it and no person has decided. */
+export function keptClaimWait(view: ClusterView, slot: MemberSlot): Wait | null {
+  const doubt = doubtOf(view, slot);
+  if (slot.claim === null || doubt === null || doubt.isGivenUp === true) return null;
+  const { name, namespace = "" } = view.observed.cluster.metadata;
+  const { metadata, status, spec } = slot.claim;
+  const size = status?.capacity?.["storage"] ?? spec?.resources?.requests?.["storage"];
+  const recover = REMEDIES.recoverCommand(name, namespace, slot.name);
+  const needsPod = slot.ordinal < view.journal.size ? "" : `once ${slot.name} has a pod again, `;
+  const message =
+    `the claim ${metadata.name} (${String(size)}) is kept, because ${describeDoubt(slot, doubt)}. ` +
+    `To continue with its data and give up that of the other members, ${needsPod}run ${recover}. ` +
+    `To give up its data, run ${inNamespace(view, REMEDIES.replaceMember(name, slot.name))}`;
+  if (doubt.reason === "differs") return stalled("MembersDiffer", message);
+  const isApartMember = doubt.reason === "apart" && slot.member !== null;
+  return stalled(isApartMember ? "DataLost" : "RetainedClaim", message);
+}
+
+function describeDoubt({ name }: MemberSlot, { reason, clusterId, isFenced }: Doubt): string {
+  if (reason === "otherHistory") return `it has the data of another cluster, ${clusterId}`;
+  if (reason === "apart") return `the other members may lack writes that only ${name} has`;
+  const fenced = isFenced === true ? ", so the operator has fenced that member" : "";
+  return `the data of ${name} differs from that of the majority${fenced}`;
+}
+
+/** Returns the wait that reports members that differ, or null if there are none. */
+export function mismatchWait(view: ClusterView): Wait | null {
+  const mismatch = mismatchOf(view);
+  if (mismatch === null) return null;
+  const { name, namespace = "" } = view.observed.cluster.metadata;
+  const sides = mismatch.groups
+    .map((ids) => membersAmong(view, ids).map((slot) => slot.name))
+    .filter((names) => names.length > 0)
+    .map((names) => names.join(" and "));
+  const release = REMEDIES.releaseHold(
+    name,
+    namespace,
+    `${RELEASE_ANNOTATION}=${idOfMismatch(mismatch)}`,
+  );
+  const sentences = [
+    `the members have different data: ${sides.join(" against ")}`,
+    mismatch.outvoted.length === 0 &&
+      `No side has a majority of members whose data is not a recent copy. Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}`,
+    holdOf(view) !== null &&
+      `Meanwhile, the operator deletes no volume and lets no member join. To release this hold, run ${release}`,
+  ];
+  return stalled("MembersDiffer", sentences.filter((each) => each !== false).join(". "));
+}
+
+/** Returns the waits for everything that keeps the cluster from having all its members with the same data. */
+export function decisionWaits(view: ClusterView): Wait[] {
+  const inUse = view.slots.filter(({ ordinal }) => ordinal < view.journal.size);
+  const waits = [...inUse.map((slot) => keptClaimWait(view, slot)), mismatchWait(view)];
+  return waits.filter((each) => each !== null);
+}
+
+/** Returns a clause for each kept claim that no pod needs, for the message of a cluster that is ready. */
+export function spareClaimsText(view: ClusterView): string {
+  const spare = view.slots.filter(({ ordinal }) => ordinal >= view.journal.size);
+  const messages = spare.flatMap((slot) => keptClaimWait(view, slot)?.message ?? []);
+  return messages.map((message) => `; ${message}`).join("");
+}
