@@ -292,6 +292,9 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                confirmed:
+                  description: Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot.
+                  type: boolean
                 jobName:
                   description: Name of the Job that takes the backup.
                   maxLength: 253
@@ -666,7 +669,7 @@ spec:
                   description: If true, the first backup starts immediately instead of at the first scheduled time. Defaults to false.
                   type: boolean
                 retention:
-                  description: Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.
+                  description: Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup that contains their data has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.
                   properties:
                     daily:
                       description: Keeps the newest backup of each day, for this many days. Days without a backup do not count.
@@ -750,6 +753,57 @@ spec:
                   maxItems: 16
                   type: array
                   x-kubernetes-list-type: set
+                beyondRetention:
+                  description: The backups that stay although the retention does not select them, because no other backup contains their data.
+                  properties:
+                    backups:
+                      description: The newest 16 of them, newest first.
+                      items:
+                        description: A backup that is kept beyond the retention.
+                        properties:
+                          delete:
+                            description: The command that deletes it.
+                            maxLength: 32768
+                            type: string
+                          message:
+                            description: Why it is kept.
+                            maxLength: 32768
+                            type: string
+                          name:
+                            description: Name of the QuorateBackup.
+                            maxLength: 253
+                            type: string
+                          restore:
+                            description: How to restore it.
+                            maxLength: 32768
+                            type: string
+                          storedSize:
+                            description: Size of its file or VolumeSnapshot.
+                            maxLength: 253
+                            type: string
+                        required:
+                          - name
+                          - message
+                          - restore
+                          - delete
+                        type: object
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    count:
+                      description: Number of these backups.
+                      format: int32
+                      minimum: 0
+                      type: integer
+                    storedSize:
+                      description: Their total size, such as "12.5Mi".
+                      maxLength: 253
+                      type: string
+                  required:
+                    - count
+                    - storedSize
+                    - backups
+                  type: object
                 conditions:
                   description: "Conditions of the schedule: Ready, Reconciling, and Stalled."
                   items:

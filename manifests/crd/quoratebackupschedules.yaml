@@ -157,7 +157,7 @@ spec:
                       minimum: 1
                       maximum: 1000
                       description: Keeps the newest backup of each month, for this many months. Months without a backup do not count.
-                  description: Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.
+                  description: Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup that contains their data has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.
                   x-kubernetes-validations:
                     - rule: has(self.keepLast) || has(self.hourly) || has(self.daily) || has(self.weekly) || has(self.monthly)
                       message: "retention must say what is kept: set keepLast, hourly, daily, weekly or monthly, or remove retention to keep all"
@@ -356,6 +356,57 @@ spec:
                   format: int32
                   minimum: 0
                   description: Number of complete backups of this schedule that currently exist.
+                beyondRetention:
+                  type: object
+                  required:
+                    - count
+                    - storedSize
+                    - backups
+                  properties:
+                    count:
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      description: Number of these backups.
+                    storedSize:
+                      type: string
+                      maxLength: 253
+                      description: Their total size, such as "12.5Mi".
+                    backups:
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      items:
+                        type: object
+                        required:
+                          - name
+                          - message
+                          - restore
+                          - delete
+                        properties:
+                          name:
+                            type: string
+                            maxLength: 253
+                            description: Name of the QuorateBackup.
+                          message:
+                            type: string
+                            maxLength: 32768
+                            description: Why it is kept.
+                          storedSize:
+                            type: string
+                            maxLength: 253
+                            description: Size of its file or VolumeSnapshot.
+                          restore:
+                            type: string
+                            maxLength: 32768
+                            description: How to restore it.
+                          delete:
+                            type: string
+                            maxLength: 32768
+                            description: The command that deletes it.
+                        description: A backup that is kept beyond the retention.
+                      description: The newest 16 of them, newest first.
+                  description: The backups that stay although the retention does not select them, because no other backup contains their data.
                 missed:
                   type: integer
                   format: int32

@@ -210,6 +210,7 @@ function complete(
     uri: uriOf(spec, result.uri),
     authEnabled: result.authEnabled,
     verified: result.verified,
+    ...(result.confirmed === undefined ? {} : { confirmed: result.confirmed }),
     ...(result.leftBehind === undefined ? {} : { leftBehind: [...result.leftBehind] }),
     completedAt: timeText(observed.now),
   });

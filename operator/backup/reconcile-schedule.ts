@@ -13,7 +13,6 @@ import {
   QUORATE_BACKUP,
   QUORATE_BACKUP_SCHEDULE,
   QUORATE_CLUSTER,
-  VOLUME_SNAPSHOT,
   apiVersion,
 } from "../kube/resources.ts";
 import type {
@@ -25,24 +24,24 @@ import type {
 } from "../api/gen/types.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import type { ScheduleBackups } from "../runtime/context.ts";
-import { type KubeApi, KubeError, type ObjectRef } from "../kube/api.ts";
+import { KubeError, type ObjectRef } from "../kube/api.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import { writeStatus } from "../kube/write-status.ts";
 import { checkKeptSnapshots } from "./check-kept.ts";
-import { type BackupContext, NOTHING_MORE, doAll, refOf } from "./context.ts";
+import { type BackupContext, NOTHING_MORE, doAll } from "./context.ts";
 import { Schedule } from "./cron.ts";
+import { type Review, deleteBackup, reviewRetention, unfinished } from "./expire.ts";
+import { type Held, heldMessage } from "./held-backups.ts";
 import { SCHEDULED_AT_ANNOTATION, SCHEDULE_LABEL } from "./names.ts";
 import { RECHECK_INTERVAL_MS } from "./observed-backup.ts";
-import { type EndedBackup, planRetention } from "./retention.ts";
+import type { Surplus } from "./retention.ts";
 import { type ScheduleDecision, backupNameOf, planSchedule } from "./schedule-plan.ts";
-import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
+import { SKEW_MS_MAX, isActive, plausibleScheduledAt, scheduledAt } from "./scheduled-backup.ts";
 
 /** Longest delay between reconciles, in case the wall clock changes. */
 const REQUEUE_MS_MAX = 600_000;
 /** Longest delay between reconciles while the cluster hibernates. This controller does not watch clusters. */
 const HIBERNATING_REQUEUE_MS = 30_000;
-/** The largest tolerated difference between clocks. A scheduled time that is further ahead came from a wrong clock. */
-const SKEW_MS_MAX = 3_600_000;
 /** The most names that the schema allows in `status.active`. */
 const ACTIVE_MAX = 16;
 
@@ -72,7 +71,9 @@ export async function reconcileSchedule(
     await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, invalid);
     return NOTHING_MORE;
   }
-  const pause = await pauseOf(kube, ref, spec);
+  const { name } = spec.backupTemplate.spec.clusterRef;
+  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, { ...ref, name });
+  const pause = pauseOf(spec, cluster);
   const decision = decideOnBackup(
     schedule,
     { ...spec, suspend: pause !== null },
@@ -80,7 +81,13 @@ export async function reconcileSchedule(
     backups,
     now,
   );
-  const status = statusOf(schedule, pause, backups, decision, now);
+  // A review that fails must not keep a backup from being created, so its error is thrown only after that.
+  const review = reviewRetention(kube, spec, cluster, backups);
+  const held = await review.then(
+    (reviewed) => reviewed.held,
+    () => schedule.status?.beyondRetention,
+  );
+  const status = statusOf(schedule, pause, { backups, held }, decision, now);
   context.gauges.schedule(ref, gaugesOf(spec, cron, decision, status));
   const { action } = decision;
   // The stored status must keep saying "Hibernating" until the missed backup exists. If the creation failed after the status was
@@ -90,10 +97,10 @@ export async function reconcileSchedule(
   // With concurrencyPolicy Replace, each reconcile deletes one unfinished backup. The new backup is created when none is left.
   const [replaced] = action.kind === "create" ? action.replace : [];
   if (replaced !== undefined) {
-    await remove(context, schedule, backups, replaced, "Replaced");
+    await deleteBackup(context, schedule, backups, unfinished(replaced), "Replaced");
     return { afterMs: 0 };
   }
-  const progress = await maintainBackups(context, schedule, spec, backups, action);
+  const progress = await maintainBackups(context, schedule, spec, { backups, review }, action);
   return { afterMs: requeueDelayMs(action, pause, progress, now) };
 }
 
@@ -108,22 +115,28 @@ async function maintainBackups(
   context: BackupContext,
   schedule: QuorateBackupSchedule,
   spec: DefaultedBackupScheduleSpec,
-  backups: readonly QuorateBackup[],
+  {
+    backups,
+    review,
+  }: { readonly backups: readonly QuorateBackup[]; readonly review: Promise<Review> },
   action: ScheduleDecision["action"],
 ): Promise<MaintenanceProgress> {
-  const { kube } = context;
-  let expired: readonly string[] = [];
+  let expired: readonly Surplus[] = [];
   let isCheckInProgress = false;
   // `doAll` runs the steps in order, even if one fails. Expired backups must be deleted even if the creation fails, because a
   // quota may reject a new backup until an old one is gone.
   await doAll([
     ...(action.kind === "create" ? [() => create(context, schedule, spec, action.at)] : []),
     async () => {
-      expired = await expiredOf(kube, spec, backups);
-      await doAll(expired.map((name) => () => remove(context, schedule, backups, name, "Expired")));
+      ({ expired } = await review);
+      await doAll(
+        expired.map((each) => () => deleteBackup(context, schedule, backups, each, "Expired")),
+      );
     },
     async () => {
-      const kept = backups.filter(({ metadata }) => !expired.includes(metadata.name));
+      const kept = backups.filter(
+        ({ metadata }) => !expired.some(({ name }) => name === metadata.name),
+      );
       isCheckInProgress = await checkKeptSnapshots(context, schedule, kept);
     },
   ]);
@@ -151,17 +164,11 @@ interface Pause {
   readonly message: string;
 }
 
-async function pauseOf(
-  kube: KubeApi,
-  { namespace }: ObjectRef,
-  spec: DefaultedBackupScheduleSpec,
-): Promise<Pause | null> {
+function pauseOf(spec: DefaultedBackupScheduleSpec, cluster: QuorateCluster | null): Pause | null {
   if (spec.suspend)
     return { reason: "Suspended", message: "spec.suspend is true: no backups are made" };
-  const { name } = spec.backupTemplate.spec.clusterRef;
-  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, { namespace, name });
   if (cluster?.spec.replicas !== 0) return null;
-  const message = `the QuorateCluster ${name} is hibernating: no backups are made until it wakes`;
+  const message = `the QuorateCluster ${cluster.metadata.name} is hibernating: no backups are made until it wakes`;
   return { reason: "Hibernating", message };
 }
 
@@ -191,23 +198,6 @@ function decideOnBackup(
   });
 }
 
-/** Returns the time that the backup was scheduled for, or the creation time if a user created and labeled the backup. */
-function scheduledAt({ metadata }: QuorateBackup): number {
-  return Date.parse(
-    metadata.annotations?.[SCHEDULED_AT_ANNOTATION] ?? metadata.creationTimestamp ?? "",
-  );
-}
-
-/**
- * Returns the time that the backup was scheduled for. If that time is far later than the creation time, which the API server has
- * set, the operator's clock was ahead. The creation time is then returned instead.
- */
-function plausibleScheduledAt(backup: QuorateBackup): number {
-  const scheduled = scheduledAt(backup);
-  const created = Date.parse(backup.metadata.creationTimestamp ?? "");
-  return scheduled <= created + SKEW_MS_MAX ? scheduled : created;
-}
-
 /**
  * Returns the latest scheduled time that has had a backup, or null if there is none. No backup is due until after that time, so
  * one time from a wrong clock, such as the year 2040, would stop all backups. A time therefore counts only if one of two clocks
@@ -227,52 +217,6 @@ function lastScheduledAt(
   const confirmedByApiServer = backups.map(plausibleScheduledAt);
   const times = [...confirmedByOperator, ...confirmedByApiServer];
   return times.length === 0 ? null : Math.max(...times);
-}
-
-function isActive({ metadata, status }: QuorateBackup): boolean {
-  const hasEnded = status?.phase === "Complete" || status?.phase === "Failed";
-  return !hasEnded && metadata.deletionTimestamp === undefined;
-}
-
-async function expiredOf(
-  kube: KubeApi,
-  { retention, timeZone }: DefaultedBackupScheduleSpec,
-  backups: readonly QuorateBackup[],
-): Promise<string[]> {
-  if (retention === undefined) return [];
-  const ended: EndedBackup[] = [];
-  for (const backup of backups) {
-    const { metadata, status } = backup;
-    if (metadata.deletionTimestamp !== undefined || isActive(backup)) continue;
-    const outcome = await outcomeOf(kube, backup);
-    if (outcome === null) continue;
-    ended.push({
-      name: metadata.name,
-      at: plausibleScheduledAt(backup),
-      outcome,
-      cluster: status?.clusterUID,
-    });
-  }
-  return planRetention(ended, retention, timeZone);
-}
-
-/**
- * Resolves to the outcome of a backup that has ended. A VolumeSnapshot has no file to read back, so it counts as verified while
- * it is ready. Resolves to null for a VolumeSnapshot that is not ready, but may become ready again.
- */
-async function outcomeOf(
-  kube: KubeApi,
-  backup: QuorateBackup,
-): Promise<EndedBackup["outcome"] | null> {
-  const { spec, status } = backup;
-  if (status?.phase !== "Complete") return "failed";
-  if (spec.destination.volumeSnapshot === undefined) {
-    if (status.lastCheck?.missing === true) return "missing";
-    return status.verified === true ? "verified" : "unverified";
-  }
-  const snapshot = await kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, refOf(backup));
-  if (isGone(snapshot, backup)) return "missing";
-  return snapshot?.status?.readyToUse === true ? "verified" : null;
 }
 
 /** Creates the backup for the time `at`. The name contains that time, so a repeated attempt finds the existing backup. */
@@ -308,28 +252,10 @@ async function create(
   }
 }
 
-async function remove(
-  { kube, recorder }: BackupContext,
-  schedule: QuorateBackupSchedule,
-  backups: readonly QuorateBackup[],
-  name: string,
-  reason: "Replaced" | "Expired",
-): Promise<void> {
-  const backup = backups.find(({ metadata }) => metadata.name === name);
-  if (backup === undefined) return;
-  const { uid, resourceVersion } = backup.metadata;
-  const preconditions = {
-    ...(uid === undefined ? {} : { uid }),
-    ...(resourceVersion === undefined ? {} : { resourceVersion }),
-  };
-  await kube.delete(QUORATE_BACKUP, refOf(backup), { preconditions });
-  recorder.event(schedule, "Normal", `Backup${reason}`, `deleted ${name}`);
-}
-
 function statusOf(
   schedule: QuorateBackupSchedule,
   pause: Pause | null,
-  backups: readonly QuorateBackup[],
+  { backups, held }: { readonly backups: readonly QuorateBackup[]; readonly held: Held },
   { action, next, missed }: ScheduleDecision,
   now: number,
 ): QuorateBackupScheduleStatus {
@@ -339,7 +265,7 @@ function statusOf(
   const [newest] = newestFirst;
   const success = newestFirst.find(({ status }) => status?.phase === "Complete");
   const failure = newest?.status?.phase === "Failed" ? newest : null;
-  const message = pause?.message ?? messageOf(action, failure);
+  const message = pause?.message ?? messageOf(action, failure) ?? heldMessage(held);
   const reason = pause?.reason ?? (failure === null ? "Scheduled" : "LastBackupFailed");
   const hasFailed = reason === "LastBackupFailed";
   const observations = conditionsFor(reason, message, {
@@ -365,6 +291,7 @@ function statusOf(
       .toSorted()
       .slice(0, ACTIVE_MAX),
     kept: backups.filter(({ status }) => status?.phase === "Complete").length,
+    ...(held === undefined ? {} : { beyondRetention: held }),
     missed,
     message,
     conditions: setConditions(oldStatus.conditions, observations, generation, timeText(now)),
@@ -385,10 +312,13 @@ function gaugesOf(
   };
 }
 
-function messageOf(action: ScheduleDecision["action"], failure: QuorateBackup | null): string {
+function messageOf(
+  action: ScheduleDecision["action"],
+  failure: QuorateBackup | null,
+): string | null {
   if (action.kind === "blocked")
     return `the backup for ${timeText(action.at)} is waiting for the previous one to finish`;
-  if (failure === null) return "";
+  if (failure === null) return null;
   return `the backup ${failure.metadata.name} failed: ${failure.status?.message ?? ""}`;
 }
 

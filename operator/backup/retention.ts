@@ -1,4 +1,12 @@
 /** Decides which backups of a schedule have expired. Pure. */
+import {
+  type Copy,
+  type Keeper,
+  type ReasonToKeep,
+  type StoredCopy,
+  type Waiver,
+  reasonToKeep,
+} from "../../src/base/copies.ts";
 
 /** How many backups each rule keeps. A backup stays if any rule keeps it. */
 export interface Retention {
@@ -9,31 +17,48 @@ export interface Retention {
   readonly monthly?: number | undefined;
 }
 
-/** A backup that is complete or has failed. */
+/** A backup that is complete or has failed. Times are in milliseconds since 1970. */
 export interface EndedBackup {
   readonly name: string;
-  /** The scheduled time in milliseconds since 1970. */
+  /** The scheduled time. */
   readonly at: number;
   /** `missing` means that the backup was complete, but its snapshot has disappeared. */
   readonly outcome: "verified" | "unverified" | "missing" | "failed";
-  /** The UID of the QuorateCluster that was backed up. Absent if the UID is not known. */
-  readonly cluster?: string | undefined;
+  /** Null for a failed backup that is not known to have stored anything. */
+  readonly data: BackupData | null;
+  readonly waiver: Waiver | null;
 }
 
-/** How many failed backups are kept for diagnosis even after a newer backup has succeeded. */
+export interface BackupData {
+  /** Each empty start, restore, and recovery gives a cluster another ID. */
+  readonly clusterId: string;
+  readonly revision: number;
+  readonly isConfirmed: boolean;
+}
+
+/** A backup that the retention no longer asks for, with what decides whether it may be deleted. */
+export interface Surplus {
+  readonly name: string;
+  readonly copy: Copy;
+  readonly keepers: readonly Keeper[];
+  readonly waiver: Waiver | null;
+}
+
+export interface RetentionPlan {
+  /** The backups to delete, oldest first. */
+  readonly expired: readonly Surplus[];
+  /** The backups that stay although the retention does not ask for them, newest first. */
+  readonly held: readonly { readonly name: string; readonly reason: ReasonToKeep }[];
+}
+
+/** The newest failed backups are kept for diagnosis even after a newer backup has succeeded. */
 const FAILED_KEPT = 3;
-/**
- * How many clusters keep their own backups: the current cluster and ten earlier ones. The limit keeps backups from piling up if a
- * cluster is recreated every day.
- */
-const CLUSTERS_KEPT = 11;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
 /**
- * Returns the names of the backups to delete, oldest first. Days, weeks (from Monday), and months follow `timeZone`.
- *
- * A backup expires if no rule keeps it and a newer, verified backup replaces it (see `isReplaced` below).
+ * A backup expires if no rule keeps it, and a newer, verified backup that stays contains it. Days, weeks (from Monday), and
+ * months follow `timeZone`.
  *
  * A missing backup expires only when it would if it existed, because its file may come back. But it never causes another backup
  * to expire. For example, with `keepLast: 2` and three backups of which the newest is missing, all three stay.
@@ -42,44 +67,61 @@ export function planRetention(
   backups: readonly EndedBackup[],
   retention: Retention,
   timeZone: string,
-): string[] {
-  const existing = backups.filter(({ outcome }) => outcome !== "missing");
-  // The rules run twice, with and without the missing backups. An existing backup is deleted only if it expires both times.
-  const expiredWithoutMissing = new Set(expiredAmong(existing, retention, timeZone));
-  return expiredAmong(backups, retention, timeZone)
-    .filter((backup) => backup.outcome === "missing" || expiredWithoutMissing.has(backup))
-    .map(({ name }) => name);
+): RetentionPlan {
+  const newestFirst = backups.toSorted((a, b) => b.at - a.at || (a.name < b.name ? 1 : -1));
+  const successes = newestFirst.filter(({ outcome }) => outcome !== "failed");
+  const existing = successes.filter(({ outcome }) => outcome !== "missing");
+  const { copies, firstAfterFall } = copiesOf(newestFirst.toReversed());
+  const wanted = new Set([
+    ...keptSuccesses(successes, retention, timeZone),
+    ...keptSuccesses(existing, retention, timeZone),
+    ...newestFirst.filter(({ outcome }) => outcome === "failed").slice(0, FAILED_KEPT),
+    ...firstAfterFall,
+  ]);
+  const expired: Surplus[] = [];
+  const held: RetentionPlan["held"][number][] = [];
+  let keepers: readonly Keeper[] = [];
+  for (const backup of newestFirst) {
+    const { name, outcome, waiver } = backup;
+    const copy: Copy = copies.get(backup) ?? { kind: "empty" };
+    // Until a newer backup has been verified, the failures show what is wrong.
+    const isWanted = wanted.has(backup) || (copy.kind === "empty" && keepers.length === 0);
+    if (!isWanted) {
+      const reason = reasonToKeep(copy, keepers, waiver);
+      if (reason === null) {
+        expired.unshift({ name, copy, keepers, waiver });
+        continue;
+      }
+      held.push({ name, reason });
+    }
+    if (outcome === "verified" && copy.kind === "stored") keepers = [...keepers, copy];
+  }
+  return { expired, held };
 }
 
-/** Returns the backups that no rule keeps and that a newer backup replaces, oldest first. */
-function expiredAmong(
-  backups: readonly EndedBackup[],
-  retention: Retention,
-  timeZone: string,
-): EndedBackup[] {
-  const newestFirst = backups.toSorted((a, b) => b.at - a.at || (a.name < b.name ? 1 : -1));
-  const clustersNewestFirst = new Set(
-    newestFirst.filter(({ outcome }) => outcome !== "failed").map(({ cluster }) => cluster),
-  );
-  const recentClusters = new Set([...clustersNewestFirst].slice(0, CLUSTERS_KEPT));
-  // Normally, only a backup of the same cluster is a replacement, because a recreated cluster may be empty. A backup of any
-  // cluster will do in two cases: the older backup has failed, or its cluster is not among the recent ones.
-  const isReplaced = ({ at, cluster, outcome }: EndedBackup): boolean =>
-    backups.some(
-      (other) =>
-        other.outcome === "verified" &&
-        other.at > at &&
-        (other.cluster === cluster || outcome === "failed" || !recentClusters.has(cluster)),
-    );
-  const kept = new Set([
-    ...keptSuccesses(
-      newestFirst.filter(({ outcome }) => outcome !== "failed"),
-      retention,
-      timeZone,
-    ),
-    ...newestFirst.filter(({ outcome }) => outcome === "failed").slice(0, FAILED_KEPT),
-  ]);
-  return newestFirst.filter((backup) => !kept.has(backup) && isReplaced(backup)).toReversed();
+/**
+ * Assigns each backup to its history. A cluster that goes back to older disks keeps its ID, so a fall of the revision begins
+ * another history too. The first backup after the fall has to stay, since later ones may have overtaken the earlier history.
+ */
+function copiesOf(oldestFirst: readonly EndedBackup[]): {
+  readonly copies: ReadonlyMap<EndedBackup, StoredCopy>;
+  readonly firstAfterFall: readonly EndedBackup[];
+} {
+  const copies = new Map<EndedBackup, StoredCopy>();
+  const firstAfterFall: EndedBackup[] = [];
+  const lastById = new Map<string, StoredCopy>();
+  for (const backup of oldestFirst) {
+    if (backup.data === null) continue;
+    const { clusterId, revision, isConfirmed } = backup.data;
+    const last = lastById.get(clusterId);
+    const hasFallen = last !== undefined && revision < last.revision;
+    if (hasFallen) firstAfterFall.push(backup);
+    const history = hasFallen ? `${clusterId}/${backup.name}` : (last?.history ?? clusterId);
+    const copy: StoredCopy = { kind: "stored", history, revision, isConfirmed };
+    copies.set(backup, copy);
+    lastById.set(clusterId, copy);
+  }
+  return { copies, firstAfterFall };
 }
 
 function keptSuccesses(

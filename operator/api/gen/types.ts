@@ -1907,6 +1907,8 @@ export interface QuorateBackupStatus {
   readonly authEnabled?: boolean | undefined;
   /** Whether the stored file was read back and verified. */
   readonly verified?: boolean | undefined;
+  /** Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot. */
+  readonly confirmed?: boolean | undefined;
   /**
    * Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind
    * condition of the QuorateCluster.
@@ -1943,8 +1945,8 @@ export interface QuorateBackup extends KubeObject {
 
 /**
  * Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others
- * are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is
- * Delete. If omitted, all backups are kept.
+ * are deleted once a newer backup that contains their data has been verified, but their files remain unless
+ * their deletionPolicy is Delete. If omitted, all backups are kept.
  */
 export interface BackupRetention {
   /** Keeps this many of the newest backups. */
@@ -2000,8 +2002,8 @@ export interface QuorateBackupScheduleSpec {
   readonly startingDeadlineSeconds?: number;
   /**
    * Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others
-   * are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is
-   * Delete. If omitted, all backups are kept.
+   * are deleted once a newer backup that contains their data has been verified, but their files remain unless
+   * their deletionPolicy is Delete. If omitted, all backups are kept.
    */
   readonly retention?: BackupRetention;
   /** Template for the QuorateBackups that this schedule creates. */
@@ -2041,12 +2043,39 @@ export interface DefaultedBackupScheduleSpec {
   readonly startingDeadlineSeconds: number;
   /**
    * Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others
-   * are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is
-   * Delete. If omitted, all backups are kept.
+   * are deleted once a newer backup that contains their data has been verified, but their files remain unless
+   * their deletionPolicy is Delete. If omitted, all backups are kept.
    */
   readonly retention?: BackupRetention;
   /** Template for the QuorateBackups that this schedule creates. */
   readonly backupTemplate: DefaultedBackupTemplate;
+}
+
+/** A backup that is kept beyond the retention. */
+export interface HeldBackup {
+  /** Name of the QuorateBackup. */
+  readonly name: string;
+  /** Why it is kept. */
+  readonly message: string;
+  /** Size of its file or VolumeSnapshot. */
+  readonly storedSize?: string | undefined;
+  /** How to restore it. */
+  readonly restore: string;
+  /** The command that deletes it. */
+  readonly delete: string;
+}
+
+/**
+ * The backups that stay although the retention does not select them, because no other backup contains their
+ * data.
+ */
+export interface BeyondRetention {
+  /** Number of these backups. */
+  readonly count: number;
+  /** Their total size, such as "12.5Mi". */
+  readonly storedSize: string;
+  /** The newest 16 of them, newest first. */
+  readonly backups: readonly HeldBackup[];
 }
 
 /** The state of the schedule. */
@@ -2070,6 +2099,11 @@ export interface QuorateBackupScheduleStatus {
   readonly active?: readonly string[] | undefined;
   /** Number of complete backups of this schedule that currently exist. */
   readonly kept?: number | undefined;
+  /**
+   * The backups that stay although the retention does not select them, because no other backup contains their
+   * data.
+   */
+  readonly beyondRetention?: BeyondRetention | undefined;
   /** Number of scheduled backups that were skipped since the last backup. Stops counting at 100. */
   readonly missed?: number | undefined;
   /** What the schedule is waiting for, or why the last backup failed. */

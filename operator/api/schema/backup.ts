@@ -161,6 +161,9 @@ export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The stat
     "Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords from that time.",
   ),
   verified: boolean("Whether the stored file was read back and verified."),
+  confirmed: boolean(
+    "Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot.",
+  ),
   leftBehind: LEFT_BEHIND,
   lastCheck: object(
     "BackupCheck",
@@ -199,7 +202,7 @@ function retentionCount(doc: string): ReturnType<typeof int32> {
 
 const retention: ObjectNode = object(
   "BackupRetention",
-  "Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.",
+  "Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup that contains their data has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.",
   {
     keepLast: retentionCount("Keeps this many of the newest backups."),
     hourly: retentionCount(
@@ -272,6 +275,29 @@ export const SCHEDULE_SPEC: ObjectNode = object(
   { required: true },
 );
 
+/** The most backups in `status.beyondRetention` of a schedule. */
+export const HELD_LISTED_MAX = 16;
+
+const beyondRetention: ObjectNode = object(
+  "BeyondRetention",
+  "The backups that stay although the retention does not select them, because no other backup contains their data.",
+  {
+    count: int32("Number of these backups.", { required: true, minimum: 0 }),
+    storedSize: string('Their total size, such as "12.5Mi".', { ...WORD, required: true }),
+    backups: list(
+      `The newest ${HELD_LISTED_MAX} of them, newest first.`,
+      object("HeldBackup", "A backup that is kept beyond the retention.", {
+        name: string("Name of the QuorateBackup.", { ...WORD, required: true }),
+        message: string("Why it is kept.", { ...TEXT, required: true }),
+        storedSize: string("Size of its file or VolumeSnapshot.", WORD),
+        restore: string("How to restore it.", { ...TEXT, required: true }),
+        delete: string("The command that deletes it.", { ...TEXT, required: true }),
+      }),
+      { required: true, maxItems: HELD_LISTED_MAX },
+    ),
+  },
+);
+
 export const SCHEDULE_STATUS: ObjectNode = object(
   "QuorateBackupScheduleStatus",
   "The state of the schedule.",
@@ -289,6 +315,7 @@ export const SCHEDULE_STATUS: ObjectNode = object(
     kept: int32("Number of complete backups of this schedule that currently exist.", {
       minimum: 0,
     }),
+    beyondRetention,
     missed: int32(
       "Number of scheduled backups that were skipped since the last backup. Stops counting at 100.",
       { minimum: 0 },

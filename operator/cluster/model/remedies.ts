@@ -53,7 +53,7 @@ export const REMEDIES = {
   chooseAnotherSource: (): string => "Specify another source in spec.bootstrap",
   correctSearch: (): string =>
     "The operator keeps trying. You can also name a source in spec.bootstrap.restoreFrom instead",
-  restoreLeftBehind: (cluster: string, namespace: string, flags: string): string =>
+  restoreState: (cluster: string, namespace: string, flags: string): string =>
     `kubectl quorate restore ${cluster} -n ${namespace} ${flags} --acknowledge-data-loss`,
   dismiss: (cluster: string, namespace: string, annotation: string): string =>
     `kubectl annotate quoratecluster ${cluster} -n ${namespace} --overwrite ${annotation}`,
@@ -63,6 +63,8 @@ export const REMEDIES = {
     "Delete this cluster and its volume claims, and create it again",
   createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",
   restoreIntoNewCluster: (): string => "restore a backup into a new cluster",
+  restoreNewestState: (where: string, command: string): string =>
+    `restore the newest state, which is in ${where}: ${command}`,
   restoreBackup: (): string => "restore a backup with a QuorateTask",
   deleteForeignClaims: (): string => "delete the claims that you do not need, and their pods",
   deleteRetainedClaim: (): string => "delete the claim and its pod if you do not need the data",

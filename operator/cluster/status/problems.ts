@@ -6,6 +6,7 @@ import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { trustedCaProblem } from "../model/external-certificate.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { restoreAdvice } from "../model/stored-states.ts";
 import { corruptionRepairFailure } from "../plan/repair/corruption-repair.ts";
 import { fenceRefusal } from "../plan/membership/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
@@ -152,13 +153,13 @@ function storageClassMessage(view: ClusterView): string | null {
  * from the member list, and only a member with data can serve that list. So here, a slot counts as a member if the journal has a
  * member ID for it.
  */
-function lostDataMessage({ journal, slots }: ClusterView): string | null {
+function lostDataMessage({ journal, slots, observed }: ClusterView): string | null {
   const members = slots.filter(({ name }) => journal.boot[name]?.fence?.memberId != null);
   const hasEmptyDisk = ({ boot }: MemberSlot): boolean =>
     boot?.phase === "AwaitingTicket" && boot.memberId === null;
   const areAllEmpty = members.length > 0 && members.every(hasEmptyDisk);
   return areAllEmpty && !hasTrait(journal.operation, "replacesData")
-    ? `the disks of all members are empty: ${REMEDIES.restoreBackup()}`
+    ? `the disks of all members are empty: ${restoreAdvice(observed)}`
     : null;
 }
 

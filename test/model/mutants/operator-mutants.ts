@@ -235,6 +235,27 @@ export const MUTANTS: readonly Mutant[] = [
     rule: /files belong to nobody/,
   },
   {
+    claim: "a schedule tells histories apart by the UID of the QuorateCluster",
+    theme: "cleanups",
+    first: 1,
+    edits: [
+      ["operator/backup/expire.ts", "phase, clusterID =", "phase, clusterUID: clusterID ="],
+      [
+        "operator/backup/expire.ts",
+        "revision, isConfirmed: confirmed",
+        "revision: 0, isConfirmed: confirmed",
+      ],
+    ],
+    rule: /only copy: acknowledged writes went with the backup/,
+  },
+  {
+    claim: "a schedule deletes the last confirmed backup",
+    theme: "backups",
+    first: 1,
+    edits: [["operator/backup/expire.ts", "isConfirmed: confirmed", "isConfirmed: false"]],
+    rule: /only copy: no confirmed backup/,
+  },
+  {
     claim: "a member is replaced because an alarm names it",
     theme: "corruption",
     first: 64,

@@ -4,7 +4,7 @@
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import type { QuorateCluster } from "../../../operator/api/gen/types.ts";
+import type { QuorateBackup, QuorateCluster } from "../../../operator/api/gen/types.ts";
 import type { Admin, RaisedAlarm } from "../../../operator/members/port.ts";
 import {
   POD_DISRUPTION_BUDGET,
@@ -98,7 +98,7 @@ export class OperatorProcess {
     const { api, time, failures } = this.#sandbox;
     const host: MemberBackupContext = {
       admins: new ModelAdmins(this.#sandbox.world, async () => {}),
-      kube: this.#guarded(api.operator, () => {}),
+      kube: this.#guarded(api.operator, (name, args) => this.#judgeExpiry(name, args)),
       recorder: { event: () => {} },
       gauges: this.#sandbox.gauges,
       wall: () => time.wall(),
@@ -118,6 +118,15 @@ export class OperatorProcess {
         }
       await sleep(time, this.#random.between(500, 2_000));
     }
+  }
+
+  #judgeExpiry(call: string, args: readonly unknown[]): void {
+    const [resource, ref, options] = args as [Resource, ObjectRef, DeleteOptions];
+    if (call !== "delete" || resource !== QUORATE_BACKUP) return;
+    if (!this.#mayDelete(resource, ref.name, options)) return;
+    const { api, backups } = this.#sandbox;
+    const loss = backups.onExpire(api.store.get(resource, ref) as QuorateBackup);
+    if (loss !== null) this.#judges.breach("only copy", loss);
   }
 
   async #runClusters(): Promise<void> {

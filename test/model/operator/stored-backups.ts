@@ -19,19 +19,28 @@ export interface Snapshot {
 }
 
 interface Stored extends Snapshot {
-  readonly result: TransferResult;
+  readonly result: BackupResult;
 }
+
+/** A reconcile can take this long, so it may count on a backup that a person has deleted since. */
+const RECONCILE_MS_MAX = 300_000;
 
 export class StoredBackups {
   readonly #sandbox: Sandbox;
   /** Stored snapshots by the UID of their QuorateBackup. */
   readonly #stored = new Map<string, Stored>();
+  /** The files that the operator has not deleted, with the time at which a person has. */
+  readonly #unexpired = new Map<string, Stored & { readonly removedMs?: number }>();
+  /** UIDs of the backups whose data a person has dismissed. */
+  readonly #givenUp = new Set<string>();
   /** Probabilities that a Job is killed after its work, and that it fails before. */
   killing = 0;
   failing = 0;
   /** Called with each new backup. Returns the result to report. */
   onStored: (job: Job, result: BackupResult, snapshot: Snapshot) => BackupResult = (_, result) =>
     result;
+  /** Called with the UID of each backup whose file is deleted. */
+  onRemoved: (uid: string) => void = () => {};
   /** Called when an invariant is violated. */
   onBreach: (what: string) => void = () => {};
 
@@ -61,6 +70,30 @@ export class StoredBackups {
   read(key: string): Snapshot | null {
     for (const [uid, stored] of this.#stored) if (key.includes(uid)) return stored;
     return null;
+  }
+
+  /** A person no longer needs the present backups of this cluster. */
+  giveUp(clusterId: string): void {
+    for (const [uid, { result }] of this.#stored)
+      if (result.clusterId === clusterId) this.#givenUp.add(uid);
+  }
+
+  /** Called when the operator deletes a backup. Returns what is lost with it, or null if another backup has all of that. */
+  onExpire({ metadata: { name, uid = "" }, status }: QuorateBackup): string | null {
+    const expired = this.#unexpired.get(uid);
+    this.#unexpired.delete(uid);
+    if (expired === undefined || status?.phase !== "Complete" || this.#givenUp.has(uid))
+      return null;
+    const since = this.#sandbox.time.now() - RECONCILE_MS_MAX;
+    const containing = [...this.#unexpired.values()].filter(({ writes, removedMs = Infinity }) => {
+      const has = new Set(writes);
+      return removedMs > since && expired.writes.every((id) => has.has(id));
+    });
+    if (containing.length === 0) return `acknowledged writes went with the backup ${name}`;
+    const isConfirmed = ({ result }: Stored): boolean => result.confirmed === true;
+    return isConfirmed(expired) && !containing.some(isConfirmed)
+      ? `no confirmed backup has the writes of ${name}`
+      : null;
   }
 
   #lookUp(job: Job): TransferResult {
@@ -104,11 +137,13 @@ export class StoredBackups {
       storedBytes: 1,
       sha256: "a".repeat(64),
       verified: true,
+      confirmed: world.running(lineage).length > 1,
       seconds: 1,
     } as const;
     const snapshot = { writes: lineage.writes, password: world.rootPassword };
     const result = this.onStored(job, taken, snapshot);
     this.#stored.set(uid, { ...snapshot, result });
+    this.#unexpired.set(uid, { ...snapshot, result });
     return result;
   }
 
@@ -129,6 +164,10 @@ export class StoredBackups {
     if (kept !== undefined && kept.metadata.deletionTimestamp === undefined)
       this.onBreach(`the file of ${kept.metadata.name} was removed, which nobody deletes`);
     const deleted = this.#stored.delete(uid) ? 1 : 0;
+    const unexpired = this.#unexpired.get(uid);
+    if (unexpired !== undefined)
+      this.#unexpired.set(uid, { ...unexpired, removedMs: this.#sandbox.time.now() });
+    this.onRemoved(uid);
     return { kind: "delete", deleted };
   }
 }

@@ -1,6 +1,7 @@
 /** A worker thread of the sweep. It stops at the first run that violates an invariant. */
 import { parentPort, workerData } from "node:worker_threads";
 import { disaster } from "./disaster/theme.ts";
+import { cleanups } from "./disaster/theme-cleanups.ts";
 import { runSchedule } from "./schedule.ts";
 import { themeNamed } from "./themes.ts";
 
@@ -26,8 +27,8 @@ const order = workerData as SweepOrder;
 const { first, count, strokes } = order;
 for (const { seed, theme } of order.only ?? inTurn()) {
   // No seed selects a disaster, because it cannot be combined with other themes.
-  const about =
-    theme === undefined ? {} : { theme: theme === disaster.name ? disaster : themeNamed(theme) };
+  const disastrous = [disaster, cleanups].find(({ name }) => name === theme);
+  const about = theme === undefined ? {} : { theme: disastrous ?? themeNamed(theme) };
   const verdict = await runSchedule(seed, { strokes, ...about });
   parentPort?.postMessage(verdict);
   if (verdict.breaches.length > 0) break;

@@ -5,7 +5,7 @@ import {
   QUORATE_BACKUP_SCHEDULE,
   QUORATE_BACKUP_STORE,
 } from "../../../operator/kube/resources.ts";
-import type { QuorateBackup } from "../../../operator/api/gen/types.ts";
+import type { QuorateBackup, QuorateBackupSchedule } from "../../../operator/api/gen/types.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 import { purposeOf } from "./jobs.ts";
@@ -95,13 +95,32 @@ function all(sandbox: Sandbox): QuorateBackup[] {
   return sandbox.api.store.all(QUORATE_BACKUP) as unknown as QuorateBackup[];
 }
 
-/** At the end each stored file belongs to a QuorateBackup, and no more backups exist than retention keeps. */
-function filesLeft(sandbox: Sandbox): string | null {
+/**
+ * At the end each stored file belongs to a QuorateBackup. Beyond the retention, only the last backup and the last confirmed one
+ * of each history exist, and the schedule's status counts them.
+ */
+export function filesLeft(sandbox: Sandbox): string | null {
   const found = all(sandbox);
   const open = found.find(({ status }) => !["Complete", "Failed"].includes(status?.phase ?? ""));
   if (open !== undefined) return `${open.metadata.name} is ${open.status?.phase ?? "unseen"}`;
   const whole = found.filter(({ status }) => status?.phase === "Complete");
-  if (whole.length > KEPT) return `${whole.length} backups are kept`;
+  const surplus = whole
+    .toSorted((a, b) => a.metadata.name.localeCompare(b.metadata.name))
+    .slice(0, -KEPT);
+  const isReplaced = ({ metadata, status }: QuorateBackup): boolean =>
+    whole.some(
+      (other) =>
+        other.metadata.name > metadata.name &&
+        other.status?.clusterID === status?.clusterID &&
+        (other.status?.confirmed === true || status?.confirmed !== true),
+    );
+  if (surplus.some(isReplaced)) return `${whole.length} backups are kept`;
+  const [schedule] = sandbox.api.store.all(
+    QUORATE_BACKUP_SCHEDULE,
+  ) as unknown as QuorateBackupSchedule[];
+  const shown = schedule?.status?.beyondRetention?.count ?? 0;
+  if (shown < surplus.length)
+    return `the status shows ${shown} of ${surplus.length} backups beyond the retention`;
   const { uids } = sandbox.backups;
   const owned = new Set(found.map(({ metadata }) => metadata.uid));
   const stray = uids.filter((uid) => !owned.has(uid));

@@ -275,6 +275,9 @@ spec:
                 verified:
                   type: boolean
                   description: Whether the stored file was read back and verified.
+                confirmed:
+                  type: boolean
+                  description: Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot.
                 leftBehind:
                   type: array
                   x-kubernetes-list-type: atomic

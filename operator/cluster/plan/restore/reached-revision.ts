@@ -12,6 +12,7 @@ import type { ClusterView } from "../../model/cluster-view.ts";
 import type { Journal } from "../../model/journal.ts";
 import { valueOf } from "../../model/observed-state.ts";
 import { write } from "../../model/step.ts";
+import { highestStoredRevision } from "../../model/stored-states.ts";
 
 /** The record is renewed whenever the revision has grown by this much, so the journal is rarely written for it. */
 const RECORD_STEP = BUMP_REVISION / 10;
@@ -25,7 +26,9 @@ const NEW_CLUSTER_LEAD_MS = 86_400_000;
 
 export function planReachedRevision(view: ClusterView): Action | null {
   const states = [...view.observed.members.values()].map(({ state }) => valueOf(state));
-  const highest = Math.max(0, ...states.map((state) => state?.revision ?? 0));
+  // Clients may have seen the revisions of an earlier cluster, which only the archive and the backups show.
+  const stored = highestStoredRevision(view.observed);
+  const highest = Math.max(stored, ...states.map((state) => state?.revision ?? 0));
   const changes = withReachedRevision(view.journal, highest);
   return changes === null ? null : write(view, changes);
 }

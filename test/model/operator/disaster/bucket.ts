@@ -46,7 +46,10 @@ export class Bucket {
   readonly backups: Folder = { periods: [], notes: [] };
   /** For each restored cluster: the state that it began with, and the revision that it was raised to. */
   readonly restored = new Map<string, { readonly from: StoredState; readonly revision: number }>();
+  /** While this is set, the archiver neither reads nor writes. */
+  isArchiverSlow = false;
   #isReachable = true;
+  #isArchiveRead = false;
   #leftBehind: readonly LeftBehind[] = [];
 
   constructor(sandbox: Sandbox) {
@@ -59,11 +62,22 @@ export class Bucket {
       wall: () => time.wall(),
       image: { image: "example.org/quorate:1", pullPolicy: "IfNotPresent", pullSecrets: [] },
     });
-    archives.report = () => ({ leftBehind: this.#leftBehind });
+    archives.report = () => ({
+      leftBehind: this.#leftBehind,
+      revision: this.archive.periods.at(-1)?.revision ?? 0,
+      ...(this.#isArchiveRead ? {} : { restorableFrom: null, restorableTo: null }),
+    });
     backups.onStored = (job, result, { writes }) => {
-      const key = `kv/${flagOf(job, "backup-uid")}/snapshot.db.gz`;
-      this.backups.periods.push({ ...this.#stateOf(result.clusterId, writes), key });
-      return { ...result, leftBehind: review(this.backups, result.clusterId, job) };
+      const key = `kv/${flagOf(job, "backup-name")}-${flagOf(job, "backup-uid")}/snapshot.db.gz`;
+      const state = { ...this.#stateOf(result.clusterId, writes), key };
+      this.backups.periods.push(state);
+      const leftBehind = review(this.backups, result.clusterId, job);
+      return { ...result, revision: state.revision, leftBehind };
+    };
+    backups.onRemoved = (uid) => {
+      this.backups.periods = this.backups.periods.filter(
+        ({ key }) => key?.includes(`-${uid}/`) !== true,
+      );
     };
     restores.bucket = (job) => this.#read(job);
     this.#every(ARCHIVE_EVERY_MS, () => this.#archive());
@@ -107,10 +121,12 @@ export class Bucket {
     const [deployment] = api.store.all(DEPLOYMENT) as unknown as WithPod[];
     if (deployment?.spec.replicas !== 1) {
       this.#leftBehind = [];
+      this.#isArchiveRead = false;
       return;
     }
     const serving = [...world.lineages.values()].find(({ leader }) => leader !== null);
-    if (serving === undefined || !this.#isReachable) return;
+    if (serving === undefined || !this.#isReachable || this.isArchiverSlow) return;
+    this.#isArchiveRead = true;
     const { clusterId, writes } = serving;
     const state = this.#stateOf(clusterId, writes);
     const { fromMs, firstRevision } =

@@ -1,8 +1,10 @@
 /** The advice after a disaster, for ../remedy-cases.ts. */
 import { DISMISSED_ANNOTATION } from "../../../../operator/cluster/model/lineage.ts";
-import type { Problem, Step } from "../problems.ts";
+import { type Problem, type Step, lostOnlyDisk } from "../problems.ts";
+import type { Sandbox } from "../sandbox.ts";
+import { MINUTE } from "../settled.ts";
 import { Bucket } from "./bucket.ts";
-import { ARCHIVE, applyStore, dismissAsTold } from "./manifests.ts";
+import { ARCHIVE, applyStore, dismissAsTold, restoreAsTold } from "./manifests.ts";
 
 const EARLIER = "abc";
 const FROM_EARLIER = { archive: { ...ARCHIVE, clusterID: EARLIER } };
@@ -31,12 +33,32 @@ const dismiss: Step = (sandbox) => void dismissAsTold(sandbox);
 type About = [cluster: string, namespace: string, rest: string];
 const about = (rest: string): About => ["kv", "data", rest];
 
+/** The only member loses its disk after the archive has its writes. */
+const lostBesideArchive: Problem = {
+  spec: { archive: ARCHIVE },
+  atStart: withHistories(),
+  later: async (sandbox) => {
+    await sandbox.time.run(MINUTE);
+    await lostOnlyDisk.later?.(sandbox);
+  },
+};
+
 export const DISASTER_CASES = {
+  restoreNewestState: [
+    {
+      problem: lostBesideArchive,
+      about: ["the archive", "kubectl quorate restore kv -n data --cluster-id "] as [
+        string,
+        string,
+      ],
+      follow: (sandbox: Sandbox) => restoreAsTold(sandbox, "Stalled"),
+    },
+  ],
   correctSearch: [{ problem: unrelatedHistories, follow: chooseEarlier }],
-  restoreLeftBehind: [
+  restoreState: [
     { problem: emptyStart, about: about(`--cluster-id ${EARLIER}`), follow: restoreEarlier },
   ],
   dismiss: [
-    { problem: emptyStart, about: about(`${DISMISSED_ANNOTATION}=${EARLIER}`), follow: dismiss },
+    { problem: emptyStart, about: about(`${DISMISSED_ANNOTATION}=${EARLIER}@`), follow: dismiss },
   ],
 };

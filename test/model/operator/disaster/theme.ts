@@ -114,11 +114,15 @@ class Drill {
     return conditionOf(sandbox, "HistoryLeftBehind")?.message ?? null;
   }
 
-  /** Whether no cluster that is stored or running was restored from this one. */
-  #isOrphan({ name }: StoredState, current: string): boolean {
+  /** Whether the state has writes, and no cluster that is stored or running was restored from its cluster. */
+  #isOrphan({ name, writes }: StoredState, current: string): boolean {
     const { states, restored } = this.bucket;
     const heirs = [current, ...states.map((state) => state.name)];
-    return name !== current && !heirs.some((id) => restored.get(id)?.from.name === name);
+    return (
+      name !== current &&
+      writes.length > 0 &&
+      !heirs.some((id) => restored.get(id)?.from.name === name)
+    );
   }
 
   /** Names a source if the operator has found unrelated clusters, which needs an empty start before. */

@@ -12,6 +12,8 @@ import type {
   QuorateBackupScheduleSpec,
 } from "../../../../../operator/api/gen/types.ts";
 import { isTrue } from "../../../../support/conditions.ts";
+import { storedKey } from "../../../../../operator/backup/find-snapshot.ts";
+import { DISMISSED_ANNOTATION } from "../../../../../operator/cluster/model/lineage.ts";
 import { BACKUP_UID_ANNOTATION } from "../../../../../operator/backup/names.ts";
 import { reconcileSchedule } from "../../../../../operator/backup/reconcile-schedule.ts";
 import { Prng } from "../../../../../src/base/prng.ts";
@@ -169,20 +171,55 @@ describe("a QuorateBackupSchedule", () => {
     assert.deepEqual([left.includes(second), left.includes(third)], [false, true]);
   });
 
-  it("keeps the last backup of a cluster that was deleted and created again", async () => {
+  it("keeps the last backup of an earlier history, and shows it, until that state is dismissed", async () => {
     const sandbox = await scheduled({ retention: { keepLast: 2 } });
+    await sandbox.make(QUORATE_CLUSTER, "kv", { spec: { storage: { size: "1Gi" } } });
     await live(sandbox, 13 * HOUR);
+    const earlier = { clusterID: "abc", storedBytes: 2048, startedAt: "2026-01-05T12:00:00Z" };
     for (const { metadata, status } of await backups(sandbox))
-      sandbox.api.setStatus(QUORATE_BACKUP, at(metadata.name), {
-        ...status,
-        clusterUID: "earlier",
-      });
+      sandbox.api.setStatus(QUORATE_BACKUP, at(metadata.name), { ...status, ...earlier });
     await live(sandbox, 18 * HOUR);
-    assert.deepEqual(await names(sandbox), [
-      "kv-20260105-120000",
-      "kv-20260106-000000",
-      "kv-20260106-060000",
-    ]);
+    const wanted = ["kv-20260106-000000", "kv-20260106-060000"];
+    const last = "kv-20260105-120000";
+    assert.deepEqual(await names(sandbox), [last, ...wanted]);
+    const { message = "", beyondRetention } = (await sandbox.schedule("kv")).status ?? {};
+    assert.match(message, /^1 backup is kept beyond the retention \(2Ki\)/);
+    const [held] = beyondRetention?.backups ?? [];
+    assert.deepEqual(
+      [held?.storedSize, held?.restore, held?.delete],
+      [
+        "2Ki",
+        `kubectl quorate restore kv -n ${NAMESPACE} --backup ${last} --acknowledge-data-loss`,
+        `kubectl delete quoratebackup ${last} -n ${NAMESPACE}`,
+      ],
+    );
+    const dismiss = async (dismissals: string): Promise<string[]> => {
+      const metadata = { annotations: { [DISMISSED_ANNOTATION]: dismissals } };
+      await sandbox.person.mergePatch(QUORATE_CLUSTER, at("kv"), { metadata });
+      await sandbox.settleSchedule("kv");
+      return await names(sandbox);
+    };
+    const others = "abc,abc@2026-01-05T06:00:02.000Z,def@2026-01-05T12:00:02.000Z";
+    assert.deepEqual(await dismiss(others), [last, ...wanted]);
+    assert.deepEqual(await dismiss("abc@2026-01-05T12:00:02.000Z"), wanted);
+    assert.equal((await sandbox.schedule("kv")).status?.beyondRetention, undefined);
+  });
+
+  it("keeps a failed backup whose file is reported as the last of an earlier history", async () => {
+    const sandbox = await scheduled({ retention: { keepLast: 1 } });
+    await live(sandbox, 31 * HOUR, () => "Failed");
+    const [stored, other] = await backups(sandbox);
+    assert.ok(stored !== undefined && other !== undefined);
+    const state = { clusterID: "abc", time: "2026-01-05T06:00:02Z", revision: 9 };
+    const leftBehind = [{ ...state, key: storedKey(stored) }];
+    await live(sandbox, 6 * HOUR, () => "stays");
+    const status = { phase: "Complete", verified: true, leftBehind };
+    sandbox.api.setStatus(QUORATE_BACKUP, at("kv-20260106-120000"), status);
+    await sandbox.settleSchedule("kv");
+    const left = await names(sandbox);
+    assert.ok(left.includes(stored.metadata.name) && !left.includes(other.metadata.name));
+    const [held] = (await sandbox.schedule("kv")).status?.beyondRetention?.backups ?? [];
+    assert.ok(held?.restore.includes(`--key '${storedKey(stored)}'`));
   });
 
   it("goes on after the operator's clock was a year ahead, and keeps the backups that are really the newest", async () => {

@@ -29,3 +29,43 @@ describe("a history that a cluster has left behind by going back to older disks"
     assert.match(messageOf("2026-12-24T08:00:00Z", annotations) ?? "", /did not get the data/);
   });
 });
+
+describe("several clusters that were left behind", () => {
+  const state = (clusterID: string, hour: number, revision: number) => ({
+    clusterID,
+    time: `2026-12-19T1${hour}:00:00.000Z`,
+    revision,
+  });
+  const inArchive = [state("e", 2, 1), state("b", 3, 5000)];
+  const inBackups = [state("a", 1, 70), state("e", 2, 1), state("b", 4, 4000)];
+  const leftBehind = inBackups.map((each) => ({ ...each, key: each.clusterID }));
+  const build = (annotations = {}) =>
+    buildHistoryLeftBehind({
+      cluster: { metadata: { name: "kv", namespace: "data", uid: "u", annotations } },
+      journal: { document: { clusterId: "c" } },
+      archive: { status: { leftBehind: inArchive } },
+      backups: [
+        {
+          spec: { destination: { storeRef: { name: "s3" } } },
+          status: { clusterUID: "u", leftBehind },
+        },
+      ],
+    });
+  const message = build()?.message ?? "";
+
+  it("are offered newest first, each at its highest revision, and none without writes", () => {
+    const offered = [...message.matchAll(/restore kv -n data (.*?) --ack/g)].map(
+      ([, flags]) => flags,
+    );
+    assert.deepEqual(offered, ["--cluster-id b", "--store s3 --key 'a'"]);
+  });
+
+  it("are dismissed by their fixed states", () => {
+    const [, dismissed = ""] = message.split(`${DISMISSED_ANNOTATION}=`);
+    assert.ok(
+      dismissed.split(",").every((each) => each.includes("@2026")),
+      dismissed,
+    );
+    assert.equal(build({ [DISMISSED_ANNOTATION]: dismissed }), null);
+  });
+});

@@ -1,0 +1,15 @@
+/** A QuorateBackup may be the last copy of a cluster's data, so one function decides before any is deleted. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { readTree } from "./scan.ts";
+
+it("the operator deletes backups in one place, which asks reasonToKeep", () => {
+  const deletion = /\.delete(?:<\w+>)?\(\s*(?:QUORATE_BACKUP|VOLUME_SNAPSHOT)\b/g;
+  const places = readTree(["operator"], /\.ts$/).flatMap(({ path, text }) =>
+    [...text.matchAll(deletion)].map(({ index }) => ({
+      path,
+      asks: text.slice(text.lastIndexOf("function ", index), index).includes("reasonToKeep("),
+    })),
+  );
+  assert.deepEqual(places, [{ path: "operator/backup/expire.ts", asks: true }]);
+});
