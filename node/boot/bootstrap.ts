@@ -12,7 +12,7 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { type Identity, NO_FENCE } from "../storage/data-dir.ts";
-import { clusterId, memberId } from "../storage/member-ids.ts";
+import { clusterId, FIRST_ID_SEED, memberId } from "../storage/member-ids.ts";
 import { forgottenDataError } from "../admission/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
@@ -31,8 +31,6 @@ const JOIN_ATTEMPTS = 30;
 const RETRY_MS = 1_000;
 /** How long to wait for a name to resolve, as in etcd. A container or a pod may appear in DNS only after it has started. */
 const RESOLVE_MS_MAX = 30_000;
-/** The `Identity.idSeed` of a cluster that was never restored from a backup. */
-const FIRST_ID_SEED = 1n;
 
 export async function bootstrap(
   given: Config,

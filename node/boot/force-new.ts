@@ -161,6 +161,8 @@ async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceR
       oldIdentity.clusterId,
       options.nonce ?? oldIdentity.memberId.toString(16),
     ),
+    // Setting this bit rules out the seed of a cluster that began empty.
+    idSeed: oldIdentity.idSeed | 2n,
     fenceIncarnation: options.fenceIncarnation ?? oldIdentity.fenceIncarnation + 1,
     usedNonce: options.nonce ?? oldIdentity.usedNonce,
   };

@@ -3,6 +3,12 @@ import { createHash } from "node:crypto";
 import type { MemberId } from "../../src/raft/types.ts";
 
 /**
+ * The `Identity.idSeed` of a cluster that began empty. A restore, an adoption, and a forced cluster set another one, and a member
+ * that joins takes that of its cluster. Before 0.5.0, a forced cluster kept its seed.
+ */
+export const FIRST_ID_SEED = 1n;
+
+/**
  * Hashes the sorted peer URLs and the cluster token. `addedAtMs` is null for the first members of a cluster, because
  * each of them must compute the same ids. For a member added later, the time makes the id new even if its URLs are not.
  */

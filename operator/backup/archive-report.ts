@@ -4,7 +4,7 @@ import type { LeftBehind } from "../../src/backup/succession.ts";
 import { type Rule, STRING, arrayOf, nullable, object, optional } from "../../src/client/check.ts";
 import { NUMBER, parsePodReport } from "../members/pod-report.ts";
 
-export type ArchiveReport = Omit<ArchiveStatus, "index" | "kept">;
+export type ArchiveReport = Omit<ArchiveStatus, "index" | "kept" | "keptSnapshot">;
 
 const LEFT_BEHIND = object<LeftBehind>({
   clusterID: STRING,

@@ -3,7 +3,7 @@
 /** A cluster's ID, optionally followed by "@" and the time at which one of its histories ends. */
 export const DISMISSAL_PATTERN: RegExp = /^[0-9a-f]{1,16}(@[-0-9]+T[0-9:.]+Z)?$/i;
 
-/** Returns the dismissal of only this history. Its ID alone would also dismiss later histories with that ID. */
+/** Returns the dismissal of exactly this state. Messages never print an ID alone, which does not say which state was meant. */
 export function dismissalOf({
   clusterID,
   time,
@@ -11,7 +11,10 @@ export function dismissalOf({
   return `${clusterID}@${time}`;
 }
 
-/** Whether a dismissal names the history of this cluster that ends at `toMs`. */
+/**
+ * Whether a dismissal names the state of this cluster at `toMs`. An ID alone matches any state here, so before anything is deleted,
+ * it must be tied to one state, as `planDismissals` does.
+ */
 export function isDismissed(
   dismissed: readonly string[],
   clusterId: string,

@@ -201,7 +201,7 @@ export const ARCHIVER = {
   dismiss: flag.map(
     flag.list(
       "",
-      "histories that were left behind and need not be kept beyond --window, as 'archive status' prints them",
+      "last states of other histories that need not be kept beyond --window, as 'archive status' prints them",
       { placeholder: "ID@TIME" },
     ),
     // Members that start empty with the same flags get the same ID again, so an ID alone could dismiss a later history.

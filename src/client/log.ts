@@ -177,6 +177,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   #version = "";
   #firstIndex = 0;
   #appliedIndex = 0;
+  #beganEmpty = false;
 
   /** Rejects if the member does not begin to send its log. Use `client.log.read`, which tries again where that may help. */
   static async open(calls: Calls, options: LogReadOptions): Promise<LogReader> {
@@ -236,6 +237,11 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   /** The last entry that the member had applied when the reader was opened. */
   get appliedIndex(): number {
     return this.#appliedIndex;
+  }
+
+  /** Whether the cluster started without data, rather than from a restore or a recovery. False if the member does not know. */
+  get beganEmpty(): boolean {
+    return this.#beganEmpty;
   }
 
   /** The revision of the cluster's store at the last ping; 0 before the first. */
@@ -308,11 +314,12 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   #onMessage({ kind }: LogResponse): void {
     switch (kind?.kind) {
       case "begin": {
-        const { clusterId, version, firstIndex, appliedIndex } = kind.value;
+        const { clusterId, version, firstIndex, appliedIndex, beganEmpty } = kind.value;
         this.#clusterId = clusterId;
         this.#version = version;
         this.#firstIndex = firstIndex;
         this.#appliedIndex = appliedIndex;
+        this.#beganEmpty = beganEmpty;
         this.#begun.resolve();
         break;
       }

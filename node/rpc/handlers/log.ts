@@ -26,6 +26,7 @@ import type { LogStream } from "../../consensus/log-readers.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { linearize, READ_ERRORS } from "../../consensus/propose.ts";
 import { QUORATE_VERSION } from "../../runtime/version.ts";
+import { FIRST_ID_SEED } from "../../storage/member-ids.ts";
 import type { LogContext } from "../context.ts";
 
 /** The most data in one message. A larger entry has a message of its own. */
@@ -180,6 +181,7 @@ class LogCall implements StreamReceiver, LogStream {
         firstIndex: this.#nextIndex,
         version,
         appliedIndex: machine.appliedIndex,
+        beganEmpty: identity.idSeed === FIRST_ID_SEED,
       },
     });
     // A reader with `keepOnly` wants no entries from this member (see `#tryRegister`).

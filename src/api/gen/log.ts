@@ -359,14 +359,19 @@ export interface LogBegin {
   version: string;
   /** The last entry that the member has applied. */
   appliedIndex: number;
+  /** Whether the cluster started without data, rather than from a restore, a recovery, or etcd's files. False before 0.5.0. */
+  beganEmpty: boolean;
 }
 
 export function logBegin(init: Partial<LogBegin> | null = null): LogBegin {
-  const m: LogBegin = { clusterId: 0n, firstIndex: 0, version: "", appliedIndex: 0 };
+  const m: LogBegin = { clusterId: 0n, firstIndex: 0, version: "", appliedIndex: 0, beganEmpty: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendLogBegin(w: Writer, m: LogBegin): void {
+  if (m.beganEmpty) {
+    w.bool(40, m.beganEmpty);
+  }
   if (m.appliedIndex !== 0) {
     w.int(32, m.appliedIndex);
   }
@@ -387,7 +392,7 @@ export function encodeLogBegin(m: LogBegin): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_LogBegin: ReadonlySet<number> = new Set([1, 2, 3, 4]);
+const KNOWN_LogBegin: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
 
 export function mergeLogBegin(r: Reader, m: LogBegin): LogBegin {
   while (r.at < r.end) {
@@ -407,6 +412,10 @@ export function mergeLogBegin(r: Reader, m: LogBegin): LogBegin {
       }
       case 32: {
         m.appliedIndex = r.uint64();
+        break;
+      }
+      case 40: {
+        m.beganEmpty = r.bool();
         break;
       }
       default:

@@ -883,6 +883,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"first_index","property":"firstIndex","number":2,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"version","property":"version","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"applied_index","property":"appliedIndex","number":4,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"began_empty","property":"beganEmpty","number":5,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   LogEntries: defineMessage("quorate.LogEntries", logEntries, encodeLogEntries, decodeLogEntries, [
     {"name":"first_index","property":"firstIndex","number":1,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -372,7 +372,7 @@ export class ArchiveAgent {
   /** Begins a history, or continues it after a gap. */
   async #beginHistory(archived: Archived, reader: LogReader): Promise<LogWriter> {
     const { archive, cluster, time, signal, upkeep, logger } = this.#options;
-    const { firstIndex, version } = reader;
+    const { firstIndex, version, beganEmpty } = reader;
     const { clusterId, folder } = archived;
     await archive.createJson(
       originKey(folder),
@@ -382,6 +382,7 @@ export class ArchiveAgent {
         clusterId: clusterId.toString(16),
         version,
         firstIndex,
+        beganEmpty,
         created: new Date(time.wall()).toISOString(),
       },
       signal,

@@ -57,7 +57,7 @@ import {
 import { fetchSnapshot } from "../transfer/stored-snapshot.ts";
 import { fetchArchive } from "./fetch.ts";
 import { findSpans } from "./find-restore.ts";
-import { keptIn } from "./kept.ts";
+import { keptIn, keptSnapshotOf } from "./kept.ts";
 import { readContents, readSuccession } from "./lineage.ts";
 import { listSources } from "./list.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
@@ -139,7 +139,9 @@ const status = command(
     );
     const { coldError } = await checkOldestSnapshots(archive, spans, signal);
     if (coldError !== null) state.onFailure("presence", coldError);
-    return state.status();
+    const keptSnapshot =
+      lastSpan === undefined ? null : await keptSnapshotOf(archive, lastSpan.history, signal);
+    return keptSnapshot === null ? state.status() : { ...state.status(), keptSnapshot };
   },
 );
 

@@ -1,9 +1,13 @@
-/** Describes the histories whose last state an archive keeps beyond its window, until a person dismisses it. Pure. */
+/** Describes what an archive keeps beyond its window. */
 import { dismissalOf } from "../../api/dismissal.ts";
 import { type LeftBehind, type Succession, endsOf, fateOf } from "../succession.ts";
 import { lastStateOf } from "../succession-notes.ts";
+import { readManifest } from "../transfer/backup.ts";
+import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
+import type { History } from "./inventory.ts";
 import type { ArchivedPeriod } from "./lineage.ts";
 
+/** A history whose last state stays until a person dismisses it. */
 export interface KeptHistory extends LeftBehind {
   /** The name of its folder. */
   readonly history: string;
@@ -14,6 +18,22 @@ export interface KeptHistory extends LeftBehind {
   readonly flags: readonly string[];
   /** The value of `--dismiss`, or of the operator's annotation, that lets it expire. */
   readonly dismissal: string;
+}
+
+/** Returns the snapshot that has outlasted its log because it is the newest confirmed one, or null if there is none. */
+export async function keptSnapshotOf(
+  { objects }: ArchiveStore,
+  { bases, segments, clusterId }: History,
+  signal: AbortSignal,
+): Promise<Required<LeftBehind> | null> {
+  const base = bases.findLast(
+    ({ index, isComplete }) => isComplete && index < (segments[0]?.first ?? 0) - 1,
+  );
+  if (base === undefined) return null;
+  const manifest = await readManifest(objects, base.folder, signal).catch(nullIfDamaged);
+  if (manifest?.confirmed !== true) return null;
+  const { created: time, revision, file, storedBytes } = manifest;
+  return { clusterID: clusterId, time, revision, key: `${base.folder}/${file}`, storedBytes };
 }
 
 /** Returns the kept histories besides the one with the name `own`, the oldest first. */

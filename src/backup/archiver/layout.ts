@@ -2,7 +2,7 @@
  * Names the objects of an archive, so that a listing shows what the archive contains:
  *
  * ```
- * PATH/CLUSTER/HISTORY/origin.json                         the cluster that the log belongs to
+ * PATH/CLUSTER/HISTORY/origin.json                         the cluster that the log belongs to, and whether it began empty
  * PATH/CLUSTER/HISTORY/base/INDEX-UID/snapshot.db.gz       a snapshot that contains the log up to this entry
  * PATH/CLUSTER/HISTORY/base/INDEX-UID/manifest.json        written last: if it exists, the snapshot is complete
  * PATH/CLUSTER/HISTORY/log/FIRST-LAST.qlog                 a segment, or part of the log: see src/archive/segment.ts

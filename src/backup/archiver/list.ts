@@ -7,7 +7,7 @@ import { type ListedSource, type ListResult, TransferError } from "../transfer/r
 import { ArchiveStore } from "./archive-store.ts";
 import type { History } from "./inventory.ts";
 import { archiveOfKey } from "./layout.ts";
-import { keptIn } from "./kept.ts";
+import { keptIn, keptSnapshotOf } from "./kept.ts";
 import { readContents } from "./lineage.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
 import { restorableSpans } from "./restorable.ts";
@@ -38,6 +38,11 @@ export async function listSources(store: ObjectStore, options: ListOptions): Pro
       const source = await archiveSource(archive, history, sharesId, signal);
       const dismissal = dismissals.get(basename(history.folder));
       sources.push(dismissal === undefined ? source : { ...source, dismissal });
+      const snapshot = await keptSnapshotOf(archive, history, signal);
+      if (snapshot === null) continue;
+      const { time: to, revision, key, storedBytes } = snapshot;
+      const state = { from: null, to, revision, gaps: [], storedBytes, problem: null };
+      sources.push({ ...source, ...state, type: "backup", flags: [`--key=${key}`] });
     }
   }
   const { backups, broken } = await backupsAmong(store, objects, signal);

@@ -1,5 +1,7 @@
 /** Formats the result of a one-time archive command for a terminal. A pipe gets JSON instead. */
+import { dirname } from "node:path/posix";
 import { columns, size } from "../../base/columns.ts";
+import type { LeftBehind } from "../succession.ts";
 import type { ListResult, TransferResult } from "../transfer/result.ts";
 import type { KeptHistory } from "./kept.ts";
 import type { ArchiveStatus } from "./state.ts";
@@ -53,6 +55,7 @@ function statusText(status: ArchiveStatus): string {
       : `Restorable from ${restorableFrom} to ${restorableTo}, revision ${revision}.`,
     ...gapLines(gaps),
     ...(status.kept ?? []).map(keptText),
+    ...(status.keptSnapshot === undefined ? [] : [snapshotText(status.keptSnapshot)]),
     provedAt === null ? "Never proved." : `Last proved at ${provedAt}.`,
     ...(problem === null ? [] : [`Problem: ${problem.message}`]),
   ].join("\n");
@@ -71,6 +74,10 @@ function keptText(kept: KeptHistory): string {
       ? ""
       : ` To restore it, run 'quorate archive fetch' with ${flags.join(" ")}.`;
   return `${why} It is kept, and takes ${size(storedBytes)}.${restore} ${dismissalText(dismissal)}`;
+}
+
+function snapshotText({ time, revision, key, storedBytes }: Required<LeftBehind>): string {
+  return `The last snapshot that a second member has confirmed is from ${time}, with revision ${revision}. It is kept until a newer one is confirmed, and takes ${size(storedBytes)}. To restore it, run 'quorate archive fetch' with --key=${key}. To delete it, remove the folder ${dirname(key)} from the store.`;
 }
 
 function dismissalText(dismissal: string): string {

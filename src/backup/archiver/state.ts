@@ -36,6 +36,8 @@ export interface ArchiveStatus {
   readonly leftBehind?: readonly LeftBehind[];
   /** The other histories whose last state outlasts the window, including those above. Absent if there are none. */
   readonly kept?: readonly KeptHistory[];
+  /** The newest snapshot that a second member has confirmed, if it has outlasted its log. Only in `archive status`. */
+  readonly keptSnapshot?: Required<LeftBehind>;
   /** Why the archive does not proceed; null if it does. */
   readonly problem: Pick<TransferFailure, "reason" | "message"> | null;
 }
