@@ -44,7 +44,7 @@ it("the backup of an empty cluster names the earlier one, and a restore says who
     backups.map((backup) => backup["leftBehind"]),
     [[], [newest]],
   );
-  assert.match(String((await transfer("newest-backup"))["message"]), /unrelated clusters/);
+  assert.equal((await transfer("newest-backup"))["kind"], "undecided");
 
   const restored = await transfer(
     "restore",

@@ -45,7 +45,14 @@ export class StoredHistory {
   #last: LogPosition;
 
   /** `root`: where the claim is mounted. `nowMs`: the time of the first entry. */
-  constructor(root: string, name: string, machine: MachineFixture, nowMs: number, clusterId = 5n) {
+  constructor(
+    root: string,
+    name: string,
+    machine: MachineFixture,
+    nowMs: number,
+    clusterId = 5n,
+    beganEmpty = false,
+  ) {
     this.#clusterId = clusterId;
     this.#root = root;
     this.#machine = machine;
@@ -56,7 +63,7 @@ export class StoredHistory {
     this.#first = this.#last.index + 1;
     this.#builder = new SegmentBuilder(this.#clusterId, this.#last, 0);
     const created = new Date(nowMs).toISOString();
-    this.#store(originKey(this.folder), Buffer.from(JSON.stringify({ created })));
+    this.#store(originKey(this.folder), Buffer.from(JSON.stringify({ created, beganEmpty })));
   }
 
   get nowMs(): number {
@@ -93,7 +100,7 @@ export class StoredHistory {
   }
 
   /** Stores a snapshot of what was written. Returns its folder. */
-  async snapshot(): Promise<string> {
+  async snapshot(confirmed = false): Promise<string> {
     const { appliedIndex: index } = this.#machine.machine;
     const plain = withDigest(await databaseOf(this.#machine));
     const stored = gzipSync(plain);
@@ -109,6 +116,7 @@ export class StoredHistory {
       revision: this.revision,
       index,
       term: 1,
+      confirmed,
       authEnabled: false,
       created: new Date(this.#nowMs + (this.archiverAheadMs ?? 0)).toISOString(),
       file: "snapshot.db.gz",

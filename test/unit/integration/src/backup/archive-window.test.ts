@@ -1,7 +1,7 @@
 /** What an archiver deletes. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { Sealer, type SealingKey, parseSealingKeys } from "../../../../../src/archive/sealing.ts";
@@ -96,6 +96,11 @@ describe("the window of an archive", () => {
       log: () => {},
     });
     return bases.clean("5");
+  }
+
+  async function textOf(command: string, name: string): Promise<string> {
+    const args = [command, `--store-dir=${root}`, `--cluster=${name}`];
+    return outcomeText((await captured(runArchive, args)).result);
   }
 
   it("begins with the last snapshot before it, whatever the archiver's clock says", async () => {
@@ -245,6 +250,65 @@ describe("the window of an archive", () => {
       earlier.map(({ left }) => left().length),
       [1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1],
     );
+  });
+
+  it("deletes a cluster that an earlier release has noted as replaced", async () => {
+    const earlier = await written("noted", 4n, 2);
+    mkdirSync(join(root, "noted/succession"));
+    writeFileSync(join(root, `noted/succession/4.replaced.${earlier.history.nowMs}.json`), "{}");
+    const { history } = await written("noted", 5n, 6, 60);
+    await clean("noted", history.nowMs);
+    assert.deepEqual(earlier.left(), []);
+  });
+
+  it("does not let a dismissal by ID follow a cluster that goes on writing", async () => {
+    const other = await written("follow", 4n, 1, 50);
+    const { history } = await written("follow", 5n, 6);
+    await clean("follow", history.nowMs, undefined, { dismissed: ["4"] });
+    other.history.write(1);
+    for (let at = 0; at < 6; at++) {
+      history.write(10);
+      await history.snapshot();
+    }
+    await clean("follow", history.nowMs, undefined, { dismissed: ["4"] });
+    assert.deepEqual(other.left(), [0]);
+  });
+
+  it("keeps a history that it cannot read, and says how to dismiss it", async () => {
+    const earlier = await written("cut", 4n, 1);
+    rmSync(join(root, earlier.bases[0] ?? "", "manifest.json"));
+    const { history } = await written("cut", 5n, 6, 60);
+    await clean("cut", history.nowMs);
+    assert.deepEqual(earlier.left(), [0]);
+    for (const command of ["status", "list"]) {
+      const text = await textOf(command, "cut");
+      assert.match(text, /--dismiss=4@2026-12-19T12:00:10.000Z/, command);
+    }
+    assert.match(await textOf("status", "cut"), /cannot restore .* cluster 4.* takes [\d.]+ /);
+    await clean("cut", history.nowMs, undefined, { dismissed: ["4@2026-12-19T12:00:10.000Z"] });
+    assert.deepEqual(earlier.left(), []);
+  });
+
+  it("keeps the newest confirmed snapshot without its log, until another is confirmed", async () => {
+    const { history } = await written("doubt", 5n, 0);
+    const bases: string[] = [];
+    const store = async (...confirmations: readonly boolean[]): Promise<number[]> => {
+      for (const isConfirmed of confirmations) {
+        history.write(10);
+        bases.push(await history.snapshot(isConfirmed));
+      }
+      await clean("doubt", history.nowMs);
+      return bases.flatMap((base, at) => (existsSync(join(root, base)) ? [at] : []));
+    };
+    const left = await store(true, true, false, false, false, false, false, false);
+    assert.deepEqual(left, [1, 4, 5, 6, 7]);
+    assert.equal(readdirSync(join(root, history.folder, "log")).length, 4);
+    const key = `--key=${bases[1]}/snapshot.db.gz`;
+    for (const command of ["status", "list"])
+      assert.ok((await textOf(command, "doubt")).includes(key), command);
+    const fetch = ["fetch", `--store-dir=${root}`, key, `--dir=${join(root, "doubt-files")}`];
+    assert.equal((await captured(runArchive, fetch)).code, 0);
+    assert.deepEqual(await store(true), [5, 6, 7, 8]);
   });
 
   it("keeps a cluster that it cannot decrypt", async () => {

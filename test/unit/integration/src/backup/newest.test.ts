@@ -1,7 +1,7 @@
 /** Which state counts as the newest in a folder that several clusters have used. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { runArchive } from "../../../../../src/backup/archiver/commands.ts";
@@ -10,6 +10,7 @@ import { ClaimStore } from "../../../../../src/backup/claim.ts";
 import { encodeManifest } from "../../../../../src/backup/layout.ts";
 import { type Findings, chooseNewest } from "../../../../../src/backup/newest-state.ts";
 import type { LeftBehind, Lineage } from "../../../../../src/backup/succession.ts";
+import { findNewestBackup } from "../../../../../src/backup/transfer/newest.ts";
 import { runTransfer } from "../../../../../src/backup/transfer/transfer.ts";
 import { timeText } from "../../../../../src/base/time-text.ts";
 import { StoredHistory } from "../../../../support/stored-archive.ts";
@@ -35,6 +36,11 @@ async function newest(...args: readonly string[]): Promise<string | null> {
   return `unrelated: ${ids.toSorted().join(", ")}`;
 }
 
+async function skippedBy(...args: readonly string[]): Promise<string> {
+  const { result } = await captured(runTransfer, [...args, `--store-dir=${root}`]);
+  return chooseNewest([result as unknown as Findings]).skipped.join("; ");
+}
+
 describe("the newest state of an archive", () => {
   const search = (name: string) => newest("newest-archived", `--cluster=${name}`);
 
@@ -57,6 +63,38 @@ describe("the newest state of an archive", () => {
     await archived("rose", 0xan, 0, machine);
     await archived("rose", 0xbn, 1, machine);
     assert.equal(await search("rose"), "b");
+  });
+
+  it("is not that of an empty start that has overtaken the revision", async () => {
+    await archived("overtaken", 0xan, 0);
+    const machine = await MachineFixture.open();
+    const empty = new StoredHistory(root, "overtaken", machine, NOON + HOUR_MS, 0xbn, true);
+    empty.write(40);
+    await empty.snapshot();
+    assert.equal(await search("overtaken"), "unrelated: a, b");
+  });
+
+  it("is not that of a predecessor if the successor cannot be read", async () => {
+    const machine = await MachineFixture.open();
+    await archived("cut", 0xan, 0, machine);
+    await archived("cut", 0xbn, 1, machine);
+    const [manifest = ""] = globSync(join(root, "cut/b/base/*/manifest.json"));
+    writeFileSync(manifest, "{");
+    utimesSync(manifest, new Date(NOON + HOUR_MS), new Date(NOON + HOUR_MS));
+    assert.match((await search("cut")) ?? "", /^error: .*cut\/b has files .* cannot be restored/);
+    await archived("cut", 0xcn, 2, machine);
+    assert.equal(await search("cut"), "c");
+    assert.match(await skippedBy("newest-archived", "--cluster=cut"), /cut\/b has files/);
+  });
+
+  it("is none in another namespace, but the archive of that name is reported", async () => {
+    await archived("data/moving", 0xan, 0);
+    const args = ["newest-archived", "--path=data-dr", "--cluster=moving"];
+    assert.equal(await newest(...args), null);
+    assert.match(
+      await skippedBy(...args),
+      /data\/moving is the archive of a cluster with this name/,
+    );
   });
 
   it("is not chosen silently if the revision fell", async () => {
@@ -164,6 +202,51 @@ describe("the newest backup", () => {
       rmSync(last, { recursive: true });
       assert.equal(await search(path), "a");
     });
+
+  const skippedIn = (path: string) =>
+    skippedBy("newest-backup", `--path=${path}`, "--cluster=kv", "--backup-namespace=data");
+
+  it("has the highest revision of its cluster, although another has a later time", async () => {
+    store("ahead", "a", 720, 1);
+    store("ahead", "a", 1, 51);
+    const wanted = { path: "ahead", namespace: "data", cluster: "kv" };
+    const found = await findNewestBackup(
+      new ClaimStore(root),
+      wanted,
+      new AbortController().signal,
+    );
+    assert.equal(found.newest?.revision, 51);
+    assert.match(await skippedIn("ahead"), /revision 1\) has a later time/);
+  });
+
+  it("is reported with a later snapshot that has no manifest", async () => {
+    store("bare", "a", 0, 9);
+    const last = store("bare", "a", 1, 51);
+    rmSync(join(last, "manifest.json"));
+    assert.ok((await skippedIn("bare")).includes(last));
+  });
+
+  for (const [path, dismissal] of Object.entries({
+    timed: `a@${new Date(NOON + 720 * HOUR_MS).toISOString()}`,
+    untimed: "a",
+  }))
+    it(`is not passed over after the dismissal of an earlier one, which is ${path}`, async () => {
+      const lineage = { isComplete: true, dismissed: [dismissal] };
+      // The clock of the dismissed backup was ahead, so only the revision shows that the next one is later.
+      store(path, "a", 720, 9);
+      store(path, "b", 721, 2);
+      assert.deepEqual(await review(path, "b", lineage), []);
+      store(path, "a", 2, 10);
+      assert.deepEqual(await review(path, "b", lineage), ["a"]);
+      assert.equal(await search(path), "unrelated: a, b");
+    });
+
+  it("is that of a cluster that was restored in place, without a warning", async () => {
+    store("place", "a", 0, 9);
+    store("place", "b", 1, 5);
+    assert.deepEqual(await review("place", "b", { isComplete: true, replaced: ["a"] }), []);
+    assert.equal(await search("place"), "b");
+  });
 
   it("is not that of an empty start with a higher revision, until the earlier one is dismissed", async () => {
     store("empty", "a", 0, 9);
