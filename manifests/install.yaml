@@ -329,6 +329,9 @@ spec:
                   items:
                     description: The last state of another cluster.
                     properties:
+                      afterDismissal:
+                        description: Whether an earlier state of that cluster was dismissed.
+                        type: boolean
                       clusterID:
                         description: ID of the other cluster, in hexadecimal.
                         maxLength: 16
@@ -3074,6 +3077,9 @@ spec:
                       items:
                         description: The last state of another cluster.
                         properties:
+                          afterDismissal:
+                            description: Whether an earlier state of that cluster was dismissed.
+                            type: boolean
                           clusterID:
                             description: ID of the other cluster, in hexadecimal.
                             maxLength: 16

@@ -311,6 +311,9 @@ spec:
                         format: int64
                         minimum: 0
                         description: The size of that backup, or of its files in the archive.
+                      afterDismissal:
+                        type: boolean
+                        description: Whether an earlier state of that cluster was dismissed.
                     description: The last state of another cluster.
                   description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
                 lastCheck:

@@ -49,7 +49,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "annotation",
     on: "QuorateCluster",
     means:
-      "IDs of other clusters, separated by commas, whose data you no longer need. Their archives expire with the window, and HistoryLeftBehind ignores them. ID@TIME means only the history that ends at that time.",
+      "States of other clusters that you no longer need, as ID@TIME, separated by commas. They expire, and HistoryLeftBehind ignores them. An ID alone means the state that the archiver or a backup finds first, and no later one.",
   },
   {
     name: "quorate.io/released-mismatch",

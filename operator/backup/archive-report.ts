@@ -1,7 +1,15 @@
 /** The report that the archiver's pod serves at `/status`, and that `quorate archive status` prints. */
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import type { LeftBehind } from "../../src/backup/succession.ts";
-import { type Rule, STRING, arrayOf, nullable, object, optional } from "../../src/client/check.ts";
+import {
+  BOOLEAN,
+  type Rule,
+  STRING,
+  arrayOf,
+  nullable,
+  object,
+  optional,
+} from "../../src/client/check.ts";
 import { NUMBER, parsePodReport } from "../members/pod-report.ts";
 
 export type ArchiveReport = Omit<ArchiveStatus, "index" | "kept" | "keptSnapshot">;
@@ -12,6 +20,7 @@ const LEFT_BEHIND = object<LeftBehind>({
   revision: NUMBER,
   key: optional(STRING),
   storedBytes: optional(NUMBER),
+  afterDismissal: optional(BOOLEAN),
 });
 
 /** Any field may be absent, except `restorableTo`, by which a report is recognized. */

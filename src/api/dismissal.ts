@@ -12,8 +12,8 @@ export function dismissalOf({
 }
 
 /**
- * Whether a dismissal names the state of this cluster at `toMs`. An ID alone matches any state here, so before anything is deleted,
- * it must be tied to one state, as `planDismissals` does.
+ * Whether a dismissal names the state of this cluster at `toMs`. An ID alone matches any state here, so before anything is
+ * deleted, it must be tied to one state, as `planDismissals` does.
  */
 export function isDismissed(
   dismissed: readonly string[],

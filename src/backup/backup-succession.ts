@@ -2,8 +2,8 @@
 import { dirname } from "node:path/posix";
 import { type BrokenBackup, listBackups } from "./list-backups.ts";
 import type { ObjectStore } from "./store.ts";
-import { type LeftBehind, type Lineage, type Period, leftBehindBy } from "./succession.ts";
-import { lastStateOf, readNotes, updateNotes } from "./succession-notes.ts";
+import type { LeftBehind, Lineage, Period } from "./succession.ts";
+import { readNotes, reportLeftBehind, updateNotes } from "./succession-notes.ts";
 
 /** The backups of all clusters that have had one name. Clusters with other names or namespaces may share the folder. */
 export interface BackupFolder {
@@ -70,5 +70,5 @@ export async function reviewBackups(
   const { folder: path, periods } = await readBackupFolder(store, wanted, signal);
   const folder = { periods, notes: await readNotes(store, path, signal) };
   const succession = await updateNotes(store, path, { own, lineage, folder }, signal);
-  return leftBehindBy(succession, own).map(lastStateOf);
+  return reportLeftBehind(succession, own, lineage);
 }

@@ -6,6 +6,7 @@
  * FOLDER/succession/NAME.replaced.UNTIL.REVISION.json      a dismissal, which 0.4.0 ignores
  * ```
  */
+import { isDismissed } from "../api/dismissal.ts";
 import type { ObjectStore } from "./store.ts";
 import {
   type Fate,
@@ -14,6 +15,7 @@ import {
   type Note,
   type Period,
   type Succession,
+  leftBehindBy,
   planNotes,
 } from "./succession.ts";
 import { misconfigured } from "./transfer/result.ts";
@@ -75,6 +77,18 @@ export async function updateNotes<Each extends Period>(
     await store.put(key, asJson({ writtenBy: own }), { owner: "succession", signal });
   }
   return { ...folder, notes: [...folder.notes, ...added] };
+}
+
+/** Describes the states that the cluster with the name `own` has left behind. The folder must have that cluster's notes. */
+export function reportLeftBehind(folder: Succession, own: string, lineage: Lineage): LeftBehind[] {
+  return leftBehindBy(folder, own).map((last) => {
+    const wasDismissed = isDismissed(
+      lineage.dismissed ?? [],
+      last.clusterId,
+      Math.floor(last.toMs),
+    );
+    return { ...lastStateOf(last), ...(wasDismissed ? { afterDismissal: true } : {}) };
+  });
 }
 
 /** Describes the end of a period for a status. */

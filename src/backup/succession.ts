@@ -77,6 +77,8 @@ export interface LeftBehind {
   readonly key?: string;
   /** The size of that backup, or of the history's files in an archive. Absent before 0.5.0. */
   readonly storedBytes?: number;
+  /** True if a dismissal names the cluster, but was used up by an earlier state. */
+  readonly afterDismissal?: boolean;
 }
 
 /** How many clusters fit into a status. Older ones appear once the others are dealt with. */

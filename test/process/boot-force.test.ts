@@ -9,6 +9,7 @@ import type { Fields } from "../support/client.ts";
 import type { Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { addMember, BootCluster, grow, ticket } from "./boot-cluster.ts";
+import { withLibrary } from "./client/support.ts";
 import { awaitCaughtUp, putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
 
 function logOf(member: Member): string {
@@ -24,6 +25,16 @@ async function membersOf(member: Member): Promise<Fields[]> {
 
 function idsOf(members: readonly Fields[]): string[] {
   return members.map((each) => BigInt(String(each["ID"])).toString(16)).toSorted();
+}
+
+async function beganEmpty({ endpoint }: Member): Promise<boolean> {
+  let answer = false;
+  await withLibrary({ endpoints: [endpoint] }, async (client) => {
+    const reader = await client.log.read({});
+    answer = reader.beganEmpty;
+    reader.close();
+  });
+  return answer;
 }
 
 const BEGUN = "boot ticket forces a new cluster from this member";
@@ -63,6 +74,7 @@ describe("a member of a cluster that has lost its quorum for good", () => {
         putMany(client, "k", 300, 512),
       );
       await awaitCaughtUp(cluster.member(0), cluster.member(2));
+      assert.equal(await beganEmpty(cluster.member(2)), true, "a member that has joined knows");
       await cluster.member(1).stop("SIGKILL");
       await cluster.member(2).stop("SIGKILL");
       rmSync(cluster.member(2).dataDir, { recursive: true });
@@ -92,6 +104,7 @@ describe("a member of a cluster that has lost its quorum for good", () => {
       cluster.write(0, { ticket: null, fence: { incarnation: 2, clusterId, memberId } });
       const joined = await rejoin(cluster, clusterId);
       assert.deepEqual(await withClient(cluster.member(1), readAll), written);
+      assert.equal(await beganEmpty(cluster.member(1)), false);
       const expected = [memberId, joined].map(String).toSorted();
       assert.deepEqual(idsOf(await membersOf(cluster.member(0))), expected);
       await cluster.member(0).stop("SIGTERM");

@@ -1581,6 +1581,8 @@ export interface LeftBehind {
   readonly key?: string | undefined;
   /** The size of that backup, or of its files in the archive. */
   readonly storedBytes?: number | undefined;
+  /** Whether an earlier state of that cluster was dismissed. */
+  readonly afterDismissal?: boolean | undefined;
 }
 
 /**

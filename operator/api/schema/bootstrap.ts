@@ -85,6 +85,7 @@ export const LEFT_BEHIND: ListNode = list(
     revision: int64("The etcd revision of its last state.", { required: true, minimum: 0 }),
     key: string("The file of its newest backup. Not set for an archive.", { maxLength: 1024 }),
     storedBytes: int64("The size of that backup, or of its files in the archive.", { minimum: 0 }),
+    afterDismissal: boolean("Whether an earlier state of that cluster was dismissed."),
   }),
   { maxItems: LISTED_CLUSTERS_MAX },
 );

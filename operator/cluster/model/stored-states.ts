@@ -27,9 +27,10 @@ export function fileFlags({ storeRef, pvc }: BackupDestination, key: string): st
 export function leftBehindOf(observed: ObservedState): Finding[] {
   const { replaced = [], restoredFrom = [] } = observed.journal?.document.lineage ?? {};
   const dismissed = dismissedBy(observed.cluster);
-  const isOpen = ({ clusterID, time }: Finding): boolean =>
+  const timed = dismissed.filter((dismissal) => dismissal.includes("@"));
+  const isOpen = ({ clusterID, time, afterDismissal }: Finding): boolean =>
     !replaced.includes(clusterID) &&
-    !isDismissed(dismissed, clusterID, Date.parse(time)) &&
+    !isDismissed(afterDismissal === true ? timed : dismissed, clusterID, Date.parse(time)) &&
     !restoredFrom.some((restore) => restore.clusterID === clusterID && restore.time >= time);
   return [...findingsInArchive(observed), ...findingsInBackups(observed)].filter(isOpen);
 }

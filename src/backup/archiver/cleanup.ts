@@ -1,5 +1,5 @@
 /**
- * The one place that deletes from an archive. `window.ts` says which files are old enough, and `reasonToKeep` whether they may go:
+ * The one place that deletes from an archive. `window.ts` says which files are old, and `reasonToKeep` whether they may go:
  * - Within a history, a snapshot that was just read back replaces the snapshots and the log before it.
  * - Nothing replaces the last state of a history, so that needs a dismissal.
  */
@@ -92,7 +92,7 @@ function mayExpire(history: History, folder: Succession<ArchivedPeriod>): boolea
   return reasonToKeep(copy, [], waiver) === null;
 }
 
-/** Returns the batches before an anchor, which was read back as `keeper`. The newest confirmed snapshot stays, without its log. */
+/** Returns the batches before an anchor that was read back as `keeper`. The newest confirmed snapshot stays, without its log. */
 async function planTrim(
   options: CleanupOptions,
   anchor: Anchor,

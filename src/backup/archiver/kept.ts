@@ -20,12 +20,17 @@ export interface KeptHistory extends LeftBehind {
   readonly dismissal: string;
 }
 
+export interface KeptSnapshot extends LeftBehind {
+  readonly key: string;
+  readonly storedBytes: number;
+}
+
 /** Returns the snapshot that has outlasted its log because it is the newest confirmed one, or null if there is none. */
 export async function keptSnapshotOf(
   { objects }: ArchiveStore,
   { bases, segments, clusterId }: History,
   signal: AbortSignal,
-): Promise<Required<LeftBehind> | null> {
+): Promise<KeptSnapshot | null> {
   const base = bases.findLast(
     ({ index, isComplete }) => isComplete && index < (segments[0]?.first ?? 0) - 1,
   );

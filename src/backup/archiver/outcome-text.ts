@@ -1,9 +1,8 @@
 /** Formats the result of a one-time archive command for a terminal. A pipe gets JSON instead. */
 import { dirname } from "node:path/posix";
 import { columns, size } from "../../base/columns.ts";
-import type { LeftBehind } from "../succession.ts";
 import type { ListResult, TransferResult } from "../transfer/result.ts";
-import type { KeptHistory } from "./kept.ts";
+import type { KeptHistory, KeptSnapshot } from "./kept.ts";
 import type { ArchiveStatus } from "./state.ts";
 
 export function outcomeText(outcome: TransferResult | ArchiveStatus): string {
@@ -76,7 +75,7 @@ function keptText(kept: KeptHistory): string {
   return `${why} It is kept, and takes ${size(storedBytes)}.${restore} ${dismissalText(dismissal)}`;
 }
 
-function snapshotText({ time, revision, key, storedBytes }: Required<LeftBehind>): string {
+function snapshotText({ time, revision, key, storedBytes }: KeptSnapshot): string {
   return `The last snapshot that a second member has confirmed is from ${time}, with revision ${revision}. It is kept until a newer one is confirmed, and takes ${size(storedBytes)}. To restore it, run 'quorate archive fetch' with --key=${key}. To delete it, remove the folder ${dirname(key)} from the store.`;
 }
 

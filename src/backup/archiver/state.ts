@@ -14,7 +14,7 @@ import { timeText } from "../../base/time-text.ts";
 import type { Time } from "../../process/time.ts";
 import type { LeftBehind } from "../succession.ts";
 import { type TransferFailure, toFailure } from "../transfer/result.ts";
-import type { KeptHistory } from "./kept.ts";
+import type { KeptHistory, KeptSnapshot } from "./kept.ts";
 import { Progress } from "./progress.ts";
 import type { Span } from "./restorable.ts";
 
@@ -37,7 +37,7 @@ export interface ArchiveStatus {
   /** The other histories whose last state outlasts the window, including those above. Absent if there are none. */
   readonly kept?: readonly KeptHistory[];
   /** The newest snapshot that a second member has confirmed, if it has outlasted its log. Only in `archive status`. */
-  readonly keptSnapshot?: Required<LeftBehind>;
+  readonly keptSnapshot?: KeptSnapshot;
   /** Why the archive does not proceed; null if it does. */
   readonly problem: Pick<TransferFailure, "reason" | "message"> | null;
 }

@@ -17,8 +17,8 @@ import { basename } from "node:path/posix";
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { Time } from "../../process/time.ts";
-import { type Lineage, REPORTED_MAX, leftBehindBy, planDismissals } from "../succession.ts";
-import { lastStateOf, updateNotes } from "../succession-notes.ts";
+import { type Lineage, REPORTED_MAX, planDismissals } from "../succession.ts";
+import { reportLeftBehind, updateNotes } from "../succession-notes.ts";
 import type { ArchiveStore } from "./archive-store.ts";
 import type { Bases } from "./bases.ts";
 import { checkOldestSnapshots } from "./oldest-snapshots.ts";
@@ -202,7 +202,7 @@ export class Upkeep {
       const spans = contents.lineage;
       const writer = { own: basename(folder), lineage, folder: contents };
       const succession = await updateNotes(archive.objects, archive.folder, writer, signal);
-      state.leftBehind = leftBehindBy(succession, writer.own).map(lastStateOf);
+      state.leftBehind = reportLeftBehind(succession, writer.own, lineage);
       state.kept = keptIn(succession, writer.own).slice(-REPORTED_MAX);
       const lastSpan = spans.at(-1);
       // The span must belong to the log that is being written, and its stretch must include the newest entry.

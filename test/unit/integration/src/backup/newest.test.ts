@@ -167,7 +167,9 @@ describe("the newest backup", () => {
     const wanted = { path, namespace: "data", cluster: "kv" };
     const { signal } = new AbortController();
     const found = await reviewBackups(new ClaimStore(root), wanted, { own, lineage }, signal);
-    return found.map(({ clusterID }) => clusterID);
+    return found.map(({ clusterID, afterDismissal }) =>
+      afterDismissal === true ? `${clusterID} after its dismissal` : clusterID,
+    );
   }
 
   it("is none if only clusters with other names have backups", async () => {
@@ -237,7 +239,8 @@ describe("the newest backup", () => {
       store(path, "b", 721, 2);
       assert.deepEqual(await review(path, "b", lineage), []);
       store(path, "a", 2, 10);
-      assert.deepEqual(await review(path, "b", lineage), ["a"]);
+      const reported = path === "timed" ? "a" : "a after its dismissal";
+      assert.deepEqual(await review(path, "b", lineage), [reported]);
       assert.equal(await search(path), "unrelated: a, b");
     });
 

@@ -7,8 +7,10 @@ import { lastStateOf } from "../../../../../src/backup/succession-notes.ts";
 const END = "2026-12-19T10:14:59.750Z";
 
 /** Returns the message of the cluster "abc", whose archive has an earlier history with that ID. */
-function messageOf(end: string, annotations = {}): string | undefined {
-  const leftBehind = [lastStateOf({ clusterId: "abc", toMs: Date.parse(end), revision: 9 })];
+function messageOf(end: string, annotations = {}, more = {}): string | undefined {
+  const leftBehind = [
+    { ...lastStateOf({ clusterId: "abc", toMs: Date.parse(end), revision: 9 }), ...more },
+  ];
   return buildHistoryLeftBehind({
     cluster: { metadata: { name: "kv", namespace: "data", annotations } },
     journal: { document: { clusterId: "abc" } },
@@ -20,6 +22,12 @@ function messageOf(end: string, annotations = {}): string | undefined {
 describe("a history that a cluster has left behind by going back to older disks", () => {
   it("is restored up to its last millisecond", () => {
     assert.ok(messageOf(END)?.includes(`--at ${END} `), messageOf(END));
+  });
+
+  it("is dismissed by its ID alone, unless the archiver has used that for an earlier state", () => {
+    const annotations = { [DISMISSED_ANNOTATION]: "abc" };
+    assert.equal(messageOf(END, annotations), undefined);
+    assert.ok(messageOf(END, annotations, { afterDismissal: true })?.endsWith(`abc@${END}`));
   });
 
   it("is dismissed without dismissing the next one", () => {
