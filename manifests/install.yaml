@@ -2300,6 +2300,12 @@ spec:
                     onQuorumLoss: Manual
                   description: Controls which failures the operator repairs automatically.
                   properties:
+                    compareMembers:
+                      description: "How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and adds no member until you decide."
+                      enum:
+                        - Daily
+                        - Never
+                      type: string
                     maxRecreates:
                       default: 3
                       description: How many times the operator recreates the pod of an unready member. If the member still keeps crashing after that, it is treated as having lost its data, and onDataLoss applies. Defaults to 3.

@@ -80,7 +80,8 @@ export const OPERATIONS = {
     traits: [],
   },
   RepairCorruption: {
-    means: "The operator compares the data of all members to clear the alarm CORRUPT.",
+    means:
+      "The operator compares the data of all members to clear the alarm CORRUPT, and fences a member that the others outvote.",
     traits: [],
   },
   Defragment: {

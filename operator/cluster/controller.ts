@@ -83,6 +83,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
         gauges,
         setbacks: new Map(),
         unhealthyTimes: new Map(),
+        hashing: new Map(),
         defaults: {
           version: ownTag(config, version),
           repository: config.repository,

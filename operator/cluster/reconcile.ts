@@ -15,6 +15,8 @@ import type { Action, Setback } from "./model/action.ts";
 import { type Failure, Setbacks, partsOf } from "./model/setbacks.ts";
 import { UnhealthyTimes } from "./model/unhealthy-times.ts";
 import { alarmLookout } from "./observe/alarm-lookout.ts";
+import { Hashing } from "./observe/hashing.ts";
+import { hashOrderOf } from "./plan/repair/comparison.ts";
 import type { ObservedState } from "./model/observed-state.ts";
 import { type Observation, type Observer, observe } from "./observe/observe.ts";
 import { frozenWait } from "./plan/lifecycle/frozen.ts";
@@ -34,6 +36,8 @@ export interface ClusterReconciler extends Observer {
   readonly setbacks: Map<string, Setbacks>;
   /** How long the members of each cluster have been unhealthy, by the same key. */
   readonly unhealthyTimes: Map<string, UnhealthyTimes>;
+  /** The hashes that the members of each cluster compute in the background, by the same key. */
+  readonly hashing: Map<string, Hashing>;
   /** Called before each action. */
   readonly onAction?: (cluster: ObjectRef, action: Action) => void;
 }
@@ -57,6 +61,7 @@ export async function reconcileCluster(
     admins.forget(key);
     reconciler.setbacks.delete(key);
     reconciler.unhealthyTimes.delete(key);
+    reconciler.hashing.delete(key);
     reconciler.gauges.cluster(ref, null);
     return { afterMs: null };
   }
@@ -64,9 +69,14 @@ export async function reconcileCluster(
   reconciler.setbacks.set(key, setbacks);
   const unhealthyTimes = reconciler.unhealthyTimes.get(key) ?? new UnhealthyTimes();
   reconciler.unhealthyTimes.set(key, unhealthyTimes);
+  const hashing = reconciler.hashing.get(key) ?? new Hashing();
+  reconciler.hashing.set(key, hashing);
 
   const { observed: withoutUnhealthyTimes, admin } = await observe(reconciler, cluster);
-  const observed = unhealthyTimes.addTo(withoutUnhealthyTimes);
+  const observed = withHashes(
+    { observed: unhealthyTimes.addTo(withoutUnhealthyTimes), admin },
+    hashing,
+  );
   reconciler.gauges.cluster(ref, backupsOf(observed));
 
   const { planned, action, mustAct, retryAt } = chooseAction(observed, setbacks);
@@ -81,6 +91,13 @@ export async function reconcileCluster(
   // A reconcile takes only one action, so after an action the next reconcile follows at once.
   const afterMs = mustAct ? 0 : Math.min(pauseMs, untilRetryMs);
   return { afterMs, lookout: alarmLookout(admin, observed) };
+}
+
+/** Adds the hashes for a comparison that is due. */
+function withHashes({ observed, admin }: Observation, hashing: Hashing): ObservedState {
+  const { journal, now } = observed;
+  const order = journal === null ? null : hashOrderOf(buildView(observed, journal.document));
+  return order === null ? observed : { ...observed, hashes: hashing.read(admin, order, now) };
 }
 
 interface Choice {

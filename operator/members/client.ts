@@ -209,10 +209,21 @@ export class MemberAdmin implements Admin {
   }
 
   async hashKv(member: string, revision: number): ReturnType<Admin["hashKv"]> {
-    const options = { endpoint: this.#endpoint(member), revision, timeoutMs: WHOLE_DATABASE_MS };
+    const options = {
+      endpoint: this.#endpoint(member),
+      revision,
+      timeoutMs: WHOLE_DATABASE_MS,
+      attemptTimeoutMs: WHOLE_DATABASE_MS,
+    };
     const found = await this.#call(({ maintenance }) => maintenance.hashKv(options));
-    const { hash, compactRevision, hashRevision } = found;
-    return { hash, compactRevision, revision: hashRevision };
+    const { hash, compactRevision, hashRevision, witness, copyId } = found;
+    return {
+      hash,
+      compactRevision,
+      revision: hashRevision,
+      isWitness: witness,
+      copyId: hex(copyId),
+    };
   }
 
   async alarms(): Promise<readonly RaisedAlarm[]> {

@@ -64,6 +64,10 @@ export interface HistoryHash {
   /** Two hashes are comparable if `compactRevision` and `revision` are equal. */
   readonly compactRevision: number;
   readonly revision: number;
+  /** Whether the member knows that its hash counts in a vote (src/base/witnesses.ts). Always false in releases before 0.5.0. */
+  readonly isWitness: boolean;
+  /** Changes when the member's store is replaced. Always "0" in releases before 0.5.0. */
+  readonly copyId: string;
 }
 
 export interface MemberAddress {

@@ -405,6 +405,12 @@ export interface RepairSpec {
    */
   readonly onDataLoss?: "Replace" | "Manual";
   /**
+   * How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each
+   * member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and
+   * adds no member until you decide.
+   */
+  readonly compareMembers?: "Daily" | "Never";
+  /**
    * What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a
    * QuorateTask with recoverQuorum. Defaults to "Manual".
    */
@@ -1176,6 +1182,12 @@ export interface DefaultedRepairSpec {
    * QuorateTask with replaceMember. Defaults to "Replace".
    */
   readonly onDataLoss: "Replace" | "Manual";
+  /**
+   * How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each
+   * member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and
+   * adds no member until you decide.
+   */
+  readonly compareMembers?: "Daily" | "Never";
   /**
    * What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a
    * QuorateTask with recoverQuorum. Defaults to "Manual".

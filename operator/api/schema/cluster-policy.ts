@@ -139,6 +139,10 @@ export const repair: ObjectNode = object(
       ["Replace", "Manual"],
       { value: "Replace" },
     ),
+    compareMembers: choice(
+      "How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and adds no member until you decide.",
+      ["Daily", "Never"],
+    ),
     onQuorumLoss: choice(
       "What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a QuorateTask with recoverQuorum.",
       ["Manual"],

@@ -30,8 +30,8 @@ export function doubtOf(view: ClusterView, slot: MemberSlot): Doubt | null {
   if (isTerminating(claim)) return { ...recorded, isGivenUp: true };
   // A decision covers only the state that was known.
   const hasGrown = recorded.end !== null && (boot?.lastIndex ?? 0) > recorded.end;
-  const isOutdated = hasGrown || (reported !== null && reported !== recorded.reason);
-  if (recorded.isGivenUp === true && isOutdated)
+  const isWorse = recorded.reason === "differs" && reported !== null;
+  if (recorded.isGivenUp === true && (hasGrown || isWorse))
     return newDoubt(view, slot, reported ?? recorded.reason);
   return recorded;
 }
@@ -71,7 +71,7 @@ export function taskUidsOf({ observed }: ClusterView): string[] {
     .map(({ metadata }) => metadata.uid ?? "");
 }
 
-/** Whether something keeps the slot's claim, and the task with this UID was created after that was known. */
+/** Whether the data on the slot's claim is in doubt, and the task with this UID was created after that was known. */
 export function isDecisionAbout(view: ClusterView, slot: MemberSlot, task: string): boolean {
   return (doubtOf(view, slot) ?? mismatchOf(view))?.earlierTasks.includes(task) === false;
 }
@@ -125,6 +125,8 @@ export function mismatchOf(view: ClusterView): Mismatch | null {
   const { comparison, clusterId } = view.journal;
   const mismatch = comparison?.clusterId === clusterId ? comparison?.mismatch : undefined;
   if (mismatch?.isConfirmed !== true) return null;
+  // Without daily comparisons, nothing would end a mismatch that one of them has found.
+  if (comparison?.repair === undefined && view.spec.repair.compareMembers === "Never") return null;
   const sides = mismatch.groups.filter((ids) => membersAmong(view, ids).length > 0);
   return sides.length > 1 ? mismatch : null;
 }

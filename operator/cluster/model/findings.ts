@@ -2,6 +2,8 @@
  * Declares what the journal records about the data on the members' volumes. It is recorded because a member that is stopped or
  * restarting cannot report it again. Earlier releases keep these records, but ignore them.
  */
+import type { Backoff } from "../../../src/base/backoff.ts";
+import type { HistoryHash } from "../../members/port.ts";
 
 /** Why the other members may not contain the data on a claim. */
 export interface Doubt {
@@ -58,3 +60,19 @@ export interface Comparison {
   /** The operation RepairCorruption that asked for the comparison, and the members that alarms named when it began. */
   readonly repair?: { readonly operation: string; readonly alarms: readonly string[] };
 }
+
+/** Which members to ask for their hashes. */
+export interface HashOrder {
+  /** Changes when earlier hashes no longer answer the question, for example because a member was replaced. */
+  readonly key: string;
+  /** The names of the members. */
+  readonly members: readonly string[];
+  readonly revision: number;
+  /** Why the members cannot be asked now. Null if they can. */
+  readonly obstacle: string | null;
+  /** The pauses after attempts that fail. */
+  readonly retry: Backoff;
+}
+
+/** Hashes at one revision and one compact revision, by the name of the member. */
+export type Hashes = ReadonlyMap<string, HistoryHash>;

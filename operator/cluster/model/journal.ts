@@ -208,9 +208,9 @@ interface OperationStates {
     readonly defragmented: readonly string[];
   };
   RepairCorruption: {
-    /** The members are compared at this revision; null before it is chosen. */
+    /** Only earlier releases choose a revision here, at which they compare the members. They need null to do so. */
     readonly revision: number | null;
-    /** The divergent member's id, kept while alarms that name other members are cleared. Null or absent if there is none. */
+    /** The ID of a divergent member, if an earlier release has found one and may have cleared the alarms since. */
     readonly divergentId?: string | null;
   };
   Defragment: {

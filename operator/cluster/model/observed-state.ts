@@ -13,7 +13,6 @@ import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import type {
   FollowReport,
-  HistoryHash,
   LargestPrefix,
   MemberEntry,
   MemberState,
@@ -29,6 +28,7 @@ import type {
 import type { KubeObject } from "../../kube/api.ts";
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { OrphanedUsers } from "./deleted-users.ts";
+import type { Hashes } from "./findings.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Journal } from "./journal.ts";
 import type { ArchiveState, JobProgress, Search } from "./backup-port.ts";
@@ -162,8 +162,8 @@ export interface ObservedState {
   readonly alarms: Read<readonly RaisedAlarm[]>;
   /** Whether authentication is on. Absent if the accepted spec does not ask for it. */
   readonly authEnabled?: Read<boolean> | undefined;
-  /** Hashes of the members' histories, by pod name. Empty unless a repair of corruption is comparing them. */
-  readonly hashes: ReadonlyMap<string, Read<HistoryHash>>;
+  /** The hashes of the members' histories, which arrive in the background. Absent unless a comparison is due. */
+  readonly hashes?: Read<Hashes>;
   /** Null unless space is low and a member has reported its largest prefix. */
   readonly largestPrefix: LargestPrefix | null;
   /** The users that the operator made, and that have no QuorateUser. Null or absent if the members' users could not be read. */

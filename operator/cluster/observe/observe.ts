@@ -6,7 +6,7 @@
  * One ConfigMap has the boot files of all members.
  */
 import { type BootFile, isSidelined } from "../../../src/api/boot.ts";
-import type { Admin, AdminPool, HistoryHash, MemberAddress } from "../../members/port.ts";
+import type { Admin, AdminPool, MemberAddress } from "../../members/port.ts";
 import {
   CERTIFICATE,
   CONFIG_MAP,
@@ -173,7 +173,6 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     refusedResizes: new Set(), // Replaced in stage 4.
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet, document),
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
-    hashes: await askHashes(admin, journal, access.members),
     ...(await findClaimsWithoutNode(kube, ownPods, ownClaims, document)),
     placesForMove: await findPlacesForMove(
       kube,
@@ -467,25 +466,6 @@ function whyNoState(members: ReadonlyMap<string, ObservedMember>): string {
     if (boot.known && boot.value.phase === "Running" && !state.known)
       return `${name}: ${state.why}`;
   return "no member is running";
-}
-
-/**
- * Resolves to the members' hashes while a repair of corruption compares them, and otherwise to an empty map. For a hash, a member
- * has to read its whole history.
- */
-async function askHashes(
-  admin: Admin,
-  journal: StoredJournal | null,
-  addresses: readonly MemberAddress[],
-): Promise<ObservedState["hashes"]> {
-  const operation = journal?.document.operation;
-  if (operation?.type !== "RepairCorruption" || operation.revision === null) return new Map();
-  const { revision } = operation;
-  const asked = addresses.map(async ({ name }): Promise<[string, Read<HistoryHash>]> => [
-    name,
-    await attempt(admin.hashKv(name, revision)),
-  ]);
-  return new Map(await Promise.all(asked));
 }
 
 async function attempt<T>(answer: Promise<T>): Promise<Read<T>> {

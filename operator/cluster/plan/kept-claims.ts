@@ -48,7 +48,7 @@ function describeDoubt({ name }: MemberSlot, { reason, clusterId, isFenced }: Do
   if (reason === "otherHistory") return `it has the data of another cluster, ${clusterId}`;
   if (reason === "apart") return `the other members may lack writes that only ${name} has`;
   const fenced = isFenced === true ? ", so the operator has fenced that member" : "";
-  return `the data of ${name} differs from that of the majority${fenced}`;
+  return `the data of ${name} differs from that of the other members${fenced}`;
 }
 
 /** Returns the wait that reports members that differ, or null if there are none. */

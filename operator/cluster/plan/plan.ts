@@ -42,6 +42,7 @@ import {
 import { planForcedDeletion } from "./repair/overdue-pods.ts";
 import { planInheritedMetadata } from "./lifecycle/inherited-metadata.ts";
 import { planCaRotationStart } from "./security/ca-rotation.ts";
+import { planComparisonRecord } from "./repair/comparison.ts";
 import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
 import { planFencing, planUnfencing } from "./membership/fencing.ts";
 import { planFollowedCluster, planSeedAgain } from "./lifecycle/following.ts";
@@ -168,6 +169,7 @@ const ALWAYS: readonly Upkeep[] = [
     holdsUp: ({ journal }) => (journal.size === 0 ? "everything" : "nothing"),
   },
   { decide: planDoubtRecords, holdsUp: "nothing" },
+  { decide: planComparisonRecord, holdsUp: "nothing" },
   { decide: planDeletedUsers, holdsUp: "nothing" },
   { decide: planPodLabels, holdsUp: "nothing" },
   { decide: planHeldJob, holdsUp: "nothing" },

@@ -13,6 +13,7 @@ import {
   isFencedByUser,
   containerOf,
 } from "../model/cluster-view.ts";
+import { doubtOf } from "../model/doubts.ts";
 
 /** Why a member is not healthy if a user has fenced it, which means stopped it for inspection. */
 export const FENCED = "a user has fenced it";
@@ -30,6 +31,8 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
     return `its pod was deleted, and ${pod.spec?.nodeName ?? "its node"} has not confirmed that the pod has stopped`;
   if (isOnSilentNode(view, slot)) return `its node ${pod.spec?.nodeName ?? ""} does not answer`;
   if (isTerminating(pod)) return "its pod is being deleted";
+  if (doubtOf(view, slot)?.isFenced === true)
+    return "it is fenced, because its data differs from that of the majority";
   if (isFencedByUser(view.journal, slot.name))
     return boot?.phase === "Fenced" ? FENCED : `${FENCED}, and it has not stopped yet`;
   // This comes before the scheduler's message, which the scheduler does not update while it waits for the volume.

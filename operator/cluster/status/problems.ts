@@ -7,7 +7,6 @@ import { trustedCaProblem } from "../model/external-certificate.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { restoreAdvice } from "../model/stored-states.ts";
-import { corruptionRepairFailure } from "../plan/repair/corruption-repair.ts";
 import { fenceRefusal } from "../plan/membership/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { decisionWaits } from "../plan/kept-claims.ts";
@@ -210,7 +209,6 @@ function unfulfilledSpec(view: ClusterView): string | null {
     keptQuotaMessage(view),
     whyAuthCannotBeEnabled(view),
     trustedCaProblem(view),
-    corruptionRepairFailure(view),
     fenceRefusal(view),
   ].filter((each) => each !== null);
   return unfulfilled.length === 0 ? null : unfulfilled.join("; ");

@@ -1,4 +1,5 @@
 /** Deliberate bugs in the operator. The sweep over random histories must find each of them. */
+import { CLAIM_MUTANTS } from "./claim-mutants.ts";
 
 export interface Mutant {
   readonly claim: string;
@@ -13,6 +14,7 @@ export interface Mutant {
 }
 
 export const MUTANTS: readonly Mutant[] = [
+  ...CLAIM_MUTANTS,
   {
     claim: "a rollout stops the next pod while another member is unhealthy",
     theme: "members",
@@ -261,12 +263,12 @@ export const MUTANTS: readonly Mutant[] = [
     first: 64,
     edits: [
       [
-        "operator/cluster/plan/repair/corruption-repair.ts",
-        "members.find((slot) => !largest.includes(slot))",
-        "members.find(({ member }) => member?.id === corruptAlarms(view)[0]?.memberId)",
+        "operator/cluster/plan/repair/comparison.ts",
+        'verdict.kind === "minority" ? verdict.divergent : []',
+        "alarms",
       ],
     ],
-    rule: /operator-2|its history differs/,
+    rule: /fence|operator-2|its history differs|the alarm/,
   },
   {
     claim: "CORRUPT is cleared before the members were compared",
@@ -275,11 +277,11 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/repair/corruption-repair.ts",
-        'return proceed(view, operation, { step: "Compare", revision });',
-        "return { kind: 'disarm', alarm: corruptAlarms(view)[0] };",
+        "if (comparison === null) {",
+        "if (comparison === null) { if (alarm !== undefined) return { kind: 'disarm', alarm };",
       ],
     ],
-    rule: /convergence.*its history differs/,
+    rule: /convergence.*its history differs|only copy|operator-[29]/,
   },
   {
     claim: "an alarm waits for an operation that waits for the alarm",
@@ -467,8 +469,8 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/restore/restore.ts",
-        "name === first || claim === null ? [] : [claim.metadata.uid",
-        "claim === null ? [] : [claim.metadata.uid",
+        "const keeps = slotOf(view, firstMemberOf(view));",
+        "const keeps = null;",
       ],
     ],
     rule: /only copy/,

@@ -34,6 +34,8 @@ export interface Disk {
   isNewerCopy?: boolean;
   /** Why its member runs without taking part. Unlike earlier releases, it does not exit. */
   sidelined?: string;
+  /** How often its store was replaced with a copy of the leader's. Absent if it never was. */
+  snapshots?: number;
 }
 
 export function emptyDisk(): Disk {
@@ -108,13 +110,14 @@ export class Lineage {
     return votes.length >= Math.floor(voters.length / 2) + 1;
   }
 
-  /** Sends each running member some of the entries that it lacks. */
-  replicate(running: readonly Running[]): void {
+  /** Sends each running member some of the entries that it lacks. A new member, or one that is far behind, gets a snapshot. */
+  replicate(running: readonly Running[], onSnapshot: (disk: Disk, from: string) => void): void {
     if (this.leader === null) return;
     const snapshotIndex = this.entries.length - ENTRIES_AFTER_SNAPSHOT;
     for (const { disk } of running) {
-      if (disk.index < this.entries.length && this.#random.chance(0.6))
-        disk.index = Math.min(this.entries.length, Math.max(disk.index + 5, snapshotIndex));
+      if (disk.index >= this.entries.length || !this.#random.chance(0.6)) continue;
+      if (disk.index === 0 || disk.index < snapshotIndex) onSnapshot(disk, this.leader);
+      disk.index = Math.min(this.entries.length, Math.max(disk.index + 5, snapshotIndex));
     }
   }
 

@@ -229,7 +229,7 @@ describe("a member that runs on a wrong disk", () => {
     const test = async (sandbox: Sandbox): Promise<void> => {
       write(sandbox);
       diskOf(sandbox, "kv-2").sidelined = OTHER_HISTORY;
-      assert.match(await stalledFor(sandbox, "DataLost"), /only kv-2 has.*replaceMember/);
+      assert.match(await stalledFor(sandbox, "DataLost"), /only kv-2 has.*quorate replace kv kv-2/);
       await sandbox.time.run(2 * MINUTE);
       assert.equal(sandbox.condition("Available"), "True");
       assert.ok(!sandbox.actions.some(({ kind }) => /^(memberRemove|delete)/.test(kind)));
@@ -294,7 +294,7 @@ describe("a namespace that is restored", () => {
     const test = async (sandbox: Sandbox): Promise<void> => {
       write(sandbox);
       diskOf(sandbox, "kv-2").isNewerCopy = true;
-      assert.match(await stalledFor(sandbox, "DataLost"), /only kv-2 has.*replaceMember/);
+      assert.match(await stalledFor(sandbox, "DataLost"), /only kv-2 has.*quorate replace kv kv-2/);
       await sandbox.time.run(2 * MINUTE);
       assert.ok(!sandbox.actions.some(({ kind }) => /^(memberRemove|delete)/.test(kind)));
       sandbox.task("replace", { replaceMember: { member: "kv-2" } });

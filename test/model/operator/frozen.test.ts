@@ -60,6 +60,8 @@ describe("a frozen cluster", () => {
       await time.run(12 * MINUTE);
       assert.ok(world.alarms.has(FREEZE));
       world.alarms.delete(FREEZE);
+      await time.until("it takes writes", 20 * MINUTE, () => world.alarms.size === 0);
+      sandbox.task("out", { replaceMember: { member: "kv-1" } });
       await time.until("repaired", 20 * MINUTE, () => sandbox.isSettled(3));
       assert.notEqual(idOf(sandbox, "kv-1"), odd);
       assert.deepEqual([...world.alarms], []);

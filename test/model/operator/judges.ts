@@ -9,9 +9,10 @@ import type { Wait } from "../../../operator/cluster/model/action.ts";
 import type { Journal } from "../../../operator/cluster/model/journal.ts";
 import { isReady, isTerminating } from "../../../operator/cluster/model/kube-types.ts";
 import { quorumOf } from "../../../operator/cluster/model/cluster-view.ts";
-import { type Disk, type Lineage, type Seat, emptyDisk, idOf, writesOf } from "./consensus.ts";
+import { type Lineage, type Seat, emptyDisk, idOf } from "./consensus.ts";
 import { Copies } from "./judge-copies.ts";
 import { evictablePods, harmOfEviction } from "./judge-evictions.ts";
+import { writesLostWith, wronglyOutvoted } from "./judge-writes.ts";
 import { Holds } from "./holds.ts";
 import { JudgeVersions } from "./judge-versions.ts";
 import { isCondemned, refusesWrites } from "./soundness.ts";
@@ -148,8 +149,11 @@ export class Judges {
   }
 
   /** Called when the operator writes its journal: fencing a member must leave a quorum. */
-  onJournal({ boot }: Journal, since: number): void {
+  onJournal(journal: Journal, since: number): void {
+    const { boot } = journal;
     this.look();
+    for (const id of wronglyOutvoted(this.#world, journal))
+      this.breachOnce("operator-16", `copies of wrong data have outvoted member ${id}`);
     for (const pod of this.#fencedAt.keys())
       if (boot[pod]?.fencedByUser !== true) this.#fencedAt.delete(pod);
     for (const [pod, { fencedByUser }] of Object.entries(boot)) {
@@ -258,10 +262,11 @@ export class Judges {
   #mayLose(rule: string, { what, lineage, seat, gone, since }: Loss): void {
     const voters = votersOf(lineage);
     const others = voters.filter(({ id }) => id !== seat.id);
-    // Removing a voter that is down and has no sound data costs no vote and no copy. So a member that differs still counts.
+    // Removing a voter that differs, or is down and has no sound data, costs no copy. So another member that differs still counts.
     const isDown =
       (this.#seemedWellAt.get(seat.id) ?? -1) < since && !this.#runs(lineage, seat.name);
-    const costsNothing = gone > 0 && isDown && !this.#hasSoundData(seat);
+    const costsNothing =
+      gone > 0 && (isDown || this.#world.odd.has(seat.id)) && !this.#hasSoundData(seat);
     const wellAt = costsNothing ? this.#seemedWellAt : this.#wellAt;
     const well = others.filter(({ id }) => (wellAt.get(id) ?? -1) >= since);
     const needed = quorumOf(voters.length - gone);
@@ -293,30 +298,12 @@ export class Judges {
     return this.#world.running(lineage).some((each) => each.pod === pod);
   }
 
-  /** Unless the user gave the cluster up, each acknowledged write on this disk must also be on another readable one. */
-  #onLoseCopy(claim: string, uid: string): void {
-    const { disks, lineages } = this.#world;
-    const writesOn = (disk: Disk): ReadonlySet<number> => {
-      const lineage = lineages.get(disk.identity?.clusterId.toString(16) ?? "");
-      const isCopy = lineage !== undefined && !disk.isDamaged && !this.#world.odd.has(idOf(disk));
-      return new Set(isCopy ? writesOf(lineage.entries.slice(0, disk.index)) : []);
-    };
-    const disk = disks.get(uid);
-    const lineage = lineages.get(disk?.identity?.clusterId.toString(16) ?? "");
-    if (disk === undefined || lineage?.isGivenUp !== false) return;
-    const held = writesOn(disk);
-    const others = [...disks].flatMap(([other, each]) => (other === uid ? [] : [writesOn(each)]));
-    const lost = this.acknowledged.filter(
-      (write) => held.has(write) && !others.some((writes) => writes.has(write)),
-    );
-    if (lost.length > 0)
-      this.breach("only copy", `${lost.length} acknowledged writes went with the claim ${claim}`);
-  }
-
   /** operator-5: a member keeps its disk, unless a user gave up the cluster that it belongs to, running learners included. */
   onDeleteClaim(claim: string, uid: string | undefined): void {
     const pod = claim.slice("data-".length);
-    if (uid !== undefined && !this.isGivenUp) this.#onLoseCopy(claim, uid);
+    const lost = this.isGivenUp ? [] : writesLostWith(this.#world, uid ?? "", this.acknowledged);
+    if (lost.length > 0)
+      this.breach("only copy", `${lost.length} acknowledged writes went with the claim ${claim}`);
     const disk = uid === undefined ? undefined : this.#world.disks.get(uid);
     for (const lineage of this.#world.lineages.values()) {
       if (lineage.isGivenUp) continue;

@@ -217,8 +217,11 @@ export class ModelAdmin implements Admin {
 
   hashKv(member: string, revision: number): Promise<HistoryHash> {
     return this.#call(`hash ${member}`, () => {
-      const id = idOf(this.#self(member).disk);
-      return { hash: this.#world.odd.has(id) ? 2 : 1, compactRevision: 0, revision };
+      const { disk } = this.#self(member);
+      const { snapshots = 0 } = disk;
+      const hash = this.#world.odd.has(idOf(disk)) ? 2 : 1;
+      const copyId = `${idOf(disk)}${snapshots}`;
+      return { hash, compactRevision: 0, revision, isWitness: snapshots === 0, copyId };
     });
   }
 

@@ -12,6 +12,7 @@ import {
   STORAGE_CLASS,
 } from "../../../operator/kube/resources.ts";
 import { Company } from "./company.ts";
+import { releaseAsTold } from "./decider.ts";
 import { DISASTER_CASES } from "./disaster/remedy-cases.ts";
 import { ACCESS_CASES } from "./access-remedy-cases.ts";
 import * as calls from "./failing-calls.ts";
@@ -182,6 +183,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: calls.drainedNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
       { problem: calls.slowMember, about: ["kv", "kv-1"], follow: replace("kv-1") },
       { problem: storage.lostNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
+      { problem: problems.retainedClaim, about: ["kv", "kv-1"], follow: replace("kv-1") },
     ],
     addNodeForVolume: [{ problem: storage.lostNode, follow: storage.bringBackNode }],
     freeNode: [
@@ -238,7 +240,17 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: problems.emptyCopy, follow: restore },
     ],
     deleteForeignClaims: [{ problem: problems.mixedDisks, follow: deleteDisks("kv-2") }],
-    deleteRetainedClaim: [{ problem: problems.retainedClaim, follow: deleteDisks("kv-1") }],
+    releaseHold: [
+      {
+        problem: problems.twoHistories,
+        about: ["kv", "data", "quorate.io/released-mismatch="],
+        follow: async (sandbox) => {
+          releaseAsTold(sandbox);
+          await replace("kv-1")(sandbox);
+        },
+      },
+    ],
+    deleteRetainedClaim: [{ problem: storage.retainedByPolicy, follow: deleteDisks("kv-1") }],
     deleteForeignObject: [
       {
         problem: problems.foreignService,

@@ -191,6 +191,7 @@ export class Sandbox {
       gauges: this.gauges,
       setbacks: new Map(),
       unhealthyTimes: new Map(),
+      hashing: new Map(),
       onAction: (_ref, action) => {
         this.actions.push(action);
         this.onAction(action);

@@ -1,6 +1,7 @@
 /** One randomized run (a history) from one seed: a cluster, faults, operators, and the checks of `Judges`. */
 import type { Action } from "../../../operator/cluster/model/action.ts";
 import { Chaos } from "./chaos.ts";
+import { startDeciding } from "./decider.ts";
 import { Judges } from "./judges.ts";
 import type { Weather } from "./operators.ts";
 import { Sandbox } from "./sandbox.ts";
@@ -60,6 +61,7 @@ export async function runSchedule(
     if (action.kind === "journal") judges.look();
   };
   theme.prepare?.(scene);
+  startDeciding(scene);
   let next = 0;
   const serve = (): void => {
     judges.look();

@@ -1,7 +1,7 @@
 /** The effects of alarms and damaged data on members. */
 import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
 import { quorumOf } from "../../../operator/cluster/model/cluster-view.ts";
-import { type Running, idOf } from "./consensus.ts";
+import { type Disk, type Running, idOf } from "./consensus.ts";
 import type { World } from "./world.ts";
 
 /** A member that a CORRUPT alarm names rejects reads and is not ready. */
@@ -18,6 +18,13 @@ export function isMuted(world: World, id: string): boolean {
 export function isFreeze(raised: string): boolean {
   const [, id = ""] = raised.split(" ");
   return isFreezeId(BigInt(`0x${id}`));
+}
+
+/** A copy has the data of the member `from`, whether that is right or wrong. */
+export function inherit({ odd }: World, disk: Disk, from: string): void {
+  disk.snapshots = (disk.snapshots ?? 0) + 1;
+  if (odd.has(from)) odd.add(idOf(disk));
+  else odd.delete(idOf(disk));
 }
 
 /** Any alarm stops writes. */

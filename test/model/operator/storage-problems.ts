@@ -77,3 +77,17 @@ export const quotaBelowData: Problem = {
     sandbox.edit({ server: { quotaBackend: "1Gi" } });
   },
 };
+
+/** A scale-in has left the claim of kv-1, and a scale-out needs its name. */
+export const retainedByPolicy: Problem = {
+  spec: {
+    replicas: 2,
+    storage: { size: "8Gi", retention: { onScaleIn: "Retain" } },
+    unsafe: { plaintext: true, evenReplicas: true },
+  },
+  later: async (sandbox) => {
+    sandbox.edit({ replicas: 1 });
+    await sandbox.time.until("the scale-in", 600_000, () => sandbox.isSettled(1));
+    sandbox.edit({ replicas: 2 });
+  },
+};

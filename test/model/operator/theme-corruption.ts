@@ -4,9 +4,12 @@ import { idOf } from "./consensus.ts";
 import { spareVoters } from "./soundness.ts";
 import type { Scene, Theme } from "./themes.ts";
 
+const CHECK_EVERY_MS = 300_000;
+
 export const corruption: Theme = {
   name: "corruption",
-  strokes: [diverge, diverge, damage, damage, divergeInRollout],
+  prepare: checkPeriodically,
+  strokes: [diverge, diverge, damage, damage, divergeInRollout, spoilSource],
   surprises: [diverge, diverge, damage],
   missing: ({ sandbox: { world } }) => {
     const [alarm] = world.alarms;
@@ -18,6 +21,30 @@ export const corruption: Theme = {
     return odd === undefined ? null : `${odd.name} is a member, and its history differs`;
   },
 };
+
+/** Members that compare their hashes raise the alarm again as long as they differ. */
+function checkPeriodically(scene: Scene): void {
+  const { world, time } = scene.sandbox;
+  for (const lineage of world.lineages.values()) {
+    const kinds = new Set(world.running(lineage).map(({ disk }) => world.odd.has(idOf(disk))));
+    if (lineage.leader !== null && kinds.size > 1) world.alarms.add("CORRUPT 0");
+  }
+  time.after(CHECK_EVERY_MS, () => checkPeriodically(scene));
+}
+
+/** The leader differs, and another member needs a new copy. */
+function spoilSource({ sandbox: { world }, chaos }: Scene): void {
+  const spare = spareVoters(world);
+  const leader = world.lineageOf(spare[0]?.pod ?? "")?.leader;
+  const source = spare.find(({ disk }) => idOf(disk) === leader);
+  const victim = spare.findLast((each) => each !== source);
+  if (source === undefined || victim === undefined) return;
+  chaos.note(`the leader ${source.pod} differs, and the disk of ${victim.pod} is damaged`);
+  world.odd.add(idOf(source.disk));
+  world.alarms.add("CORRUPT 0");
+  victim.disk.isDamaged = true;
+  world.stop(victim.pod);
+}
 
 /** Most rollouts begin after the last event, so an alarm would seldom meet one by chance. */
 async function divergeInRollout(scene: Scene): Promise<void> {

@@ -34,7 +34,7 @@ import {
 import { Releases } from "./releases.ts";
 import { reaches } from "./reach.ts";
 import { type Spoken, isAt, spokenBy, urlOf } from "./spoken.ts";
-import { isCondemned, leaveOnly } from "./soundness.ts";
+import { inherit, isCondemned, leaveOnly } from "./soundness.ts";
 
 export const NAMESPACE = "data";
 
@@ -381,7 +381,8 @@ export class World {
     for (const lineage of this.lineages.values()) {
       const running = this.running(lineage);
       lineage.elect(running);
-      lineage.replicate(running.filter(({ pod }) => !this.receiving.has(pod)));
+      const receivers = running.filter(({ pod }) => !this.receiving.has(pod));
+      lineage.replicate(receivers, (disk, from) => inherit(this, disk, from));
       this.#announceNames(lineage, running);
     }
   }

@@ -977,6 +977,12 @@ spec:
                         - Manual
                       description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member with an empty volume joins in its place. With Manual, the operator waits for you to create a QuorateTask with replaceMember. Defaults to "Replace".
                       default: Replace
+                    compareMembers:
+                      type: string
+                      enum:
+                        - Daily
+                        - Never
+                      description: "How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and adds no member until you decide."
                     onQuorumLoss:
                       type: string
                       enum:

@@ -38,7 +38,7 @@ import { isMoveWanted } from "../../model/proven-volumes.ts";
 import { holdOf, mismatchOf } from "../../model/doubts.ts";
 import { deleteEmptyClaim, deleteMemberClaim, isClaimKept } from "../claim-deletion.ts";
 import { awaitDecision, keptClaimWait, mismatchWait } from "../kept-claims.ts";
-import { corruptAlarms } from "../repair/corruption-repair.ts";
+import { corruptAlarms } from "../repair/comparison.ts";
 
 export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMember">): Action {
   if (view.memberList === null) return awaitMemberList();

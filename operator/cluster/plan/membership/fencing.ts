@@ -1,10 +1,12 @@
 /**
- * Fences a member at a user's request. The member stops serving, while the pod, the volume, and the files stay for inspection.
+ * Fences a member at a user's request, or because its data differs from the majority's. The member stops serving, while the pod,
+ * the volume, and the files stay for inspection.
  *
  * The operator does this by setting `fencedByUser` in the member's boot file. If the member is replaced, it gets a new boot file
  * without the field.
  */
 import type { Action } from "../../model/action.ts";
+import { doubtOf } from "../../model/doubts.ts";
 import { withBootFile } from "../../model/journal.ts";
 import { write } from "../../model/step.ts";
 import {
@@ -32,7 +34,24 @@ export function fencedMembers(annotations: Readonly<Record<string, string>> = {}
  */
 export function planFencing(view: ClusterView): Action | null {
   const name = membersToFence(view).find((each) => reasonNotToFence(view, each) === null);
-  if (name === undefined) return null;
+  return name === undefined ? planFencingOfOutvoted(view) : fenceMember(view, name);
+}
+
+/** Fences a member that was outvoted under the alarm CORRUPT. The majority that has outvoted it is a quorum. */
+export function planFencingOfOutvoted(view: ClusterView): Action | null {
+  const name = outvotedMembers(view).find((each) => !isFencedByUser(view.journal, each));
+  return name === undefined ? null : fenceMember(view, name);
+}
+
+/** Without a member list, a member that is fenced already still counts. */
+function outvotedMembers(view: ClusterView): string[] {
+  return view.slots
+    .filter((slot) => doubtOf(view, slot)?.isFenced === true)
+    .filter(({ member, name }) => member !== null || isFencedByUser(view.journal, name))
+    .map(({ name }) => name);
+}
+
+function fenceMember(view: ClusterView, name: string): Action {
   const file = { ...bootFileOf(view, name), fencedByUser: true } as const;
   return write(view, { boot: withBootFile(view.journal, name, file) });
 }
@@ -40,7 +59,10 @@ export function planFencing(view: ClusterView): Action | null {
 /** Unfences a member that the annotation no longer names. Called during operations too, since one may wait for that member. */
 export function planUnfencing(view: ClusterView): Action | null {
   const { journal, observed } = view;
-  const wanted = new Set(fencedMembers(observed.cluster.metadata.annotations));
+  const wanted = new Set([
+    ...fencedMembers(observed.cluster.metadata.annotations),
+    ...outvotedMembers(view),
+  ]);
   const name = Object.keys(journal.boot).find(
     (each) => isFencedByUser(journal, each) && !wanted.has(each),
   );

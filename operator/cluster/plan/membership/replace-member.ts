@@ -21,6 +21,7 @@ import type { Exit } from "../../model/exit.ts";
 import { withAbandonedReplacement } from "./abandoned-replacement.ts";
 import { exitOfRemoval, yieldToAlarm } from "./remove-member.ts";
 import { deleteMemberClaim } from "../claim-deletion.ts";
+import { corruptAlarms } from "../repair/comparison.ts";
 
 export function planReplaceMemberStep(
   view: ClusterView,
@@ -53,6 +54,11 @@ function remove(
   id: string,
 ): Action {
   if (slot.member?.isLearner !== true && !canRemove(view, slot)) {
+    // A member that the alarm CORRUPT names rejects reads. The journal remembers the mismatch, so that alarm can go.
+    const alarm = corruptAlarms(view).find(({ memberId }) =>
+      view.voters.some((voter) => voter.id === memberId && memberId !== id),
+    );
+    if (operation.reason === "Diverged" && alarm !== undefined) return { kind: "disarm", alarm };
     const remaining = view.voters.length - 1;
     const why =
       remaining === 0

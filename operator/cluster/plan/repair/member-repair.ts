@@ -31,14 +31,7 @@ import {
 import { type MemberReplacement, isDiskInDoubt } from "../../model/journal.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { isStaleReplica } from "../../model/observed-state.ts";
-import {
-  claimUidOf,
-  doubtOf,
-  doubtsWith,
-  isDecisionAbout,
-  isSetAside,
-  newDoubt,
-} from "../../model/doubts.ts";
+import { claimUidOf, doubtOf, doubtsWith, isSetAside, newDoubt } from "../../model/doubts.ts";
 import type { Doubt } from "../../model/findings.ts";
 import { isClaimKept } from "../claim-deletion.ts";
 import { awaitDecision } from "../kept-claims.ts";
@@ -125,12 +118,8 @@ export function beginReplacement(
   );
 }
 
-/**
- * Begins the replacement that a task asks for, if the claim would otherwise stay. The task gives up the claim's data, unless it is
- * older than what is known against the claim. Returns null in that case.
- */
-export function beginGivingUp(view: ClusterView, slot: MemberSlot, task: string): Action | null {
-  if (!isDecisionAbout(view, slot, task)) return null;
+/** Records that a task gives up the present data of a claim that is in doubt, and begins to replace its member. */
+export function beginGivingUp(view: ClusterView, slot: MemberSlot, task: string): Action {
   const known = doubtOf(view, slot) ?? newDoubt(view, slot, "differs");
   const end = known.end === null ? null : Math.max(known.end, slot.boot?.lastIndex ?? 0);
   const doubts = doubtsWith(

@@ -18,7 +18,7 @@ import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { shareOf } from "../../model/space.ts";
 import { quotaOf } from "../../model/volumes.ts";
 import { describePod } from "../pod-diagnosis.ts";
-import { corruptAlarms } from "./corruption-repair.ts";
+import { corruptAlarms } from "./comparison.ts";
 import { lostMember } from "./member-repair.ts";
 import { isWindowOpen } from "../rollout/update-windows.ts";
 import { volumeProblem } from "../volumes/volume-problems.ts";

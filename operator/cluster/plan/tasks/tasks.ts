@@ -195,8 +195,9 @@ export function planUrgentReplacement(view: ClusterView): Action | null {
     // Tasks of other kinds name no member, and so find no slot.
     const slot = slotOf(view, spec.replaceMember?.member ?? "");
     if (slot === null) continue;
-    if (isClaimKept(view, slot) && (slot.member === null || canRemove(view, slot)))
-      return planKeptClaimTask(view, task, slot);
+    const mayGo = slot.member === null || canRemove(view, slot);
+    const decision = mayGo ? planDecision(view, task, slot) : null;
+    if (decision !== null) return decision;
     if (slot.member === null) continue;
     const isUrgent = slot.boot === null || slot.isImpaired;
     if (!isUrgent) continue;
@@ -206,13 +207,17 @@ export function planUrgentReplacement(view: ClusterView): Action | null {
   return null;
 }
 
-/** Gives up a kept claim, or rejects a task whose author cannot have known why the claim is kept. */
-function planKeptClaimTask(view: ClusterView, task: QuorateTask, slot: MemberSlot): Action {
-  const finding = awaitDecision(view, slot)?.message ?? "";
-  return (
-    beginGivingUp(view, slot, task.metadata.uid ?? "") ??
-    refuse(view, task, `this was not known when the task was created: ${finding}`)
-  );
+/**
+ * Lets a task give up data that is in doubt, or rejects a task whose author cannot have known why the claim is kept. Returns null
+ * for an ordinary member.
+ */
+function planDecision(view: ClusterView, task: QuorateTask, slot: MemberSlot): Action | null {
+  const taskUid = task.metadata.uid ?? "";
+  if (isDecisionAbout(view, slot, taskUid)) return beginGivingUp(view, slot, taskUid);
+  const finding = isClaimKept(view, slot) ? awaitDecision(view, slot) : null;
+  return finding === null
+    ? null
+    : refuse(view, task, `this was not known when the task was created: ${finding.message}`);
 }
 
 /** Begins the next task. Every task needs a quorum, except for the tasks that `planRecoveryTask` begins. */
@@ -243,8 +248,11 @@ export function planTask(view: ClusterView): Action | null {
         task,
         `${slot.name} is the only voter and has the only copy of the data: ${REMEDIES.addMembers()}`,
       );
-    if (isClaimKept(view, slot)) return planKeptClaimTask(view, task, slot);
-    return awaitReplacement(view, slot) ?? beginReplacement(view, slot, "Asked", taskUid);
+    return (
+      planDecision(view, task, slot) ??
+      awaitReplacement(view, slot) ??
+      beginReplacement(view, slot, "Asked", taskUid)
+    );
   }
   if (downgrade !== undefined) {
     const { version } = downgrade;

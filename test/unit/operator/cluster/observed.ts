@@ -183,7 +183,6 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     claimsWithoutNode: new Map(),
     refusedClaimChanges: new Map(),
     refusedResizes: new Set(),
-    hashes: new Map(),
     restore: null,
     heldJobs: [],
     jobs: [],

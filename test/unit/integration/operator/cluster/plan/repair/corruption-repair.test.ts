@@ -1,14 +1,27 @@
 /** The alarm CORRUPT: which member is replaced, and what the administrator has to decide. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { MINUTE, idOf, settled, voters } from "../../../../../../model/operator/settled.ts";
+import {
+  MINUTE,
+  conditionOf,
+  idOf,
+  settled,
+  voters,
+} from "../../../../../../model/operator/settled.ts";
 
 describe("CORRUPT", () => {
-  it("replaces the member that differs, not the one that the alarm names", async () => {
+  it("fences the member that differs, not the one that the alarm names, and replaces it on request", async () => {
     await settled(15, async (sandbox) => {
       const before = { 1: idOf(sandbox, "kv-1"), 2: idOf(sandbox, "kv-2") };
       sandbox.world.odd.add(before[2]);
       sandbox.world.alarms.add(`CORRUPT ${before[1]}`);
+      await sandbox.time.until("it takes writes", MINUTE, () => sandbox.world.alarms.size === 0);
+      assert.equal(sandbox.world.report("kv-2")?.phase, "Fenced");
+      await sandbox.time.run(15 * MINUTE);
+      assert.match(conditionOf(sandbox, "Stalled"), /^MembersDiffer: the claim data-kv-2 /);
+      assert.equal(sandbox.condition("Available"), "True");
+      assert.ok(!sandbox.actions.some(({ kind }) => /^(memberRemove|delete)/.test(kind)));
+      sandbox.task("out", { replaceMember: { member: "kv-2" } });
       await sandbox.time.until("repaired", 10 * MINUTE, () => {
         return sandbox.world.alarms.size === 0 && voters(sandbox) === 3 && sandbox.isSettled(3);
       });
@@ -23,13 +36,11 @@ describe("CORRUPT", () => {
       const [named, odd] = ["kv-1", "kv-2"].map((pod) => idOf(sandbox, pod));
       world.odd.add(odd ?? "");
       world.alarms.add(`CORRUPT ${named}`);
-      const step = (): unknown => sandbox.journal?.operation?.step;
-      await time.until(
-        "the alarm that names a healthy member is cleared",
-        10 * MINUTE,
-        () => step() === "Acquit",
-      );
+      await time.until("the alarm is cleared", 10 * MINUTE, () => world.alarms.size === 0);
       sandbox.edit({ replicas: 5 });
+      await time.run(5 * MINUTE);
+      assert.equal(world.report("kv-2")?.phase, "Fenced");
+      sandbox.task("out", { replaceMember: { member: "kv-2" } });
       await time.until(
         "repaired",
         20 * MINUTE,
@@ -58,7 +69,7 @@ describe("CORRUPT", () => {
           ids,
         );
         const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
-        assert.match(stalled?.message ?? "", /kv-0 against kv-1|kv-1 against kv-0/);
+        assert.match(stalled?.message ?? "", /kv-0 against kv-1/);
       },
       { replicas: 2, unsafe: { plaintext: true, evenReplicas: true } },
     );

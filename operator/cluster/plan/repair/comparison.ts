@@ -1,0 +1,188 @@
+/**
+ * Compares the members' data: once a day, and for the alarm CORRUPT. The members compute their hashes in the background
+ * (`observe/hashing.ts`), and `planComparisonRecord` writes the result into the journal, from which all other decisions read it.
+ * The daily comparison is no operation, so it holds up nothing.
+ */
+import type { Backoff } from "../../../../src/base/backoff.ts";
+import { compareHashes } from "../../../../src/base/witnesses.ts";
+import { digestOf } from "../../../base/digest.ts";
+import type { RaisedAlarm } from "../../../members/port.ts";
+import type { Action } from "../../model/action.ts";
+import type { ClusterView, MemberSlot } from "../../model/cluster-view.ts";
+import {
+  claimUidOf,
+  doubtOf,
+  doubtsWith,
+  holdOf,
+  idOfMismatch,
+  membersAmong,
+  isSetAside,
+  newDoubt,
+  taskUidsOf,
+} from "../../model/doubts.ts";
+import type { Comparison, Doubt, HashOrder, Hashes, Mismatch } from "../../model/findings.ts";
+import { isFreeze } from "../../model/freeze.ts";
+import { valueOf } from "../../model/observed-state.ts";
+import { isOnDeletedClaim } from "../../model/safe-copies.ts";
+import { write } from "../../model/step.ts";
+import { needsReplacement } from "./member-repair.ts";
+
+const DAY_MS = 24 * 60 * 60_000;
+const DAILY_RETRY: Backoff = { firstMs: 60_000, longestMs: DAY_MS };
+/** The cluster takes no writes during a repair. */
+const REPAIR_RETRY: Backoff = { firstMs: 2_000, longestMs: 60_000 };
+
+/**
+ * Returns the CORRUPT alarms that are about the data. A frozen cluster also has a CORRUPT alarm, because that is how the freeze
+ * is stored. That alarm is left out.
+ */
+export function corruptAlarms(view: ClusterView): readonly RaisedAlarm[] {
+  const raised = valueOf(view.observed.alarms) ?? [];
+  return raised.filter((each) => each.alarm === "CORRUPT" && !isFreeze(each));
+}
+
+/** Returns the last comparison, unless it was about the data before a restore or a recovery. */
+function lastComparison({ journal: { comparison, clusterId } }: ClusterView): Comparison | null {
+  return comparison !== undefined && comparison.clusterId === clusterId ? comparison : null;
+}
+
+/** Returns the comparison for the running repair, or null if there is none yet, or an alarm was raised after it. */
+export function comparisonOfRepair(view: ClusterView): Comparison | null {
+  const last = lastComparison(view);
+  const repair = last?.repair;
+  if (repair === undefined || repair.operation !== view.journal.operation?.id) return null;
+  return corruptAlarms(view).every(({ memberId }) => repair.alarms.includes(memberId))
+    ? last
+    : null;
+}
+
+function isRepairing({ journal }: ClusterView): boolean {
+  return journal.operation?.type === "RepairCorruption";
+}
+
+/** Returns the hashes that are needed, or null if no comparison is due. */
+export function hashOrderOf(view: ClusterView): HashOrder | null {
+  const { journal, memberList, observed } = view;
+  if (memberList === null || !observed.alarms.known || observed.cluster.spec.paused === true)
+    return null;
+  const isRepair = isRepairing(view);
+  if (isRepair ? comparisonOfRepair(view) !== null : !isDailyComparisonDue(view)) return null;
+  const slots = view.slots.filter((slot) => hasDataToCompare(view, slot));
+  const silent = slots.find(({ state }) => state === null);
+  const silence =
+    silent === undefined
+      ? null
+      : `${silent.name} does not answer, and all members must be compared`;
+  return {
+    key: digestOf([
+      journal.clusterId,
+      journal.comparison?.count,
+      isRepair && [
+        journal.operation?.id,
+        corruptAlarms(view)
+          .map(({ memberId }) => memberId)
+          .toSorted(),
+      ],
+      slots.map((slot) => [slot.member?.id, claimUidOf(slot)]),
+    ]),
+    members: slots.map(({ name }) => name),
+    revision: Math.min(...slots.map(({ state }) => state?.revision ?? 0)),
+    obstacle: silence ?? (isRepair || isQuiet(view) ? null : "the cluster is not at rest"),
+    retry: isRepair ? REPAIR_RETRY : DAILY_RETRY,
+  };
+}
+
+function isDailyComparisonDue(view: ClusterView): boolean {
+  const { spec, voters, observed } = view;
+  if (spec.repair.compareMembers === "Never" || voters.length < 2) return false;
+  const last = lastComparison(view);
+  if (last === null || last.mismatch?.isConfirmed === false) return true;
+  return Math.abs(observed.now - Date.parse(last.at)) >= DAY_MS;
+}
+
+/** Whether all members are there and healthy, and run one version, so that they can all agree and the load harms nothing. */
+function isQuiet({ journal, slots, spec, memberList, observed }: ClusterView): boolean {
+  const healthy = slots.filter(({ isHealthy }) => isHealthy);
+  return (
+    journal.operation === null &&
+    healthy.length === memberList?.length &&
+    healthy.length >= spec.replicas &&
+    new Set(healthy.map(({ boot }) => boot?.version)).size === 1 &&
+    valueOf(observed.alarms)?.some(({ alarm }) => alarm === "CORRUPT") === false
+  );
+}
+
+/**
+ * Whether the slot has a member whose data is compared. A member that needs a replacement is left out, because it has lost its
+ * data. The exception is a voter whose claim is being deleted, and which still answers: it has its data until it stops.
+ */
+function hasDataToCompare(view: ClusterView, slot: MemberSlot): boolean {
+  if (slot.member === null || isSetAside(view, slot)) return false;
+  if (needsReplacement(view, slot) === null) return true;
+  return isOnDeletedClaim(view, slot) && slot.state !== null;
+}
+
+/** Records a comparison whose hashes have arrived, and what it says about each claim. */
+export function planComparisonRecord(view: ClusterView): Action | null {
+  const hashes = valueOf(view.observed.hashes);
+  if (hashes === null) return null;
+  const comparison = buildComparison(view, hashes);
+  const { mismatch } = comparison;
+  const changes = new Map<string, Doubt | null>();
+  for (const slot of view.slots.filter(({ name }) => hashes.has(name))) {
+    const doubt = doubtOf(view, slot);
+    if (mismatch?.isConfirmed === true && mismatch.outvoted.includes(slot.member?.id ?? "")) {
+      // Under the alarm, the others can take writes again only once this member has stopped serving.
+      const fence = isRepairing(view) ? ({ isFenced: true } as const) : {};
+      changes.set(claimUidOf(slot), { ...(doubt ?? newDoubt(view, slot, "differs")), ...fence });
+    } else if (mismatch === undefined && doubt?.reason === "differs")
+      changes.set(claimUidOf(slot), null);
+  }
+  // The members that answer may agree only because all members of another side are down.
+  for (const ids of holdOf(view)?.groups ?? []) {
+    const side = membersAmong(view, ids);
+    if (side.some(({ name }) => hashes.has(name))) continue;
+    for (const slot of side)
+      changes.set(claimUidOf(slot), doubtOf(view, slot) ?? newDoubt(view, slot, "differs"));
+  }
+  return write(view, { comparison, doubts: doubtsWith(view, changes) });
+}
+
+function buildComparison(view: ClusterView, hashes: Hashes): Comparison {
+  const { journal, observed, memberList } = view;
+  const last = lastComparison(view);
+  const testimonies = view.slots.flatMap(({ name, member }) => {
+    const found = hashes.get(name);
+    if (found === undefined || member === null) return [];
+    const isWitness = found.isWitness || last?.witnesses[member.id] === found.copyId;
+    return [{ id: member.id, hash: found.hash, copyId: found.copyId, isWitness }];
+  });
+  const verdict = compareHashes(testimonies, memberList?.length ?? Infinity);
+  const alarms = corruptAlarms(view).map(({ memberId }) => memberId);
+  const comparison: Comparison = {
+    count: (journal.comparison?.count ?? 0) + 1,
+    at: new Date(observed.now).toISOString(),
+    clusterId: journal.clusterId,
+    witnesses:
+      verdict.kind === "equal" && verdict.isUnanimous
+        ? Object.fromEntries(testimonies.map(({ id, copyId }) => [id, copyId]))
+        : (last?.witnesses ?? {}),
+    ...(isRepairing(view) ? { repair: { operation: journal.operation?.id ?? "", alarms } } : {}),
+  };
+  if (verdict.kind === "equal") return comparison;
+  const groups = [...Map.groupBy(testimonies, ({ hash }) => hash).values()];
+  const mismatch: Mismatch = {
+    groups: groups.map((group) => group.map(({ id }) => id)),
+    outvoted: verdict.kind === "minority" ? verdict.divergent : [],
+    // With the alarm, the members have seen the mismatch first.
+    isConfirmed: isRepairing(view) || last?.mismatch !== undefined,
+    earlierTasks: taskUidsOf(view),
+  };
+  // A task that answers the status stays valid when the next comparison finds the same.
+  const known = last?.mismatch;
+  const isKnown = known?.isConfirmed === true && idOfMismatch(known) === idOfMismatch(mismatch);
+  return {
+    ...comparison,
+    mismatch: isKnown ? { ...mismatch, earlierTasks: known.earlierTasks } : mismatch,
+  };
+}

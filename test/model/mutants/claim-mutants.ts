@@ -1,0 +1,38 @@
+/** Deliberate bugs in the operator's vote among hashes, and in its deletion of claims. */
+import type { Mutant } from "./operator-mutants.ts";
+
+const EVERY_COPY_VOTES = [
+  "operator/cluster/plan/repair/comparison.ts",
+  "found.isWitness || last?.witnesses[member.id] === found.copyId",
+  "true",
+] as const;
+
+export const CLAIM_MUTANTS: readonly Mutant[] = [
+  {
+    claim: "a copy is a witness for its source",
+    theme: "corruption",
+    first: 2,
+    edits: [EVERY_COPY_VOTES],
+    rule: /operator-16/,
+  },
+  {
+    claim: "a member joins a wrong leader, and the claim that the two outvote is deleted",
+    theme: "corruption",
+    first: 2,
+    edits: [
+      EVERY_COPY_VOTES,
+      ["operator/cluster/plan/membership/add-member.ts", "awaitAgreement(view) ?? ", ""],
+      [
+        "operator/cluster/model/doubts.ts",
+        '(reason === "differs" && member?.isLearner === true)',
+        'reason === "differs"',
+      ],
+      [
+        "operator/cluster/plan/repair/corruption-repair.ts",
+        "const fencing = planFencingOfOutvoted(view);",
+        "const fencing = planReplacementStart(view);",
+      ],
+    ],
+    rule: /only copy/,
+  },
+];
