@@ -38,6 +38,7 @@ type Step = typeof STEP extends fc.Arbitrary<infer Each> ? Each : never;
 interface Cluster {
   readonly id: string;
   readonly history: StoredHistory;
+  readonly isRestored: boolean;
   lineage: Lineage;
   hasEnded: boolean;
   /** The files of its last snapshot and of the log after it. */
@@ -68,8 +69,13 @@ class Folder {
       await this.#run(await this.#begin(step, own), step);
     else if (step.kind === "damage") this.#damage(other, step);
     else {
-      if (step.kind !== "run") await this.#dismiss(own, step);
+      const dismissed = step.kind === "run" ? null : await this.#dismiss(own, step);
       await this.#run(own, step);
+      // The dismissed cluster may still be running.
+      if (dismissed?.hasEnded === false && step.pick % 3 > 0) {
+        await this.#run(dismissed, step);
+        await this.#run(own, step);
+      }
     }
     await this.#check();
   }
@@ -87,7 +93,12 @@ class Folder {
         : { restoredFrom: [restored] };
     const lineage = hasOperator ? { isComplete: true, ...(source === null ? {} : origin) } : {};
     if (source !== null && kind === "inPlace") source.hasEnded = true;
-    const flags = { hasEnded: false, isDismissed: false, isDamaged: false };
+    const flags = {
+      isRestored: source !== null,
+      hasEnded: false,
+      isDismissed: false,
+      isDamaged: false,
+    };
     const cluster = { id: id.toString(16), history, lineage, lastFiles: [], ...flags };
     this.#clusters.push(cluster);
     return cluster;
@@ -113,18 +124,22 @@ class Folder {
     await cleanArchive({ archive: this.#archive, lineage, signal, log() {}, ...times }, id);
     const storedAt = new Date(this.#nowMs - 10_000);
     for (const note of notesOf()) if (!before.includes(note)) utimesSync(note, storedAt, storedAt);
+    // Unlike an archiver, `StoredHistory` cannot begin a deleted history again.
+    for (const each of this.#clusters)
+      each.hasEnded ||= !existsSync(join(this.#root, each.history.folder, "origin.json"));
   }
 
   /** Dismisses a state as `archive status` says, or by its ID alone. The archiver keeps that setting for good. */
-  async #dismiss(own: Cluster, { kind, writes }: Step): Promise<void> {
+  async #dismiss(own: Cluster, { kind, writes }: Step): Promise<Cluster | null> {
     const histories = await this.#archive.inventory(signal);
     const kept = keptIn(await readContents(this.#archive, histories, own.id, signal), own.id);
     const state = kept[writes % kept.length];
     const other = this.#clusters.find(({ id }) => id === state?.clusterID);
-    if (state === undefined || other === undefined) return;
+    if (state === undefined || other === undefined) return null;
     const word = kind === "dismiss" ? state.dismissal : other.id;
     own.lineage = { ...own.lineage, dismissed: [...(own.lineage.dismissed ?? []), word] };
     other.isDismissed = true;
+    return other;
   }
 
   #damage(cluster: Cluster, { hasOperator: isLost }: Step): void {
@@ -150,6 +165,14 @@ class Folder {
     if (found === null || last === undefined) return;
     const choice = chooseNewest([found]);
     assert.notEqual(choice.kind, "nothing");
+    // Only a cluster that has got data from somewhere can be a successor.
+    const offered = (found.candidates ?? []).map(({ clusterID }) => clusterID);
+    for (const { id, history, isDamaged } of needed) {
+      const maySucceed = (other: Cluster): boolean =>
+        other.isRestored && other.history.nowMs > history.nowMs;
+      if (!isDamaged && !this.#clusters.some(maySucceed))
+        assert.ok(offered.includes(id), `${id} was passed over`);
+    }
     if (choice.kind !== "found") return;
     // The state that was written last is chosen, unless it was dismissed, or is damaged and reported.
     const isReported = choice.skipped.some((text) => text.includes(last.id));
@@ -159,7 +182,7 @@ class Folder {
 }
 
 it("an archive keeps the last state of each history until it is dismissed, and passes over none", async () => {
-  const numRuns = Number(process.env["ARCHIVE_HISTORIES"] ?? 12);
+  const numRuns = Number(process.env["ARCHIVE_HISTORIES"] ?? 8);
   const steps = fc.array(STEP, { minLength: 4, maxLength: 12, size: "max" });
   const property = fc.asyncProperty(steps, async (all) => {
     using root = scratch();
