@@ -49,7 +49,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "annotation",
     on: "QuorateCluster",
     means:
-      "States of other clusters that you no longer need, as ID@TIME, separated by commas. They expire, and HistoryLeftBehind ignores them. An ID alone means the state that the archiver or a backup finds first, and no later one.",
+      "States of other clusters that you no longer need, as ID@TIME, separated by commas. They expire, and HistoryLeftBehind ignores them. An ID alone means the state that the archiver or a backup finds first, and no later one, and lets no backup of a schedule expire.",
   },
   {
     name: "quorate.io/released-mismatch",

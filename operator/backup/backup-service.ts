@@ -38,12 +38,12 @@ import { findInArchive, findSnapshot } from "./find-snapshot.ts";
 /** The deadline of the Jobs. It is enough for a large snapshot from a slow store. */
 const DEADLINE_SECONDS = 6 * 3_600;
 
-const RESULT_KINDS = {
-  search: "newest",
-  check: "verify",
-  relay: null,
-  restore: "restore",
-} as const;
+const RESULT_KINDS: Readonly<Record<JobPurpose, readonly string[]>> = {
+  search: ["newest", "undecided"],
+  check: ["verify"],
+  relay: [],
+  restore: ["restore"],
+};
 
 export class BackupService implements BackupPort {
   readonly #kube: KubeApi;
@@ -92,7 +92,7 @@ export class BackupService implements BackupPort {
       if (purpose === "relay" && (await this.#kube.get(SECRET, ref)) === null) return null;
       return { name, ...(await readRunningJob(this.#kube, seen, outcome.note, now)) };
     }
-    if (outcome.kind === "succeeded" && outcome.result.kind !== RESULT_KINDS[purpose])
+    if (outcome.kind === "succeeded" && !RESULT_KINDS[purpose].includes(outcome.result.kind))
       return { name, kind: "lost" };
     return { name, ...outcome } as StartedJob<Purpose>;
   }

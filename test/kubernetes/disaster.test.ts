@@ -1,7 +1,7 @@
 // @needs s3
 /**
  * Kubernetes is lost twice, and only the manifests and the bucket remain. Three clusters go through it at once: one with an
- * encrypted archive, one with scheduled backups alone, and one with the manifest of 0.3.0, which has no `bootstrap`.
+ * encrypted archive, one with scheduled backups alone, and one with the manifest of 0.3.0, which has no `bootstrap` at first.
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -24,6 +24,7 @@ const DONE_MS_MAX = 300_000;
 const STORE = { storeRef: { name: "s3" } };
 const ARCHIVE = { ...STORE, interval: "1s", prove: "Never" };
 const BACKUPS = { ...STORE, path: "scheduled/" };
+const BY_HAND = { ...STORE, path: "unprepared-backups/" };
 
 const SPECS = {
   archived: {
@@ -59,7 +60,7 @@ const SHARED = [
   }),
 ];
 
-function manifestsOf(name: Name): object[] {
+function manifestsOf(name: Name, changes: object = {}): object[] {
   const common = { version: IMAGE.tag, replicas: 1, storage: { size: "1Gi" } };
   const auth = { rootSecretRef: { name: "root" } };
   const user = {
@@ -68,7 +69,7 @@ function manifestsOf(name: Name): object[] {
     permissions: [{ prefix: "app/" }],
   };
   return [
-    manifest("QuorateCluster", name, { spec: { ...common, auth, ...SPECS[name] } }),
+    manifest("QuorateCluster", name, { spec: { ...common, auth, ...SPECS[name], ...changes } }),
     manifest("QuorateUser", `${name}-app`, { spec: user }),
   ];
 }
@@ -105,11 +106,11 @@ describe("after Kubernetes is lost", { skip: NO_S3 }, () => {
   /** What the application has written to each cluster, and the last revision that it has seen. */
   const written = new Map<Name, { readonly keys: readonly string[]; readonly revision: number }>();
 
-  async function apply(names: readonly Name[]): Promise<void> {
+  async function apply(names: readonly Name[], more: readonly object[] = []): Promise<void> {
     await installOperator();
     await createNamespace(NAMESPACE);
     await store.register(NAMESPACE);
-    const items = [...SHARED, ...names.flatMap(manifestsOf)];
+    const items = [...SHARED, ...names.flatMap((name) => manifestsOf(name)), ...more];
     await kubectl(["apply", "--filename=-"], { apiVersion: "v1", kind: "List", items });
   }
 
@@ -153,6 +154,10 @@ describe("after Kubernetes is lost", { skip: NO_S3 }, () => {
     await until("the archive has it", DONE_MS_MAX, isArchived, 3_000);
   }
 
+  async function backUpUnprepared(): Promise<void> {
+    await plugin.run("backup", "unprepared", "--store", "s3", "--path", BY_HAND.path);
+  }
+
   async function hasItsData(name: Name): Promise<void> {
     const { header, kvs = [] } = await ctl(name, "get", "app/", "--prefix");
     const { keys, revision = Infinity } = written.get(name) ?? {};
@@ -189,6 +194,7 @@ describe("after Kubernetes is lost", { skip: NO_S3 }, () => {
     await Promise.all(ALL.map((name) => write(name, "app/first")));
     for (const name of PREPARED)
       assert.equal((await conditionOf(name, "BootstrapApplied"))?.reason, "NothingToRestore");
+    await backUpUnprepared();
   });
 
   it("no prepared cluster starts while the bucket is unreachable", async () => {
@@ -211,19 +217,32 @@ describe("after Kubernetes is lost", { skip: NO_S3 }, () => {
   it("the manifest of 0.3.0 gets a warning, whose command brings the data back after a window", async () => {
     const cluster = clusterOf("unprepared");
     await cluster.told("HistoryLeftBehind", /kubectl quorate restore/, DONE_MS_MAX);
+    // The folder of backups now ends with two unrelated clusters, and learns nothing of the restore.
+    await ctl("unprepared", "put", "app/stray", "written after the empty start");
+    await backUpUnprepared();
     await letWindowPass(cluster);
     await cluster.untilCondition("HistoryLeftBehind", "True", DONE_MS_MAX);
     const { message = "" } = (await conditionOf("unprepared", "HistoryLeftBehind")) ?? {};
     const [, command = ""] =
       /kubectl quorate (restore .*? --acknowledge-data-loss)/.exec(message) ?? [];
+    assert.match(command, /--cluster-id/, "the archive comes before the backup");
     await plugin.run(...command.split(" "));
     await hasItsData("unprepared");
   });
 
   it("the data comes back a second time", async () => {
-    await Promise.all(PREPARED.map((name) => write(name, "app/second")));
+    await Promise.all(ALL.map((name) => write(name, "app/second")));
     await loseEverything();
-    await apply(PREPARED);
+    await apply(
+      PREPARED,
+      manifestsOf("unprepared", { bootstrap: { restoreNewest: { backups: BY_HAND } } }),
+    );
     await Promise.all(PREPARED.map(hasItsData));
+  });
+
+  it("restoreNewest takes the archive's state, although the backups end with unrelated clusters", async () => {
+    await hasItsData("unprepared");
+    const { message = "" } = (await conditionOf("unprepared", "BootstrapApplied")) ?? {};
+    assert.match(message, /^the cluster was restored from the archive/);
   });
 });

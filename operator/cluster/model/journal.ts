@@ -391,6 +391,10 @@ export interface Journal {
   readonly lineage?: LineageStatus;
   /** Absent if `spec.bootstrap` has had no effect. */
   readonly bootstrapped?: Bootstrapped;
+  /** What the search of `restoreNewest` has passed over, with the digest of that `spec.bootstrap`. Absent if nothing. */
+  readonly skippedBySearch?:
+    | { readonly digest: string; readonly messages: readonly string[] }
+    | undefined;
   /** Number of pods that the StatefulSet is scaled to. */
   readonly size: number;
   /** Absent if no surge is in progress. */

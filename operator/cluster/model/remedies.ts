@@ -53,6 +53,8 @@ export const REMEDIES = {
   chooseAnotherSource: (): string => "Specify another source in spec.bootstrap",
   correctSearch: (): string =>
     "The operator keeps trying. You can also name a source in spec.bootstrap.restoreFrom instead",
+  startFrom: (cluster: string, namespace: string, patch: string): string =>
+    `kubectl patch quoratecluster ${cluster} -n ${namespace} --type=merge -p '${patch}'`,
   restoreState: (cluster: string, namespace: string, flags: string): string =>
     `kubectl quorate restore ${cluster} -n ${namespace} ${flags} --acknowledge-data-loss`,
   dismiss: (cluster: string, namespace: string, annotation: string): string =>

@@ -1,6 +1,8 @@
 /** Finds what the status knows about the data in a cluster's archive and backups, for messages and restores. Pure. */
 import { isDismissed } from "../../../src/api/dismissal.ts";
-import type { BackupDestination, LeftBehind, QuorateBackup } from "../../api/gen/types.ts";
+import { newestOfEach } from "../../../src/backup/newest-state.ts";
+import type { LeftBehind } from "../../../src/backup/succession.ts";
+import type { BackupDestination, QuorateBackup } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";
 import { dismissedBy } from "./lineage.ts";
 import type { ObservedState } from "./observed-state.ts";
@@ -35,12 +37,16 @@ export function leftBehindOf(observed: ObservedState): Finding[] {
   return [...findingsInArchive(observed), ...findingsInBackups(observed)].filter(isOpen);
 }
 
-/** Returns the states worth restoring, newest first: of each cluster that has writes, the one with the highest revision. */
+/** Returns the states worth restoring, in the order that `restoreNewest` gives them too. */
 export function newestFirst(findings: readonly Finding[]): Finding[] {
-  const byRevision = findings.filter(hasWrites).toSorted((a, b) => b.revision - a.revision);
-  return [...Map.groupBy(byRevision, ({ clusterID }) => clusterID).values()]
-    .flatMap((states) => states.slice(0, 1))
-    .toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  return newestOfEach(findings.filter(hasWrites));
+}
+
+/** How a message begins to list what the search of `restoreNewest` has passed over. */
+export const SKIPPED_LEAD = "The search skipped data that may be newer";
+
+export function skippedText(messages: readonly string[]): string {
+  return `${SKIPPED_LEAD}: ${messages.join("; ")}`;
 }
 
 function findingsInArchive({ archive, journal }: ObservedState): Finding[] {
@@ -48,7 +54,7 @@ function findingsInArchive({ archive, journal }: ObservedState): Finding[] {
     // A cluster that has gone back to older disks has two histories with the same ID.
     const hasOwnId = state.clusterID === journal?.document.clusterId;
     const flags = hasOwnId ? `--at ${state.time}` : `--cluster-id ${state.clusterID}`;
-    return { ...state, where: "archive", flags };
+    return { ...(state as LeftBehind), where: "archive", flags };
   });
 }
 
@@ -61,7 +67,7 @@ function findingsInBackups({ backups, cluster }: ObservedState): Finding[] {
   const newest = new Map(reports.map((backup) => [digestOf(backup.spec.destination), backup]));
   return [...newest.values()].flatMap(({ spec: { destination }, status }) =>
     (status?.leftBehind ?? []).map((state): Finding => ({
-      ...state,
+      ...(state as LeftBehind),
       where: "folder of backups",
       flags: fileFlags(destination, state.key ?? ""),
     })),

@@ -2,11 +2,18 @@
 import { dismissalOf } from "../../../src/api/dismissal.ts";
 import { type ClusterCondition, condition, findCondition } from "../../api/conditions.ts";
 import type { QuorateClusterStatus } from "../../api/gen/types.ts";
+import { roundedQuantity } from "../../api/quantity.ts";
 import { digestOf } from "../../base/digest.ts";
 import { DISMISSED_ANNOTATION, dismissedBy } from "../model/lineage.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { isArchiveUnread, leftBehindOf, newestFirst } from "../model/stored-states.ts";
+import {
+  SKIPPED_LEAD,
+  isArchiveUnread,
+  leftBehindOf,
+  newestFirst,
+  skippedText,
+} from "../model/stored-states.ts";
 import type { StatusEvent } from "./new-state.ts";
 
 /** Returns null if the spec has no `bootstrap`. */
@@ -15,9 +22,18 @@ export function buildBootstrapApplied({
   journal,
 }: ObservedState): ClusterCondition<"BootstrapApplied"> | null {
   if (spec.bootstrap === undefined) return null;
-  const { bootstrapped, clusterId = null, incarnation = 1 } = journal?.document ?? {};
-  if (bootstrapped?.digest === digestOf(spec.bootstrap))
-    return condition("BootstrapApplied", true, bootstrapped.reason, bootstrapped.message);
+  const {
+    bootstrapped,
+    skippedBySearch,
+    clusterId = null,
+    incarnation = 1,
+  } = journal?.document ?? {};
+  if (bootstrapped?.digest === digestOf(spec.bootstrap)) {
+    const { digest, reason, message } = bootstrapped;
+    const note =
+      skippedBySearch?.digest === digest ? `. ${skippedText(skippedBySearch.messages)}` : "";
+    return condition("BootstrapApplied", true, reason, `${message}${note}`);
+  }
   const ignored = (why: string): ClusterCondition<"BootstrapApplied"> =>
     condition("BootstrapApplied", false, "Ignored", `spec.bootstrap has no effect, because ${why}`);
   if (spec.follow !== undefined) return ignored("the data comes from the cluster in spec.follow");
@@ -36,14 +52,16 @@ export function buildHistoryLeftBehind(
   if (offered.length === 0) return null;
   const { cluster } = observed;
   const { name, namespace = "" } = cluster.metadata;
-  const sentences = offered.map(({ clusterID, time, revision, where, flags }, position) => {
-    const lead =
-      position === 0 ? "this cluster did not get the data" : "it also lacks the older data";
-    return (
-      `${lead} of the cluster ${clusterID}, which is in its ${where} up to ${time} and revision ${revision}. ` +
-      `To replace the present data with it: ${REMEDIES.restoreState(name, namespace, flags)}`
-    );
-  });
+  const sentences = offered.map(
+    ({ clusterID, time, revision, storedBytes, where, flags }, position) => {
+      const size = storedBytes === undefined ? "" : ` (${roundedQuantity(storedBytes, 3)})`;
+      const lead = position === 0 ? "this cluster did not get the data" : "it also lacks the data";
+      return (
+        `${lead} of the cluster ${clusterID}, which is in its ${where} up to ${time} and revision ${revision}${size}. ` +
+        `To replace the present data with it: ${REMEDIES.restoreState(name, namespace, flags)}`
+      );
+    },
+  );
   const caveat = isArchiveUnread(observed)
     ? ["the archive has not been read yet, and may have a newer state than the following"]
     : [];
@@ -64,6 +82,7 @@ export function dataOriginEvents(
     if (current === null || current.status === "Unknown") return [];
     const { reason, message } = current;
     if (findCondition(before.conditions, type)?.message === message) return [];
-    return [{ type: type === "HistoryLeftBehind" ? "Warning" : "Normal", reason, message }];
+    const isWarning = type === "HistoryLeftBehind" || message.includes(SKIPPED_LEAD);
+    return [{ type: isWarning ? "Warning" : "Normal", reason, message }];
   });
 }

@@ -117,7 +117,12 @@ export async function findNewestBackup(
   return resultOf(folder, open.length > 1 ? null : last, skipped);
 }
 
-function resultOf(folder: Succession, newest: Period | null, skipped: string[]): NewestResult {
+/** Describes a folder for `chooseNewest`. `newest` is null if the folder alone cannot tell. */
+export function resultOf(
+  folder: Succession,
+  newest: Period | null,
+  skipped: string[],
+): NewestResult {
   const candidates = endsWith("open", folder).map((last): Candidate => ({
     ...lastStateOf(last),
     ...(isNoted(last, folder.notes) ? { isLeftBehind: true } : {}),

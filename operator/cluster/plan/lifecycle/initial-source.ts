@@ -2,19 +2,28 @@
  * Decides from where a new cluster is restored, before `planRestoreStep` restores it. There are two decisions:
  *
  * - If `spec.bootstrap` has changed, the creation of the cluster begins again.
- * - For `restoreNewest`, one Job searches the archive and another one the backups. The newer result becomes the source of the
- *   restore. The cluster starts empty only if every Job has succeeded and found nothing.
+ * - For `restoreNewest`, one Job searches the archive and another one the backups. `chooseNewest` combines their results into
+ *   the source of the restore. The cluster starts empty only if every Job has succeeded and found nothing.
  */
+import { chooseNewest } from "../../../../src/backup/newest-state.ts";
 import { unreachable } from "../../../../src/base/assert.ts";
 import type { LeftBehind, LineageStatus, RestoreSource } from "../../../api/gen/types.ts";
+import { digestOf } from "../../../base/digest.ts";
 import { isSameJson } from "../../../base/json.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import type { Search } from "../../model/backup-port.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
-import { type Operation, askedSource, finished, isSearching } from "../../model/journal.ts";
+import {
+  type Journal,
+  type Operation,
+  askedSource,
+  finished,
+  isSearching,
+} from "../../model/journal.ts";
 import { withSource } from "../../model/lineage.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { type OperationStart, begin, proceed, stepMs } from "../../model/step.ts";
+import { hasWrites, skippedText } from "../../model/stored-states.ts";
 import { NODE_LOST } from "../../model/transfer-pod.ts";
 import { initialDataSource } from "../restore/restore-source.ts";
 import { firstOperation, planUnfinishedCopyDeletion, priorClaimsOf } from "./cluster-creation.ts";
@@ -58,9 +67,10 @@ function beginInstead(
   { size }: Restore,
   start: OperationStart,
   why: string,
+  changes: Partial<Journal> = {},
 ): Action {
   const ended = finished(view.journal, "Abandoned", why, view.observed.now);
-  return begin(view, start, { ...ended, size: start.type === "Restore" ? 0 : size });
+  return begin(view, start, { ...ended, ...changes, size: start.type === "Restore" ? 0 : size });
 }
 
 function planSearch(view: ClusterView, operation: Restore): Action {
@@ -123,38 +133,72 @@ function searchAgain(
   return proceed(view, operation, { step, nonce, searchFailure, lacksOperatorImage: false });
 }
 
-interface Candidate {
-  readonly state: LeftBehind;
-  readonly source: RestoreSource;
-}
-
 function planSearchResult(
   view: ClusterView,
   operation: Restore,
   searches: readonly Search[],
 ): Action {
   const { source: asked, step } = operation;
-  const [newest, other] = searches
-    .flatMap(candidateOf)
-    .toSorted((a, b) => b.state.revision - a.state.revision);
+  const { states, skipped } = statesToChooseFrom(searches);
+  const [newest, ...others] = states;
+  if (others.length > 0)
+    return searchAgain(
+      view,
+      operation,
+      failureOf("NotFound", describeChoice(view, searches, { states, skipped })),
+    );
+  const digest = digestOf(view.observed.cluster.spec.bootstrap);
+  const skippedBySearch = skipped.length === 0 ? undefined : { digest, messages: skipped };
   if (newest === undefined) {
     const priorClaims = priorClaimsOf(view.observed);
     const start = { type: "Bootstrap", step: "AwaitPods", priorClaims, nonce: null } as const;
     const why = "no earlier cluster has left any files, so the cluster starts empty";
-    return beginInstead(view, operation, { ...start, foundNothingIn: asked }, why);
+    return beginInstead(view, operation, { ...start, foundNothingIn: asked }, why, {
+      skippedBySearch,
+    });
   }
-  const hasRevisionFallen =
-    other !== undefined &&
-    other.state.clusterID !== newest.state.clusterID &&
-    other.state.revision < newest.state.revision &&
-    Date.parse(other.state.time) > Date.parse(newest.state.time);
-  if (hasRevisionFallen) {
-    const why = `the archive and the backups end with unrelated clusters, ${describe(newest.state)} and ${describe(other.state)}`;
-    return searchAgain(view, operation, failureOf("NotFound", why));
-  }
-  const source = { ...asked, ...newest.source };
-  const lineage = inheritedLineage(searches);
-  return proceed(view, operation, { step, source, searchFailure: undefined }, { lineage });
+  const source = { ...asked, ...sourceOf(newest, searches) };
+  const changes = { lineage: inheritedLineage(searches), skippedBySearch };
+  return proceed(view, operation, { step, source, searchFailure: undefined }, changes);
+}
+
+interface Options {
+  /** The newest is first. Several states are from unrelated clusters, between which a person has to choose. */
+  readonly states: readonly LeftBehind[];
+  readonly skipped: readonly string[];
+}
+
+/** A cluster that never had a write is no rival to one that has, so it needs no choice. */
+function statesToChooseFrom(searches: readonly Search[]): Options {
+  const choice = chooseNewest(
+    searches.flatMap(({ progress }) => (progress.kind === "succeeded" ? [progress.result] : [])),
+  );
+  const { skipped } = choice;
+  if (choice.kind !== "unclear")
+    return { states: choice.kind === "found" ? [choice.newest] : [], skipped };
+  const written = choice.candidates.filter(hasWrites);
+  const states = written.length > 0 ? written : choice.candidates.slice(0, 1);
+  const empty = choice.candidates
+    .filter((state) => !states.includes(state))
+    .map((state) => `the cluster ${describe(state)} has no keys`);
+  return { states, skipped: [...skipped, ...empty] };
+}
+
+function describeChoice(
+  { observed }: ClusterView,
+  searches: readonly Search[],
+  { states, skipped }: Options,
+): string {
+  const { name, namespace = "" } = observed.cluster.metadata;
+  const offers = states.map((state) => {
+    const bootstrap = { restoreNewest: null, restoreFrom: sourceOf(state, searches) };
+    const command = REMEDIES.startFrom(name, namespace, JSON.stringify({ spec: { bootstrap } }));
+    return `To start from ${describe(state)}: ${command}`;
+  });
+  const notes = skipped.length === 0 ? [] : [skippedText(skipped)];
+  const what =
+    "the stored data ends with unrelated clusters, of which the first has the highest revision";
+  return [what, ...offers, ...notes].join(". ");
 }
 
 /** The last cluster may have recorded its predecessors in only one of the folders, so the new cluster records them again. */
@@ -165,17 +209,15 @@ function inheritedLineage(searches: readonly Search[]): LineageStatus {
     .reduce((lineage, { clusterID, time }) => withSource(lineage, clusterID, Date.parse(time)), {});
 }
 
-function candidateOf({ folder, progress }: Search): Candidate[] {
-  if (progress.kind !== "succeeded" || progress.result.newest === null) return [];
-  const { newest: state } = progress.result;
-  const { clusterID, key } = state;
-  if (key === undefined) return [{ state, source: { archive: { ...folder, clusterID } } }];
+/** Only a backup has a key. */
+function sourceOf({ clusterID, key }: LeftBehind, searches: readonly Search[]): RestoreSource {
+  const { folder = {} } =
+    searches.find(({ place }) => (place === "archive") === (key === undefined)) ?? {};
+  if (key === undefined) return { archive: { ...folder, clusterID } };
   const { storeRef, pvc } = folder;
-  const source =
-    storeRef === undefined
-      ? { pvc: { claimName: pvc?.claimName ?? "", path: key } }
-      : { store: { storeRef, key } };
-  return [{ state, source }];
+  return storeRef === undefined
+    ? { pvc: { claimName: pvc?.claimName ?? "", path: key } }
+    : { store: { storeRef, key } };
 }
 
 function describe({ clusterID, time, revision }: LeftBehind): string {

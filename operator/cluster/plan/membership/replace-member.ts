@@ -16,7 +16,7 @@ import {
   slotOf,
   quorumOf,
 } from "../../model/cluster-view.ts";
-import { REMEDIES } from "../../model/remedies.ts";
+import { restoreAdvice } from "../../model/stored-states.ts";
 import type { Exit } from "../../model/exit.ts";
 import { withAbandonedReplacement } from "./abandoned-replacement.ts";
 import { exitOfRemoval, yieldToAlarm } from "./remove-member.ts";
@@ -62,7 +62,7 @@ function remove(
     const remaining = view.voters.length - 1;
     const why =
       remaining === 0
-        ? `it is the only voter: ${REMEDIES.restoreBackup()}`
+        ? `it is the only voter: ${restoreAdvice(view.observed)}`
         : `${quorumOf(remaining)} of the other ${remaining} voters must be healthy`;
     return stalled(
       "AwaitQuorum",

@@ -30,6 +30,7 @@ import {
 } from "../../model/cluster-view.ts";
 import { type MemberReplacement, isDiskInDoubt } from "../../model/journal.ts";
 import { REMEDIES } from "../../model/remedies.ts";
+import { restoreAdvice } from "../../model/stored-states.ts";
 import { isStaleReplica } from "../../model/observed-state.ts";
 import { claimUidOf, doubtOf, doubtsWith, isSetAside, newDoubt } from "../../model/doubts.ts";
 import type { Doubt } from "../../model/findings.ts";
@@ -79,7 +80,7 @@ export function planReplacementStart(view: ClusterView): Action | null {
       if (view.voters.length > 1) continue;
       return stalled(
         "DataLost",
-        `${slot.name} is the only voter and has lost its data (${reason}): ${REMEDIES.restoreBackup()}`,
+        `${slot.name} is the only voter and has lost its data (${reason}): ${restoreAdvice(view.observed)}`,
       );
     }
     return beginReplacement(view, slot, reason, null);

@@ -26,6 +26,7 @@ import {
 } from "../../model/cluster-view.ts";
 import { deleteDownPod, describePod, lastContainerEndOf } from "../pod-diagnosis.ts";
 import { REMEDIES } from "../../model/remedies.ts";
+import { restoreAdvice } from "../../model/stored-states.ts";
 import { deleteDiscardedClaim, discardedClaims } from "../claim-deletion.ts";
 
 /**
@@ -205,7 +206,7 @@ function planSurvivorStart(
   return cannotContinueAlone
     ? stalled(
         "AwaitSurvivor",
-        `${name} cannot continue alone: ${why}. ${REMEDIES.recoverWithAnother()}, or ${REMEDIES.restoreBackup()}`,
+        `${name} cannot continue alone: ${why}. ${REMEDIES.recoverWithAnother()}, or ${restoreAdvice(view.observed)}`,
       )
     : wait("AwaitSurvivor", `${name} has not recovered as a single member yet: ${why}`);
 }

@@ -2,6 +2,7 @@
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../../api/gen/types.ts";
 import { isSameJson } from "../../../base/json.ts";
 import type { DataSource } from "../../model/journal.ts";
+import { hasWrites } from "../../model/stored-states.ts";
 
 /**
  * Fills in the defaults of a source that is an archive, and returns any other source unchanged.
@@ -30,7 +31,8 @@ export function withArchiveDefaults(
     spec.archive !== undefined &&
     archive.cluster === metadata.name &&
     isSameJson(placeOf(archive), placeOf(spec.archive));
-  const mustChoose = status?.archive?.leftBehind !== undefined && archive.at?.time === undefined;
+  const mustChoose =
+    status?.archive?.leftBehind?.some(hasWrites) === true && archive.at?.time === undefined;
   const hasDefault = isOwnArchive && clusterId !== null && !mustChoose;
   return { archive: hasDefault ? { clusterID: clusterId, ...archive } : archive };
 }

@@ -67,6 +67,27 @@ describe("restoreNewest", () => {
     });
   });
 
+  it("warns of what the search has skipped, whether or not it finds anything", async () => {
+    const act =
+      (reason: string, writes: readonly number[]) => async (sandbox: Sandbox, bucket: Bucket) => {
+        bucket.skipped = ["kv/last has no manifest"];
+        await serves(sandbox, reason, writes);
+        const { message = "" } = conditionOf(sandbox, "BootstrapApplied") ?? {};
+        assert.match(message, /skipped .*: kv\/last has no manifest$/);
+        assert.equal(sandbox.events.find(({ note }) => note === message)?.type, "Warning");
+      };
+    await created(NEWEST, act("Restored", WRITES));
+    await created(NEWEST, act("NothingToRestore", []), "first");
+  });
+
+  it("needs no choice between a cluster with data and a later one that stayed empty", async () => {
+    await created(NEWEST, async (sandbox, bucket) => {
+      bucket.addHistory("def", []);
+      await serves(sandbox, "Restored", WRITES);
+      assert.match(conditionOf(sandbox, "BootstrapApplied")?.message ?? "", /def .* has no keys/);
+    });
+  });
+
   describe("without the operator's image", () => {
     const [OPERATOR, MEMBERS] = ["example.org/quorate:1.4.2", "example.org/quorate:1.3.0"];
     const spec = { ...NEWEST, version: "1.3.0" };

@@ -10,12 +10,12 @@ import {
   type Lineage,
   type Note,
   type Period,
-  continuedIn,
   endsWith,
   leftBehindBy,
   planNotes,
 } from "../../../../src/backup/succession.ts";
 import { LINEAGE_VARIABLE, lastStateOf } from "../../../../src/backup/succession-notes.ts";
+import { resultOf } from "../../../../src/backup/transfer/newest.ts";
 import type { TransferFailure, TransferResult } from "../../../../src/backup/transfer/result.ts";
 import { clusterIdOf } from "../identities.ts";
 import { endJob, flagOf } from "../jobs.ts";
@@ -48,6 +48,8 @@ export class Bucket {
   readonly restored = new Map<string, { readonly from: StoredState; readonly revision: number }>();
   /** While this is set, the archiver neither reads nor writes. */
   isArchiverSlow = false;
+  /** What each search reports that it has passed over. */
+  skipped: string[] = [];
   #isReachable = true;
   #isArchiveRead = false;
   #leftBehind: readonly LeftBehind[] = [];
@@ -138,10 +140,10 @@ export class Bucket {
 
   #search(folder: Folder): TransferResult {
     if (!this.#isReachable) return UNREACHABLE;
-    const found = folder.periods.length === 0 ? null : newestIn(folder);
-    if (found !== null && "kind" in found) return found;
-    const newest = found === null ? null : lastStateOf(found);
-    return { kind: "newest", newest, continued: continuedIn(folder.notes) };
+    if (folder.periods.length === 0)
+      return { kind: "newest", newest: null, continued: [], skipped: this.skipped };
+    const found = newestIn(folder);
+    return resultOf(folder, "kind" in found ? null : found, this.skipped);
   }
 
   #read(job: Job): (StoredState & { readonly password: null }) | TransferFailure {

@@ -8,13 +8,16 @@ import type {
 import { minRevisionOf } from "../../../../operator/cluster/plan/restore/reached-revision.ts";
 import { QUORATE_BACKUP_SCHEDULE } from "../../../../operator/kube/resources.ts";
 import { Judges } from "../judges.ts";
+import { restoreNamespace } from "../namespace-backup.ts";
 import { CALM, OperatorProcess } from "../operators.ts";
 import { lostOnlyDisk } from "../problems.ts";
 import { Sandbox } from "../sandbox.ts";
 import { MINUTE, lineageOf } from "../settled.ts";
+import { NAMESPACE } from "../world.ts";
 import { Bucket } from "./bucket.ts";
 import {
   ARCHIVE,
+  BACKUPS,
   applySchedule,
   applyStore,
   cleanUpCarelessly,
@@ -111,7 +114,7 @@ describe("after a careless cleanup has made the cluster start empty", () => {
       await says(sandbox, "HistoryLeftBehind", /./);
       await sandbox.time.run(5_000);
       const first = sandbox.events.find(({ reason }) => reason === "HistoryLeftBehind");
-      assert.match(first?.message ?? "", /^the archive has not been read yet/);
+      assert.match(first?.note ?? "", /^the archive has not been read yet/);
       bucket.isArchiverSlow = false;
       await says(sandbox, "HistoryLeftBehind", /^this cluster did not get .* in its archive/);
       await getsBack(sandbox, "HistoryLeftBehind", [1, 2, 3]);
@@ -129,6 +132,29 @@ describe("after a careless cleanup has made the cluster start empty", () => {
       assert.ok(
         sandbox.journal !== null && minRevisionOf(sandbox.journal, sandbox.time.wall()) > revision,
       );
+    }));
+});
+
+describe("after the advised restore, and another loss before the next backup", () => {
+  it("restoreNewest takes the archive's state, although the backups end with unrelated clusters", () =>
+    backedUp({ archive: ARCHIVE }, async (sandbox) => {
+      cleanUpCarelessly(sandbox);
+      await says(sandbox, "HistoryLeftBehind", /in its archive/);
+      // With a write of its own, the second cluster is a rival of the first.
+      await sandbox.time.until("it serves", 5 * MINUTE, () => sandbox.isSettled(1));
+      write(sandbox, 9);
+      await sandbox.time.run(2 * MINUTE);
+      const schedule = { namespace: NAMESPACE, name: "often" };
+      sandbox.api.store.delete(QUORATE_BACKUP_SCHEDULE, schedule);
+      await getsBack(sandbox, "HistoryLeftBehind", [1, 2]);
+      write(sandbox, 3);
+      await sandbox.time.run(MINUTE);
+      await restoreNamespace(sandbox, []);
+      applyStore(sandbox);
+      const bootstrap = { restoreNewest: { backups: BACKUPS } };
+      sandbox.create({ replicas: 1, archive: ARCHIVE, bootstrap });
+      await sandbox.time.until("it serves again", 5 * MINUTE, () => sandbox.isSettled(1));
+      assert.deepEqual(lineageOf(sandbox).writes, [1, 2, 3]);
     }));
 });
 

@@ -72,6 +72,13 @@ export function restoreAsTold(sandbox: Sandbox, type: "HistoryLeftBehind" | "Sta
   sandbox.task(`as-told-${sandbox.time.now()}`, { restore: { from, acknowledgeDataLoss: true } });
 }
 
+/** Runs the first `kubectl patch` in the message of Stalled. */
+export function patchAsTold(sandbox: Sandbox): void {
+  const [, patch = ""] = / -p '(.*?)'/.exec(conditionOf(sandbox, "Stalled")?.message ?? "") ?? [];
+  const ref = { namespace: NAMESPACE, name: CLUSTER };
+  sandbox.api.store.mergePatch(QUORATE_CLUSTER, ref, JSON.parse(patch) as object, "person");
+}
+
 /** Runs the command with which HistoryLeftBehind says to dismiss the data. Returns the IDs in it. */
 export function dismissAsTold(sandbox: Sandbox): string[] {
   const { message = "" } = conditionOf(sandbox, "HistoryLeftBehind") ?? {};

@@ -4,10 +4,18 @@ import { type Problem, type Step, lostOnlyDisk } from "../problems.ts";
 import type { Sandbox } from "../sandbox.ts";
 import { MINUTE } from "../settled.ts";
 import { Bucket } from "./bucket.ts";
-import { ARCHIVE, applyStore, dismissAsTold, restoreAsTold } from "./manifests.ts";
+import { ARCHIVE, applyStore, dismissAsTold, patchAsTold, restoreAsTold } from "./manifests.ts";
 
 const EARLIER = "abc";
 const FROM_EARLIER = { archive: { ...ARCHIVE, clusterID: EARLIER } };
+const START_FROM_EARLIER = JSON.stringify({
+  spec: {
+    bootstrap: {
+      restoreNewest: null,
+      restoreFrom: { archive: { ...ARCHIVE, cluster: "kv", clusterID: EARLIER } },
+    },
+  },
+});
 
 function withHistories(...ids: readonly string[]): Step {
   return (sandbox) => {
@@ -53,6 +61,9 @@ export const DISASTER_CASES = {
       ],
       follow: (sandbox: Sandbox) => restoreAsTold(sandbox, "Stalled"),
     },
+  ],
+  startFrom: [
+    { problem: unrelatedHistories, about: about(START_FROM_EARLIER), follow: patchAsTold },
   ],
   correctSearch: [{ problem: unrelatedHistories, follow: chooseEarlier }],
   restoreState: [
