@@ -124,7 +124,7 @@ describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
       await cluster.untilCondition("Available", "True", STEP_MS_MAX);
       await ctl(cluster.pod(0), "put", "history", "second");
       await fence("");
-      await cluster.says(/^DataLost: .*writes that only kv-2 has.*replaceMember/);
+      await cluster.says(/^DataLost: .*writes that only kv-2 has.*quorate replace kv kv-2/);
       await ctl(cluster.pod(1), "put", "majority", "serves");
       assert.deepEqual(await claimsOf(cluster), claims);
 
@@ -253,19 +253,36 @@ describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
       assert.equal(await ctl(cluster.pod(2), "get", "k", "--prefix"), "k1 right k2 right");
     }
 
+    /** Gives a member that is stopped a wrong value. */
+    async function spoil(ordinal: number): Promise<void> {
+      const path = await dataDirOf(cluster, ordinal);
+      await divert(path, `k${ordinal}`);
+      const { uid, gid } = statSync(path);
+      for (const name of readdirSync(path, { recursive: true, encoding: "utf8" }))
+        chownSync(join(path, name), uid, gid);
+    }
+
+    it("fences an outvoted member, and keeps its claim until a task replaces it", async () => {
+      const claims = await claimsOf(cluster);
+      await whileHibernating(cluster, () => spoil(2));
+      await cluster.says(/^MembersDiffer: .*data-kv-2 .* is kept.*quorate replace kv kv-2/);
+      await reaches(cluster.pod(2), "Fenced");
+      const takesWrites = async (): Promise<boolean> =>
+        (await ctl(cluster.pod(0), "put", "majority", "serves").catch(() => null)) !== null;
+      await until("the majority takes writes", STEP_MS_MAX, takesWrites, 1_000);
+      assert.deepEqual(await claimsOf(cluster), claims);
+
+      await cluster.task("replace", { replaceMember: { member: "kv-2" } }, STEP_MS_MAX);
+      await assertRepaired();
+    });
+
     it("replaces no member if no majority has the same data, and restores a backup", async () => {
       const claims = await claimsOf(cluster);
       await whileHibernating(cluster, async () => {
         await copyDirectory(await dataDirOf(cluster, 2), join(copies, "former"));
-        for (const ordinal of [1, 2]) {
-          const path = await dataDirOf(cluster, ordinal);
-          await divert(path, `k${ordinal}`);
-          const { uid, gid } = statSync(path);
-          for (const name of readdirSync(path, { recursive: true, encoding: "utf8" }))
-            chownSync(join(path, name), uid, gid);
-        }
+        for (const ordinal of [1, 2]) await spoil(ordinal);
       });
-      await cluster.says(/^SpecRefused: .*kv-0 against kv-1 against kv-2.*restore a backup/);
+      await cluster.says(/^MembersDiffer: .*kv-0 against kv-1 against kv-2.*restore a backup/);
       assert.deepEqual(await claimsOf(cluster), claims);
 
       const restore = { from: { backupRef: { name: "sound" } }, acknowledgeDataLoss: true };

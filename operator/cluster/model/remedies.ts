@@ -76,7 +76,7 @@ export const REMEDIES = {
   removeStranger: (): string =>
     "If you do not need that member, remove it with quorate ctl member remove",
   createReplaceTask: (): string => "create a replaceMember QuorateTask",
-  replaceWrongMembers: (): string => "replace the members that have wrong data, using QuorateTasks",
+  replaceWrongMembers: (): string => "replace the members that have wrong data",
   addMembers: (): string => "add members first",
   renameTask: (): string => "To run the task, create it with another name",
   allowRepeat: (annotation: string): string =>

@@ -68,7 +68,7 @@ export function mismatchWait(view: ClusterView): Wait | null {
   const sentences = [
     `the members have different data: ${sides.join(" against ")}`,
     mismatch.outvoted.length === 0 &&
-      `No side has a majority of members whose data is not a recent copy. Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}`,
+      `No side has a majority of members whose data is not a recent copy. Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}: ${inNamespace(view, REMEDIES.replaceMember(name, "MEMBER"))}`,
     holdOf(view) !== null &&
       `Meanwhile, the operator deletes no volume and lets no member join. To release this hold, run ${release}`,
   ];

@@ -48,6 +48,8 @@ async function beside(
 async function whole(sandbox: Sandbox): Promise<void> {
   await sandbox.time.until("whole", 10 * MINUTE, () => sandbox.isSettled(3));
   await becomes(sandbox, "UpToDate");
+  const isCompared = (): boolean => sandbox.journal?.comparison !== undefined;
+  await sandbox.time.until("the members are compared", MINUTE, isCompared);
 }
 
 describe("a cluster that follows another one", () => {

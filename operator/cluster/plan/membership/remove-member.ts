@@ -129,7 +129,12 @@ function deletePodAndDisk(
   if (operation.claimUid === null)
     return proceed(view, operation, { step: "StopPod", claimUid: uid });
   if (uid !== operation.claimUid) return done;
-  if (!isTerminating(slot.claim)) return deleteMemberClaim(view, slot) ?? done;
+  // An abandoned removal leaves the claim to `planLeftoverClaim`, which deletes it once nothing keeps it.
+  if (!isTerminating(slot.claim))
+    return (
+      deleteMemberClaim(view, slot) ??
+      finish(view, "Abandoned", `${member} was removed, but its claim ${name} is kept`)
+    );
   return isDoneWaiting ? done : wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
 }
 

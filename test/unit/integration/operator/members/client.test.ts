@@ -59,7 +59,9 @@ describe("the client for members", () => {
         const [one, other] = await Promise.all(
           ["m0", "m1"].map((at) => admin.hashKv(at, revision)),
         );
-        assert.deepEqual(one, other);
+        assert.ok(one !== undefined && other !== undefined);
+        assert.deepEqual(one, { ...other, isWitness: one.isWitness, copyId: one.copyId });
+        assert.notEqual(one.copyId, "0");
         assert.deepEqual(await admin.alarms(), []);
         await admin.defragment("m0");
 
