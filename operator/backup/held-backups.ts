@@ -30,7 +30,7 @@ export function describeHeld(held: RetentionPlan["held"], backups: readonly Quor
 export function heldMessage(held: Held): string {
   if (held === undefined) return "";
   const what = held.count === 1 ? "1 backup is" : `${held.count} backups are`;
-  return `${what} kept beyond the retention (${held.storedSize}): see status.beyondRetention`;
+  return `${what} kept beyond the retention (${held.storedSize}B): see status.beyondRetention`;
 }
 
 function entryOf(backup: QuorateBackup, reason: ReasonToKeep): HeldBackup {

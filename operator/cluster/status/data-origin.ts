@@ -54,7 +54,7 @@ export function buildHistoryLeftBehind(
   const { name, namespace = "" } = cluster.metadata;
   const sentences = offered.map(
     ({ clusterID, time, revision, storedBytes, where, flags }, position) => {
-      const size = storedBytes === undefined ? "" : ` (${roundedQuantity(storedBytes, 3)})`;
+      const size = storedBytes === undefined ? "" : ` (${roundedQuantity(storedBytes, 3)}B)`;
       const lead = position === 0 ? "this cluster did not get the data" : "it also lacks the data";
       return (
         `${lead} of the cluster ${clusterID}, which is in its ${where} up to ${time} and revision ${revision}${size}. ` +

@@ -252,7 +252,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     claim: "a schedule deletes the last confirmed backup",
-    theme: "backups",
+    theme: "cleanups",
     first: 1,
     edits: [["operator/backup/expire.ts", "isConfirmed: confirmed", "isConfirmed: false"]],
     rule: /only copy: no confirmed backup/,

@@ -53,6 +53,12 @@ async function restore(scene: Scene): Promise<void> {
   await letSchedulePass(scene);
 }
 
+/** The backups of a single member are not confirmed. */
+async function scale(scene: Scene): Promise<void> {
+  scene.chaos.scaleTo(scene.chaos.replicas === 1 ? 3 : 1);
+  await letSchedulePass(scene);
+}
+
 function deleteBackup(scene: Scene): void {
   const name = someBackup(scene);
   if (name === undefined) return;
@@ -74,7 +80,7 @@ export const cleanups: Theme = {
     applySchedule(sandbox, "Delete");
     sandbox.backups.killing = random.chance(0.5) ? 0.2 : 0;
   },
-  strokes: [cleanUp, cleanUp, restore, deleteBackup, dismiss],
+  strokes: [cleanUp, cleanUp, restore, scale, deleteBackup, dismiss],
   share: 0.6,
   tidy: (scene) => backups.tidy?.(scene),
   missing: ({ sandbox }) => tasksLeft(sandbox) ?? filesLeft(sandbox),

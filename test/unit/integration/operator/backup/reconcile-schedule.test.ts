@@ -183,7 +183,7 @@ describe("a QuorateBackupSchedule", () => {
     const last = "kv-20260105-120000";
     assert.deepEqual(await names(sandbox), [last, ...wanted]);
     const { message = "", beyondRetention } = (await sandbox.schedule("kv")).status ?? {};
-    assert.match(message, /^1 backup is kept beyond the retention \(2Ki\)/);
+    assert.match(message, /^1 backup is kept beyond the retention \(2KiB\)/);
     const [held] = beyondRetention?.backups ?? [];
     assert.deepEqual(
       [held?.storedSize, held?.restore, held?.delete],
