@@ -33,7 +33,9 @@ function checkPeriodically(scene: Scene): void {
 }
 
 /** The leader differs, and another member needs a new copy. */
-function spoilSource({ sandbox: { world }, chaos }: Scene): void {
+async function spoilSource({ sandbox: { world, time }, chaos }: Scene): Promise<void> {
+  // Most other events leave the cluster short of a member for a while.
+  for (let left = 60; left > 0 && spareVoters(world).length === 0; left--) await sleep(time, 1_000);
   const spare = spareVoters(world);
   const leader = world.lineageOf(spare[0]?.pod ?? "")?.leader;
   const source = spare.find(({ disk }) => idOf(disk) === leader);

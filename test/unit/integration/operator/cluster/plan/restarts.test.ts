@@ -37,6 +37,7 @@ describe("a newer operator", () => {
     const older = sandbox.reconciler();
     await operated(sandbox, older, async () => {
       await sandbox.time.until("it settles", 10 * MINUTE, () => sandbox.isSettled(3));
+      await sandbox.time.until("compared", MINUTE, () => sandbox.journal?.comparison !== undefined);
     });
     const before = podUids(sandbox);
     const newer = {

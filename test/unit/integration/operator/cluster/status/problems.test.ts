@@ -185,7 +185,9 @@ describe("within a minute the status and a Warning name", () => {
 
   it("a missing quorum", async () => {
     await settled(98, async (sandbox) => {
+      const lineage = lineageOf(sandbox);
       sandbox.world.cut.add("kv-0").add("kv-1");
+      lineage.elect(sandbox.world.running(lineage));
       await named(sandbox, "NoQuorum", /no quorum/);
       assert.match(condition(sandbox, "Degraded").message, /kv-0: it does not answer/);
       const calm = sandbox.events.filter(

@@ -210,6 +210,8 @@ describe("the quota of the databases", () => {
       sandbox.volumes.largest = 20 * GIB;
       sandbox.edit({ storage: { size: "100Gi" } });
       await sandbox.time.until("reported", MINUTE, () => sandbox.condition("Stalled") === "True");
+      // The operator recognizes its own request by the claim template, which it changes after the claims.
+      await sandbox.time.run(10_000);
       assert.match(message(sandbox, "Stalled"), /cannot resize data-kv-0, .* or back to 8Gi/);
       assert.ok(sandbox.events.some(({ note }) => note.includes("cannot resize data-kv-0")));
       assert.deepEqual(quotas(sandbox), share(8));
