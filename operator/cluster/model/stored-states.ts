@@ -25,7 +25,7 @@ export function fileFlags({ storeRef, pvc }: BackupDestination, key: string): st
   return `${place} --key '${key}'`;
 }
 
-/** Returns the states that the cluster did not get. A report can be hours old, so this leaves out what has been dealt with since. */
+/** Returns the states that the cluster did not get. A report can be hours old, so this omits what was dealt with since. */
 export function leftBehindOf(observed: ObservedState): Finding[] {
   const { replaced = [], restoredFrom = [] } = observed.journal?.document.lineage ?? {};
   const dismissed = dismissedBy(observed.cluster);

@@ -200,6 +200,7 @@ const OPERATOR: Program = {
     "src/x509/": ["cluster/", "users/"],
     "src/archive/": ["backup/"],
     "src/backup/": ["backup/", "plugin/"],
+    "src/backup/succession.ts": ["cluster/model/"],
     "src/backup/newest-state.ts": ["cluster/model/", "cluster/plan/"],
     "src/backup/transfer/result.ts": ["cluster/observe/"],
     "src/backup/transfer/space.ts": ["cluster/status/"],
