@@ -1,6 +1,6 @@
 /**
- * The only place that plans the deletion of a member's claim (rule operator-15 in DESIGN.md). Each exported function describes the
- * claim and what remains without it, and `reasonToKeep` decides. A function returns null if the claim must stay.
+ * The only place that plans the deletion of a member's claim (rule operator-15 in DESIGN.md). Each function describes the claim
+ * and what remains without it, and `reasonToKeep` decides. A function returns null if the claim must stay.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Copy, type Keeper, type Waiver, reasonToKeep } from "../../../src/base/copies.ts";

@@ -11,14 +11,14 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
   {
     claim: "a copy is a witness for its source",
     theme: "corruption",
-    first: 2,
+    first: 14,
     edits: [EVERY_COPY_VOTES],
     rule: /operator-16/,
   },
   {
     claim: "a member joins a wrong leader, and the claim that the two outvote is deleted",
     theme: "corruption",
-    first: 2,
+    first: 14,
     edits: [
       EVERY_COPY_VOTES,
       ["operator/cluster/plan/membership/add-member.ts", "awaitAgreement(view) ?? ", ""],

@@ -71,6 +71,13 @@ function giveUpKept(scene: Scene, pod: string): void {
   const clusterId = world.disks.get(uid)?.identity?.clusterId.toString(16);
   if (world.odd.size === 0 && clusterId === journal?.clusterId)
     judges.breach("operator-15", `the claim of ${pod} is kept without a conflict`);
+  // The user has chosen between two clusters, for example after a restore that lost its journal halfway.
+  const other = world.lineages.get(clusterId ?? "");
+  const chosen = world.lineages.get(journal?.clusterId ?? "");
+  if (other !== undefined && chosen !== undefined && other !== chosen && !other.isGivenUp) {
+    other.isGivenUp = true;
+    judges.goBack(chosen.writes);
+  }
   replace(scene, pod);
 }
 

@@ -33,7 +33,7 @@ export function writesLostWith(
   return acknowledged.filter((write) => held.has(write) && !others.some((each) => each.has(write)));
 }
 
-/** Returns the IDs of members with the right data that the journal calls outvoted. No history makes a majority wrong by itself. */
+/** Returns the IDs of members with the right data that wrong data has outvoted. No fault makes a majority wrong at once. */
 export function wronglyOutvoted({ odd }: World, { comparison }: Journal): readonly string[] {
   const { groups = [], outvoted = [] } = comparison?.mismatch ?? {};
   const winners = groups.flat().filter((id) => !outvoted.includes(id));

@@ -262,7 +262,7 @@ export class Judges {
   #mayLose(rule: string, { what, lineage, seat, gone, since }: Loss): void {
     const voters = votersOf(lineage);
     const others = voters.filter(({ id }) => id !== seat.id);
-    // Removing a voter that differs, or is down and has no sound data, costs no copy. So another member that differs still counts.
+    // Removing a voter that differs, or is down and has no sound data, costs no copy. So one that differs still counts.
     const isDown =
       (this.#seemedWellAt.get(seat.id) ?? -1) < since && !this.#runs(lineage, seat.name);
     const costsNothing =

@@ -134,6 +134,20 @@ describe("the volume of another cluster under a member", () => {
       await heals(sandbox);
     });
   });
+
+  it("is not recommended as the survivor, although it has the longest log", async () => {
+    await settled(13, async (sandbox) => {
+      const { world, time } = sandbox;
+      world.stop("kv-2");
+      diskOf(sandbox, "kv-2").identity = identityOf("abc", "def", 1, "elsewhere");
+      diskOf(sandbox, "kv-2").index = 1_000;
+      await says(sandbox, /another cluster, abc/);
+      lineageOf(sandbox).term = 1;
+      world.cut.add("kv-1");
+      await time.until("lost", 10 * MINUTE, () => sandbox.condition("QuorumLost") === "True");
+      assert.match(conditionOf(sandbox, "QuorumLost"), /with survivor kv-0 /);
+    });
+  });
 });
 
 describe("the daily comparison", () => {

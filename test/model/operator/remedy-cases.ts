@@ -182,7 +182,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: problems.deadNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
       { problem: calls.drainedNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
       { problem: calls.slowMember, about: ["kv", "kv-1"], follow: replace("kv-1") },
-      { problem: storage.lostNode, about: ["kv", "kv-1"], follow: replace("kv-1") },
+      { problem: storage.lostNode, about: ["kv", "kv-1"], follow: storage.replaceAndSpread },
       { problem: problems.retainedClaim, about: ["kv", "kv-1"], follow: replace("kv-1") },
     ],
     addNodeForVolume: [{ problem: storage.lostNode, follow: storage.bringBackNode }],

@@ -41,6 +41,17 @@ export const lostNode: Problem = {
   },
 };
 
+/** The member that replaces kv-1 shares a zone with another, so the status advises the same command for when there is room. */
+export const replaceAndSpread: Step = async (sandbox) => {
+  for (const name of ["replace", "spread"]) {
+    sandbox.task(name, { replaceMember: { member: "kv-1" } });
+    const isDone = (): boolean =>
+      sandbox.taskStatus(name)?.phase === "Complete" && sandbox.isSettled(3);
+    await sandbox.time.until(name, 10 * MINUTE, isDone);
+    nodes.addNode("b");
+  }
+};
+
 export const bringBackNode: Step = () => nodes.restoreNode("b2");
 
 /** The pod of the only member is deleted, and a new pod that was waiting for a node takes the one with the member's volume. */

@@ -86,8 +86,8 @@ export function planCorruptionRepairStep(
 }
 
 /**
- * Returns what may interrupt the repair: any other work, because the alarm will start the repair again. But an earlier release may
- * have cleared the alarms already, and then only this operation knows that a member differs.
+ * Returns what may interrupt the repair: any other work, because the alarm will start the repair again. But an earlier release
+ * may have cleared the alarms already, and then only this operation knows that a member differs.
  */
 export function exitOfCorruptionRepair(
   _view: ClusterView,

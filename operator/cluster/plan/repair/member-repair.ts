@@ -90,7 +90,7 @@ export function planReplacementStart(view: ClusterView): Action | null {
 
 /**
  * Begins to replace a member. If that member still works, this first adds a surge member. The caller calls again once the surge
- * member votes. `task` is the UID of the QuorateTask that asks for this, if there is one. Waits for a person if the claim must stay.
+ * member votes. `task` is the UID of the QuorateTask that asks for this, if there is one. Waits if the claim must stay.
  */
 export function beginReplacement(
   view: ClusterView,

@@ -11,6 +11,7 @@ import { type BootFile, CANNOT_FORCE } from "../../../../src/api/boot.ts";
 import { hasTrait } from "../../../api/operations.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import { type Journal, type Operation, isDiskInDoubt } from "../../model/journal.ts";
+import { doubtOf } from "../../model/doubts.ts";
 import { isTerminating } from "../../model/kube-types.ts";
 import { withIdReplaced } from "../../model/lineage.ts";
 import { ROLE_LABEL } from "../../model/names.ts";
@@ -64,14 +65,19 @@ export function emptiedMajority({ journal, slots, memberList }: ClusterView): Me
 
 /**
  * Returns the member with the newest data, by incarnation, then term, then log index. Returns null if no member reports these. A
- * disk is left out if it is "in doubt", which means that an abandoned restore may have replaced its data.
+ * disk is left out if it is "in doubt", which means that an abandoned restore may have replaced its data. A disk that
+ * differs, or belongs to another cluster, comes last.
  */
-export function bestSurvivor({ journal, slots }: ClusterView): MemberSlot | null {
+export function bestSurvivor(view: ClusterView): MemberSlot | null {
+  const { journal, slots } = view;
+  const isWrong = (slot: MemberSlot): boolean =>
+    (doubtOf(view, slot)?.reason ?? "apart") !== "apart";
   const reporting = slots.filter(
     ({ name, boot }) => boot !== null && boot.lastIndex !== null && !isDiskInDoubt(journal, name),
   );
   const [best = null] = reporting.toSorted(
     (a, b) =>
+      Number(isWrong(a)) - Number(isWrong(b)) ||
       (b.boot?.incarnation ?? 0) - (a.boot?.incarnation ?? 0) ||
       (b.boot?.lastTerm ?? 0) - (a.boot?.lastTerm ?? 0) ||
       (b.boot?.lastIndex ?? 0) - (a.boot?.lastIndex ?? 0),
