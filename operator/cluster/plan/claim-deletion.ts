@@ -4,11 +4,13 @@
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Copy, type Keeper, type Waiver, reasonToKeep } from "../../../src/base/copies.ts";
+import { findCondition } from "../../api/conditions.ts";
 import type { Action } from "../model/action.ts";
-import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
+import { type ClusterView, type MemberSlot, quorumOf } from "../model/cluster-view.ts";
 import { claimUidOf, coveredStateOf, doubtOf, holdOf } from "../model/doubts.ts";
 import type { CoveredState } from "../model/findings.ts";
 import type { Claim } from "../model/kube-types.ts";
+import { ROLE_LABEL } from "../model/names.ts";
 import { reportsEmptyDisk } from "./pod-diagnosis.ts";
 
 interface Grounds {
@@ -94,7 +96,7 @@ interface Discard {
 
 /**
  * Returns the claims that a recovery or a restore discards, each in the state that is known as it begins. A member that does not
- * answer is covered up to the longest log that is known, or without a limit if a quorum answers and so contains it.
+ * answer is covered up to the longest log that is known, unless it can have no acknowledged write that is unknown.
  */
 export function discardedClaims(
   view: ClusterView,
@@ -102,12 +104,13 @@ export function discardedClaims(
 ): { readonly claimUids: string[]; readonly covered: Record<string, CoveredState> } {
   const trusted = view.slots.filter((slot) => doubtOf(view, slot) === null);
   const longest = Math.max(0, ...trusted.map(({ boot }) => boot?.lastIndex ?? 0));
+  const isBrief = isBriefOutage(view, trusted);
   const ownClusterId = view.journal.clusterId ?? keeps?.boot?.clusterId ?? null;
   const stateOf = (slot: MemberSlot): CoveredState => {
     const doubt = doubtOf(view, slot);
     const reported = slot.boot?.lastIndex ?? null;
     const clusterId = slot.boot?.clusterId ?? doubt?.clusterId ?? ownClusterId;
-    const isOpenEnded = view.memberList !== null || (stopsLater && reported !== null);
+    const isOpenEnded = view.memberList !== null || (stopsLater && (reported !== null || isBrief));
     const end = doubt?.end ?? (isOpenEnded ? null : Math.max(longest, reported ?? 0));
     if (doubt === null) return { clusterId, end };
     const known = { clusterId, end: end === null ? null : Math.max(end, reported ?? 0) };
@@ -118,4 +121,24 @@ export function discardedClaims(
     claimUids: others.map(claimUidOf),
     covered: Object.fromEntries(others.map((slot) => [claimUidOf(slot), stateOf(slot)])),
   };
+}
+
+/**
+ * Whether a missing quorum hides no writes from the person who asks for a restore. Either the silent voters are too few to have
+ * acknowledged a write alone, or all members are starting, as after an earlier restore has failed.
+ */
+function isBriefOutage(
+  { journal, observed, slots }: ClusterView,
+  trusted: readonly MemberSlot[],
+): boolean {
+  const voters = slots.filter(
+    ({ name, pod }) =>
+      journal.boot[name]?.fence?.memberId != null &&
+      pod?.metadata.labels?.[ROLE_LABEL] !== "learner",
+  );
+  const silent = voters.filter((slot) => !trusted.includes(slot) || slot.boot?.lastIndex == null);
+  if (silent.length < quorumOf(voters.length)) return true;
+  const isQuorumLost =
+    findCondition(observed.cluster.status?.conditions, "QuorumLost")?.status === "True";
+  return silent.length === voters.length && !isQuorumLost;
 }

@@ -184,6 +184,7 @@ export class Judges {
       );
     if (lineage === null || seat === undefined || seat.learner || !this.#isWellNow(lineage, pod))
       return;
+    if (lineage.isGivenUp) return;
     const held = this.#holds.ofRoll(seat, since);
     if (held !== null) this.breach("operator-9", `the pod ${pod} was deleted while ${held}`);
     if (votersOf(lineage).length > 1)
