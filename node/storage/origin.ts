@@ -34,8 +34,8 @@ export class Origin {
   #mark: Mark;
 
   /**
-   * Reads the record of a starting member, and updates it. `pastRuns` counts the earlier starts. A member that `isAlone` is always
-   * a witness, because all members agree with it.
+   * Reads the record of a starting member, and updates it. `pastRuns` counts the earlier starts. A member that `isAlone` is
+   * always a witness, because all members agree with it.
    */
   constructor(store: StoreAt, identity: Identity, pastRuns: number, isAlone: boolean) {
     const found = readMark(store.path, identity) ?? newMark(store.revision, ownerOf(identity), 0);
@@ -62,8 +62,8 @@ export class Origin {
   }
 
   /**
-   * Called when all members had the same hash at `revision`, and this member's came from `copyId`. That says nothing about a later
-   * copy, or about the later revisions that were copied.
+   * Called when all members had the same hash at `revision`, and this member's came from `copyId`. That says nothing about a
+   * later copy, or about the later revisions that were copied.
    */
   onAgreed(copyId: bigint, revision: number): void {
     if (this.isWitness || copyId !== this.copyId || revision < this.#mark.revision) return;

@@ -1,4 +1,4 @@
-/** Implements what the cluster controller needs from backups: the conditions of backups and archives, and the Jobs of a restore. */
+/** Gives the cluster controller the conditions of backups and archives, and the Jobs of a restore. */
 import { randomBytes } from "node:crypto";
 import { unreachable } from "../../src/base/assert.ts";
 import type { ClusterCondition } from "../api/conditions.ts";

@@ -93,8 +93,8 @@ export function claimName(cluster: string, ordinal: number): string {
 }
 
 /**
- * Returns the name of a Job of the restore that `nonce` identifies. The name is deterministic, so that two operators cannot create
- * the Job twice. A restore has one search for each `place`.
+ * Returns the name of a Job of the restore that `nonce` identifies. The name is deterministic, so that two operators cannot
+ * create the Job twice. A restore has one search for each `place`.
  *
  * The Job of the stage `Build` is named "build" instead of "restore". An operator of an earlier release would conclude from a
  * successful "restore" Job that the data is already replaced.

@@ -174,11 +174,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet, document),
     accessMode: await firstAccessMode(kube, { cluster, journal, statefulSet, claims: ownClaims }),
     ...(await findClaimsWithoutNode(kube, ownPods, ownClaims, document)),
-    placesForMove: await findPlacesForMove(
-      kube,
-      { cluster, tasks, claims: ownClaims },
-      ownPods.values(),
-    ),
+    placesForMove: await findPlacesForMove(kube, { cluster, tasks, claims: ownClaims }, ownPods),
     owned,
     served,
     issuance: await readIssuance(kube, namespace, owned),

@@ -14,10 +14,11 @@ const NODES_MAX = 500;
 export async function findPlacesForMove(
   kube: KubeApi,
   { cluster, tasks, claims }: Pick<ObservedState, "cluster" | "tasks" | "claims">,
-  [anyPod]: Iterable<Pod>,
+  pods: ReadonlyMap<string, Pod>,
 ): Promise<ObservedState["placesForMove"]> {
   if (!tasks.some((task) => task.spec.moveVolumes !== undefined && !isOver(task))) return undefined;
   const [anyClaim] = claims.values();
+  const [anyPod] = pods.values();
   const name = cluster.spec.storage.storageClassName ?? anyClaim?.spec?.storageClassName;
   const spec = anyPod?.spec ?? {};
   const nodes = (await listNodesOfClass(kube, name, spec))?.filter((node) => suits(node, spec));

@@ -218,6 +218,7 @@ export class ModelAdmin implements Admin {
   hashKv(member: string, revision: number): Promise<HistoryHash> {
     return this.#call(`hash ${member}`, () => {
       const { disk } = this.#self(member);
+      if (disk.isDamaged) throw new Error("a record has a wrong checksum");
       const { snapshots = 0 } = disk;
       const hash = this.#world.odd.has(idOf(disk)) ? 2 : 1;
       const copyId = `${idOf(disk)}${snapshots}`;

@@ -6,11 +6,13 @@
  * - A majority of witnesses outvotes some members. These are fenced, and then the alarms are cleared, so that the others take
  *   writes again. Their claims stay until a person decides.
  * - There is no such majority. The repair fails, and the alarms stay.
+ *
+ * Its steps are Choose, until all members answer and a revision can be chosen, then Compare, and Acquit, which clears the alarms.
  */
 import { type Action, wait } from "../../model/action.ts";
 import { hasTrait } from "../../../api/operations.ts";
 import { isReplacementManual } from "../../model/safe-copies.ts";
-import { begin, finish } from "../../model/step.ts";
+import { begin, finish, proceed } from "../../model/step.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { doubtOf } from "../../model/doubts.ts";
 import type { Operation } from "../../model/journal.ts";
@@ -26,7 +28,7 @@ export function planCorruptionRepairStart(view: ClusterView): Action | null {
   if (corruptAlarms(view).length === 0) return null;
   if (isReplacementManual(view)) return null;
   if (planReplacementStart(view) !== null || recentlyFoundNoMajority(view)) return null;
-  return begin(view, { type: "RepairCorruption", step: "Compare", revision: null });
+  return begin(view, { type: "RepairCorruption", step: "Choose", revision: null });
 }
 
 /** Whether a recent comparison found no majority, and the members have not changed since. Then the administrator must decide. */
@@ -44,8 +46,11 @@ function recentlyFoundNoMajority({ journal: { history }, observed }: ClusterView
 
 export function planCorruptionRepairStep(
   view: ClusterView,
-  { divergentId = null }: Operation<"RepairCorruption">,
+  operation: Operation<"RepairCorruption">,
 ): Action {
+  const { divergentId = null } = operation;
+  const during = (step: string, action: Action): Action =>
+    operation.step === step ? action : proceed(view, operation, { step });
   const { alarms, hashes } = view.observed;
   if (!alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
   const [alarm] = corruptAlarms(view);
@@ -59,10 +64,10 @@ export function planCorruptionRepairStep(
     const isSilent =
       view.memberList === null ||
       view.slots.some(({ member, state }) => member !== null && state === null);
-    return wait(
-      isSilent ? "AwaitMembers" : "AwaitHashes",
-      `the members cannot be compared yet: ${why}`,
-    );
+    const message = `the members cannot be compared yet: ${why}`;
+    return isSilent
+      ? wait("AwaitMembers", message)
+      : during("Compare", wait("AwaitHashes", message));
   }
   const { mismatch } = comparison;
   if (mismatch?.outvoted.length === 0)
@@ -76,7 +81,7 @@ export function planCorruptionRepairStep(
       "AwaitMembers",
       `${serving.name} differs from the majority, and has not stopped serving yet`,
     );
-  if (alarm !== undefined) return { kind: "disarm", alarm };
+  if (alarm !== undefined) return during("Acquit", { kind: "disarm", alarm });
   const names = fenced.map(({ name }) => name).join(" and ");
   return finish(
     view,
