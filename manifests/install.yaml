@@ -1494,7 +1494,7 @@ spec:
                   description: Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster, create a QuorateTask.
                   properties:
                     restoreFrom:
-                      description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
+                      description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, archive, and setAside.
                       properties:
                         archive:
                           description: A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.
@@ -1635,6 +1635,11 @@ spec:
                             - claimName
                             - path
                           type: object
+                        setAside:
+                          description: The ID of an entry in the cluster's status.setAside. You can use this source only in a QuorateTask.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
                         store:
                           description: A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                           properties:
@@ -1686,8 +1691,8 @@ spec:
                           x-kubernetes-map-type: atomic
                       type: object
                       x-kubernetes-validations:
-                        - message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
-                          rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
+                        - message: "exactly one of backupRef, store, pvc, volumeSnapshot, archive and setAside must be set: name one source and remove the others"
+                          rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive), has(self.setAside)].filter(given, given).size() == 1"
                     restoreNewest:
                       description: Restores the newest state from the archive in spec.archive or from backups, whichever is later. The cluster starts empty only if they have no files of an earlier cluster with this name. While they cannot be read, the cluster waits.
                       properties:
@@ -3512,6 +3517,58 @@ spec:
                   description: Label selector of the pods, for the scale subresource.
                   maxLength: 512
                   type: string
+                setAside:
+                  description: The previous data that restores and new seeds have set aside on the first member's volume. The operator never deletes it to make room.
+                  items:
+                    description: A data directory that was set aside.
+                    properties:
+                      cause:
+                        description: What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted with its volume.
+                        enum:
+                          - Seed
+                          - Restore
+                        type: string
+                      deleteCommand:
+                        description: Deletes this data.
+                        maxLength: 32768
+                        type: string
+                      id:
+                        description: Identifies the data in a restore.
+                        maxLength: 253
+                        type: string
+                      member:
+                        description: The member whose volume has the data.
+                        maxLength: 253
+                        type: string
+                      path:
+                        description: The directory in that member's pod.
+                        maxLength: 32768
+                        type: string
+                      restoreCommand:
+                        description: Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes.
+                        maxLength: 32768
+                        type: string
+                      size:
+                        anyOf:
+                          - type: integer
+                          - type: string
+                        description: Size of the directory.
+                        maxLength: 64
+                        x-kubernetes-int-or-string: true
+                    required:
+                      - id
+                      - cause
+                      - member
+                      - path
+                      - size
+                      - restoreCommand
+                      - deleteCommand
+                    type: object
+                  maxItems: 100
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - id
+                  x-kubernetes-list-type: map
                 storeFormat:
                   description: Highest version of the on-disk database format among the members. Every release of Quorate can read format 1. Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a downgrade. Set only if every member reports its format.
                   format: int32
@@ -3717,7 +3774,7 @@ spec:
                         - message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
                           rule: self
                     from:
-                      description: The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
+                      description: The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, archive, and setAside.
                       properties:
                         archive:
                           description: A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.
@@ -3858,6 +3915,11 @@ spec:
                             - claimName
                             - path
                           type: object
+                        setAside:
+                          description: The ID of an entry in the cluster's status.setAside. You can use this source only in a QuorateTask.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
                         store:
                           description: A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                           properties:
@@ -3909,8 +3971,8 @@ spec:
                           x-kubernetes-map-type: atomic
                       type: object
                       x-kubernetes-validations:
-                        - message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
-                          rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
+                        - message: "exactly one of backupRef, store, pvc, volumeSnapshot, archive and setAside must be set: name one source and remove the others"
+                          rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive), has(self.setAside)].filter(given, given).size() == 1"
                   required:
                     - from
                     - acknowledgeDataLoss

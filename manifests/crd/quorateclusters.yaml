@@ -1240,10 +1240,15 @@ spec:
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                               message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
-                      description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
+                        setAside:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          description: The ID of an entry in the cluster's status.setAside. You can use this source only in a QuorateTask.
+                      description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, archive, and setAside.
                       x-kubernetes-validations:
-                        - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
-                          message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
+                        - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive), has(self.setAside)].filter(given, given).size() == 1"
+                          message: "exactly one of backupRef, store, pvc, volumeSnapshot, archive and setAside must be set: name one source and remove the others"
                   description: Initial data of a new cluster. Set exactly one of restoreNewest and restoreFrom. You can change this field at any time, but it has no effect once the cluster or its volumes have data. To restore an existing cluster, create a QuorateTask.
                   x-kubernetes-validations:
                     - rule: "[has(self.restoreNewest), has(self.restoreFrom)].filter(given, given).size() == 1"
@@ -2066,6 +2071,58 @@ spec:
                     maxLength: 253
                     description: Name of an etcd user.
                   description: The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.
+                setAside:
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - id
+                  maxItems: 100
+                  items:
+                    type: object
+                    required:
+                      - id
+                      - cause
+                      - member
+                      - path
+                      - size
+                      - restoreCommand
+                      - deleteCommand
+                    properties:
+                      id:
+                        type: string
+                        maxLength: 253
+                        description: Identifies the data in a restore.
+                      cause:
+                        type: string
+                        enum:
+                          - Seed
+                          - Restore
+                        description: What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted with its volume.
+                      member:
+                        type: string
+                        maxLength: 253
+                        description: The member whose volume has the data.
+                      path:
+                        type: string
+                        maxLength: 32768
+                        description: The directory in that member's pod.
+                      size:
+                        x-kubernetes-int-or-string: true
+                        anyOf:
+                          - type: integer
+                          - type: string
+                        maxLength: 64
+                        description: Size of the directory.
+                      restoreCommand:
+                        type: string
+                        maxLength: 32768
+                        description: Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes.
+                      deleteCommand:
+                        type: string
+                        maxLength: 32768
+                        description: Deletes this data.
+                    description: A data directory that was set aside.
+                  description: The previous data that restores and new seeds have set aside on the first member's volume. The operator never deletes it to make room.
                 lineage:
                   type: object
                   properties:

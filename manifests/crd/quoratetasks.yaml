@@ -369,10 +369,15 @@ spec:
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                               message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
-                      description: The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
+                        setAside:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          description: The ID of an entry in the cluster's status.setAside. You can use this source only in a QuorateTask.
+                      description: The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, archive, and setAside.
                       x-kubernetes-validations:
-                        - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
-                          message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
+                        - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive), has(self.setAside)].filter(given, given).size() == 1"
+                          message: "exactly one of backupRef, store, pvc, volumeSnapshot, archive and setAside must be set: name one source and remove the others"
                     acknowledgeDataLoss:
                       type: boolean
                       description: Must be true, to confirm that you accept the loss of all writes made after the restored snapshot or point in time.

@@ -188,6 +188,14 @@ export const STALLED_REASONS = {
     "The pod of a member has waited for repair.notReadyAfter, and no node matches the node affinity of its volume. With scheduling.hosts: Required, the nodes of other members do not count.",
     "Bring back or add such a node. If that is not possible, replace the member.",
   ),
+  NoRoomToSeed: info(
+    "The cluster needs a new snapshot of the cluster that it follows, but the first member's volume has no room for it beside the present data. The members keep serving their old data.",
+    "Raise storage.size, or delete data that status.setAside lists.",
+  ),
+  SeedWouldDelete: info(
+    "The cluster needs a new snapshot of the cluster that it follows, but the Job's program is of a release that would delete the present data. The members keep serving their old data.",
+    "Let the Jobs run the operator's image, or name a newer image in jobTemplate.",
+  ),
   NoStorageClass: info(
     "Claims cannot be bound: their StorageClass does not exist, or they specify none and there is no default.",
     "Create the class. A cluster without data can also be deleted, and applied again with another one.",
@@ -544,7 +552,7 @@ export const CLUSTER_CONDITIONS = {
         "Correct what the message names.",
       ),
       TooFarBehind: info(
-        "The other cluster no longer has the changes that are needed next. There will be a new snapshot.",
+        "The other cluster no longer has the changes that are needed next. There will be a new snapshot, and the present data will be set aside.",
         "If it happens again and again, let the other cluster keep its history for longer.",
       ),
       Diverged: info(

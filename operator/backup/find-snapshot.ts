@@ -57,7 +57,11 @@ export async function findSnapshot(
   if (source.volumeSnapshot !== undefined)
     return await findVolumeSnapshot(kube, { namespace, name: source.volumeSnapshot.name });
   if (source.archive !== undefined) return await findInArchive(kube, namespace, source.archive);
-  return { kind: "refused", reason: "NoSource", message: "the restore does not specify a source" };
+  const message =
+    source.setAside === undefined
+      ? "the restore does not specify a source"
+      : "data that was set aside can only be restored on the volume that has it";
+  return { kind: "refused", reason: "NoSource", message };
 }
 
 /** Removes leading, trailing and repeated slashes. */

@@ -45,6 +45,8 @@ export interface DiskState {
   readonly size: { readonly freeBytes: number; readonly totalBytes: number } | null;
   /** The bytes that count toward the quota. Null for a release in which `dbSize` counts toward the quota. */
   readonly quotaUsedBytes: number | null;
+  /** The previous data that restores have set aside, by their nonces. Absent for a release that does not report them. */
+  readonly setAside?: readonly { readonly id: string; readonly bytes: number }[];
 }
 
 /** A prefix that gets no new keys, because it has reached its size limit. */

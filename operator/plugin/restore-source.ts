@@ -11,6 +11,9 @@ export const RESTORE_SOURCE_FLAGS = {
   at: NAMING_FLAGS.at,
   "to-time": NAMING_FLAGS["to-time"],
   revision: NAMING_FLAGS.revision,
+  "set-aside": flag.text(null, "the data with this ID in the cluster's status.setAside", {
+    placeholder: "ID",
+  }),
   store: flag.text(null, "the QuorateBackupStore to read from", { placeholder: "STORE" }),
   claim: flag.text(null, "the volume claim to read from", { placeholder: "CLAIM" }),
   key: flag.text(null, "the snapshot file in --store or on --claim"),
@@ -49,12 +52,15 @@ export function describeRestorePoint(flags: Flags): string {
       "--cluster and --cluster-id select an archive: remove them to restore a backup",
     );
   const newest = archived === null ? [] : [`the newest archived state of the cluster ${archived}`];
-  const [point, ...others] = [backup, key, ...(moments.length > 0 ? moments : newest)].filter(
-    (each) => each !== null,
-  );
+  const [point, ...others] = [
+    backup,
+    key,
+    flags["set-aside"],
+    ...(moments.length > 0 ? moments : newest),
+  ].filter((each) => each !== null);
   if (point === undefined || others.length > 0)
     throw usageError(
-      "specify one restore point: --backup BACKUP (a QuorateBackup), --at TIME or --revision REVISION in the cluster's archive, or --store STORE with the flags that 'quorate archive list' prints",
+      "specify one restore point: --backup BACKUP (a QuorateBackup), --at TIME or --revision REVISION in the cluster's archive, --set-aside ID, or --store STORE with the flags that 'quorate archive list' prints",
     );
   return point;
 }
@@ -63,6 +69,7 @@ export function describeRestorePoint(flags: Flags): string {
 export function restoreSourceOf(flags: Flags, cluster: QuorateCluster): RestoreSource {
   const { backup, key, store, claim } = flags;
   if (backup !== null) return { backupRef: { name: backup } };
+  if (flags["set-aside"] !== null) return { setAside: flags["set-aside"] };
   if (key === null) return { archive: archivedMomentOf(flags, cluster) };
   return store === null
     ? { pvc: { claimName: claim ?? "", path: key } }

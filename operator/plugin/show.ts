@@ -168,7 +168,19 @@ async function describeCluster(session: Session, cluster: QuorateCluster): Promi
   const summary = rows.map(([title, text]) =>
     fitText(`${title.padEnd(10)} ${text.trim()}\n`, session.columns),
   );
-  return [...problemTables(cluster, session.columns), summary.join("")].join("\n");
+  return [
+    ...problemTables(cluster, session.columns),
+    summary.join(""),
+    ...setAsideTexts(cluster),
+  ].join("\n");
+}
+
+/** The commands are not wrapped, so that they can be copied. */
+function setAsideTexts({ status }: QuorateCluster): string[] {
+  return (status?.setAside ?? []).map(
+    ({ cause, member, size, restoreCommand, deleteCommand }) =>
+      `Set aside  ${sizeText(size, "")} on ${member}, from before a ${cause.toLowerCase()}\n  restore  ${restoreCommand}\n  delete   ${deleteCommand}\n`,
+  );
 }
 
 function membersText(cluster: QuorateCluster): string {

@@ -329,6 +329,10 @@ export const MEMBER = {
   incarnation: flag.integer(1, "incarnation (recovery epoch) of the restored member", { min: 0 }),
 };
 
+export const SET_ASIDE = {
+  "set-aside": flag.text(null, "directory with the previous data of an earlier restore", DIR),
+};
+
 /** A command accepts and ignores the flags of other commands, so that a script can pass the same flags to all of them. */
 export const EVERY_FLAG = {
   ...STORE,
@@ -344,6 +348,7 @@ export const EVERY_FLAG = {
   ...SNAPSHOT,
   ...RELAYED,
   ...CHECK,
+  ...SET_ASIDE,
   ...FOLLOW,
   ...MEMBER,
 };

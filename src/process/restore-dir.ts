@@ -7,6 +7,11 @@ export function workDirPrefix(dataDir: string): string {
   return `${dataDir}.restore-`;
 }
 
+/** Like `workDirPrefix`, for the directory in which a restore sets the previous data aside. */
+export function previousDirPrefix(dataDir: string): string {
+  return `${dataDir}.before-`;
+}
+
 /** Deletes the work directories of all restores, and resolves with their paths. Previous data that were moved aside stay. */
 export async function deleteWorkDirs(dataDir: string): Promise<string[]> {
   const prefix = workDirPrefix(resolve(dataDir));

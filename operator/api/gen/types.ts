@@ -550,6 +550,8 @@ export interface RestoreSource {
    * spec.archive.
    */
   readonly archive?: ArchivedMoment;
+  /** The ID of an entry in the cluster's status.setAside. You can use this source only in a QuorateTask. */
+  readonly setAside?: string;
 }
 
 /**
@@ -565,8 +567,8 @@ export interface BootstrapSpec {
    */
   readonly restoreNewest?: RestoreNewestSpec;
   /**
-   * The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and
-   * archive.
+   * The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot,
+   * archive, and setAside.
    */
   readonly restoreFrom?: RestoreSource;
 }
@@ -1552,6 +1554,27 @@ export interface BackupSummary {
   readonly revision?: number | undefined;
 }
 
+/** A data directory that was set aside. */
+export interface SetAsideStatus {
+  /** Identifies the data in a restore. */
+  readonly id: string;
+  /**
+   * What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the
+   * operator keeps its volume. Data from before a Restore is deleted with its volume.
+   */
+  readonly cause: "Seed" | "Restore";
+  /** The member whose volume has the data. */
+  readonly member: string;
+  /** The directory in that member's pod. */
+  readonly path: string;
+  /** Size of the directory. */
+  readonly size: string | number;
+  /** Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes. */
+  readonly restoreCommand: string;
+  /** Deletes this data. */
+  readonly deleteCommand: string;
+}
+
 /** A restore of another cluster's data. */
 export interface RestoredFrom {
   /** ID of the other cluster, in hexadecimal. */
@@ -1756,6 +1779,11 @@ export interface QuorateClusterStatus {
    * deletionPolicy was Retain. These users can still log in.
    */
   readonly orphanedUsers?: readonly string[] | undefined;
+  /**
+   * The previous data that restores and new seeds have set aside on the first member's volume. The operator never
+   * deletes it to make room.
+   */
+  readonly setAside?: readonly SetAsideStatus[] | undefined;
   /**
    * Where the cluster's data came from. The archiver and the backups use it to tell the cluster's predecessors
    * from other clusters in their directory.
@@ -2436,7 +2464,7 @@ export interface RecoverQuorumAction {
  * and erases their volumes.
  */
 export interface RestoreAction {
-  /** The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive. */
+  /** The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, archive, and setAside. */
   readonly from: RestoreSource;
   /**
    * Must be true, to confirm that you accept the loss of all writes made after the restored snapshot or point in

@@ -14,6 +14,7 @@ const HEX = { maxLength: 16 } as const;
 const TEXT = { maxLength: 32768 } as const;
 const WORD = { maxLength: 253 } as const;
 export const ORPHANED_USERS_MAX = 4096;
+export const SET_ASIDE_MAX = 100;
 
 const CONDITION_NAMES = Object.entries(CLUSTER_CONDITIONS).map(([type, row]) =>
   "onlyWith" in row ? `${type} (only with ${row.onlyWith})` : type,
@@ -26,6 +27,23 @@ const REPORTED_PHASES: Readonly<Record<BootPhase, true>> = {
   Starting: true,
   Running: true,
 };
+
+const setAside: ObjectNode = object("SetAsideStatus", "A data directory that was set aside.", {
+  id: string("Identifies the data in a restore.", { ...WORD, required: true }),
+  cause: choice(
+    "What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted with its volume.",
+    ["Seed", "Restore"],
+    { required: true },
+  ),
+  member: string("The member whose volume has the data.", { ...WORD, required: true }),
+  path: string("The directory in that member's pod.", { ...TEXT, required: true }),
+  size: quantity("Size of the directory.", { required: true }),
+  restoreCommand: string(
+    "Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes.",
+    { ...TEXT, required: true },
+  ),
+  deleteCommand: string("Deletes this data.", { ...TEXT, required: true }),
+});
 
 const operation: ObjectNode = object(
   "OperationStatus",
@@ -193,6 +211,11 @@ export const CLUSTER_STATUS: ObjectNode = object(
       "The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.",
       string("Name of an etcd user.", WORD),
       { maxItems: ORPHANED_USERS_MAX, keys: [] },
+    ),
+    setAside: list(
+      "The previous data that restores and new seeds have set aside on the first member's volume. The operator never deletes it to make room.",
+      setAside,
+      { maxItems: SET_ASIDE_MAX, keys: ["id"] },
     ),
     lineage: LINEAGE_STATUS,
     archive: ARCHIVE_STATUS,

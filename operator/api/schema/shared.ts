@@ -200,11 +200,18 @@ const archivedMoment: ObjectNode = object(
   { rules: [archivePlaceRule] },
 );
 
-const RESTORE_SOURCES = ["backupRef", "store", "pvc", "volumeSnapshot", "archive"] as const;
+const RESTORE_SOURCES = [
+  "backupRef",
+  "store",
+  "pvc",
+  "volumeSnapshot",
+  "archive",
+  "setAside",
+] as const;
 
 /**
- * The source of a restore: a QuorateBackup, a file in a store, a file on a volume, a copy of a whole volume, or a moment in an
- * archive.
+ * The source of a restore: a QuorateBackup, a file in a store, a file on a volume, a copy of a whole volume, a moment in an
+ * archive, or data that was set aside.
  */
 export function restoreSource(doc: string, options: { readonly required?: true } = {}): ObjectNode {
   const sha256 = string(
@@ -239,7 +246,7 @@ export function restoreSource(doc: string, options: { readonly required?: true }
     },
   );
   const message =
-    "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others";
+    "exactly one of backupRef, store, pvc, volumeSnapshot, archive and setAside must be set: name one source and remove the others";
   return object(
     "RestoreSource",
     `${doc} Set exactly one of ${new Intl.ListFormat("en").format(RESTORE_SOURCES)}.`,
@@ -251,6 +258,10 @@ export function restoreSource(doc: string, options: { readonly required?: true }
         "A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an existing cluster with a QuorateTask.",
       ),
       archive: archivedMoment,
+      setAside: string(
+        "The ID of an entry in the cluster's status.setAside. You can use this source only in a QuorateTask.",
+        { minLength: 1, maxLength: 253 },
+      ),
     },
     { ...options, rules: [{ rule: exactlyOne(RESTORE_SOURCES), message }] },
   );

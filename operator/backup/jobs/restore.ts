@@ -26,8 +26,8 @@ export interface RestoreJobInput extends RestoreTarget {
   /** The image of the members, because their version reads the restored data. */
   readonly image: TransferImage;
   /**
-   * Where the data comes from. Null if the data is on the volume already: either the volume was made from a VolumeSnapshot, or
-   * the stage `Build` has written the data.
+   * Where the data comes from. Null if the data is on the volume already: the volume was made from a VolumeSnapshot, the
+   * stage `Build` has written the data, or the data was set aside.
    */
   readonly origin: SnapshotLocation | null;
   /** The name of the relay. Absent if the snapshot is read directly. */
@@ -57,7 +57,7 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
     deadlineSeconds: input.deadlineSeconds,
     ...(origin !== null && "followed" in origin ? { keptSeconds: FOLLOW_COPY_KEPT_SECONDS } : {}),
     args: [
-      subcommandOf(input),
+      ...subcommandOf(input),
       ...(input.stage === "Build" ? ["--build-only"] : []),
       `--data-dir=${input.dataDir}`,
       `--nonce=${input.nonce}`,
@@ -73,10 +73,11 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
   });
 }
 
-function subcommandOf({ stage, origin }: RestoreJobInput): string {
-  if (stage === "Replace") return "replace";
+function subcommandOf({ stage, origin, setAside }: RestoreJobInput): string[] {
+  if (stage === "Replace") return ["replace"];
+  if (setAside !== undefined) return ["restore-set-aside", `--set-aside=${setAside}`];
   // `restore-copy` turns the data on a volume that was made from a VolumeSnapshot into the data of a new cluster.
-  return origin === null ? "restore-copy" : "restore";
+  return [origin === null ? "restore-copy" : "restore"];
 }
 
 /**

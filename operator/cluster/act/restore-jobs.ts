@@ -30,6 +30,7 @@ import { peerUrlOf } from "../model/cluster-view.ts";
 import { readVolumeNodeTerms } from "../observe/volumes.ts";
 import { firstRevisionOf, minRevisionOf } from "../plan/restore/reached-revision.ts";
 import { incarnationOf } from "../plan/restore/restore-job.ts";
+import { setAsidePath } from "../plan/restore/set-aside.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 export const RESTORE_HANDLERS = {
@@ -164,6 +165,7 @@ function requestOf(
 ): JobRequest {
   const { cluster } = observed;
   const { name, namespace = "" } = cluster.metadata;
+  const { setAside } = operation.source;
   return {
     ...job,
     ...programOf(observed, journal, operation, job),
@@ -175,6 +177,7 @@ function requestOf(
     assignsIds: templateSource(journal).pinned.assignsIds === true,
     hasNetworkPolicy: journal.accepted.spec.networkPolicy === "Enabled",
     stage: operation.stage,
+    setAside: setAside === undefined ? undefined : setAsidePath(setAside),
     claimName: claimName(name, 0),
     mountPath: DATA_DIR,
     dataDir: MEMBER_DIR,

@@ -132,6 +132,8 @@ export interface RestoreTarget extends JobBase {
   readonly dataDir: string;
   /** Identifies this restore. Existing data are kept as `<dataDir>.before-<nonce>`. */
   readonly nonce: string;
+  /** The directory to restore, if the source is data that was set aside. */
+  readonly setAside?: string | undefined;
   /** Whether the volume may have data already. If this is false, the Job fails when it finds data. */
   readonly inPlace: boolean;
   /** Name and peer URL of the restored member. */
@@ -172,7 +174,7 @@ export type RestoreJob =
   /** `node` is the first member's node. It is set if the Job must run where that member's volume can be mounted. */
   | { readonly purpose: "check"; readonly origin: SnapshotLocation; readonly node?: string }
   | { readonly purpose: "relay"; readonly place: BackupStorage }
-  /** `origin` is null if the claim already has the data: in the stage `Replace`, and if it was made from a VolumeSnapshot. */
+  /** `origin` is null if the claim already has the data: built, copied from a VolumeSnapshot, or set aside. */
   | { readonly purpose: "restore"; readonly origin: SnapshotLocation | null };
 
 export type JobPurpose = RestoreJob["purpose"];

@@ -22,6 +22,7 @@ import type { RestoreStage, SearchedPlace, SnapshotLocation } from "./backup-por
 import type { Comparison, CoveredState, Doubt } from "./findings.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
+import type { SetAsideRecord } from "./set-aside.ts";
 
 /**
  * The inputs of the pod template besides the spec. They are pinned, which means stored here, so that an upgrade of the operator
@@ -251,7 +252,7 @@ interface OperationStates {
     readonly nonce: string;
     /** Number of pods afterwards. */
     readonly size: number;
-    /** Claims of all members but the first. The administrator has acknowledged their loss. */
+    /** Claims of all members but the first. The administrator has acknowledged their loss, or a seed sets their data aside. */
     readonly claimUids: readonly string[];
     /** As in a recovery. */
     readonly covered?: Readonly<Record<string, CoveredState>>;
@@ -439,6 +440,20 @@ export interface Journal {
   readonly rotated: string | null;
   /** Roughly the highest revision that a member's store has had. Absent while it is low (`plan/restore/reached-revision.ts`). */
   readonly reachedRevision?: number;
+  /** Absent if no data is set aside. */
+  readonly setAside?: SetAsideRecord | undefined;
+  /**
+   * Why the last seed has failed, if the same attempt would fail again. `digest` identifies the conditions of that attempt. Absent
+   * after any other result.
+   */
+  readonly refusedSeed?:
+    | {
+        readonly reason: WaitReason;
+        readonly message: string;
+        readonly digest: string;
+        readonly at: string;
+      }
+    | undefined;
   /** The last compaction for the alarm NOSPACE. Absent if there was none. */
   readonly compacted?: { readonly revision: number; readonly at: string };
   /**

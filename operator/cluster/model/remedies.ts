@@ -142,6 +142,8 @@ export const REMEDIES = {
   createFollowed: (): string => "create it",
   addSecretKeys: (): string => "add the missing keys to the Secret",
   correctFollow: (): string => "Correct spec.follow; the operator retries every few minutes",
+  useOperatorImage: (): string =>
+    "let the Jobs run the operator's image, or another one of release 0.5.0 or later",
   demote: (cluster: string): string =>
     `make it follow the other cluster: kubectl quorate demote ${cluster}`,
   growToThree: (): string => "set spec.replicas to 3",

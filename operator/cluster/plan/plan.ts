@@ -114,6 +114,7 @@ import { planRestoreTimeout } from "./restore/restore-cancel.ts";
 import { planStuckCheck } from "./restore/restore-check.ts";
 import { planImageFallback } from "./restore/restore-fallback.ts";
 import { planHeldJob, planLeftoverJobs } from "./restore/restore-job.ts";
+import { planSetAsideRecord } from "./restore/set-aside.ts";
 import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volumes/volume-move.ts";
 
 /** `disruptionBlocker` is null while disruptions are allowed. Otherwise it is a wait that says why they are not. */
@@ -177,6 +178,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planUpgradedMembers, holdsUp: "nothing" },
   { decide: planAuthenticationRecord, holdsUp: "nothing" },
   { decide: planPasswordRecord, holdsUp: "nothing" },
+  { decide: planSetAsideRecord, holdsUp: "nothing" },
   { decide: planReachedRevision, holdsUp: "nothing" },
   { decide: planAbandonedReplacementCleanup, holdsUp: "nothing" },
   { decide: planEarlyRolloutFailure, holdsUp: "nothing" },

@@ -11,6 +11,8 @@ import type { ClusterView } from "../model/cluster-view.ts";
 import { type StatusEvent, newState } from "./new-state.ts";
 import { hasOnlySmallProgress } from "./still.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { setAsideCopies } from "../model/set-aside.ts";
+import { seedObstacle } from "../plan/restore/seed.ts";
 
 export interface FollowingState {
   readonly condition: ClusterCondition<"Following">;
@@ -52,7 +54,7 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
           ] as const);
     return { condition: condition("Following", null, reason, message), status: previous ?? null };
   }
-  const [phase, isConditionTrue, reason, message] = judge(following.value);
+  const [phase, isConditionTrue, reason, message] = judge(view, following.value);
   const next = statusOf(following.value, phase, isConditionTrue ? null : message, now);
   return {
     condition: condition("Following", isConditionTrue, reason, message),
@@ -81,7 +83,7 @@ type Judgment = readonly [
   message: string,
 ];
 
-function judge({ phase, problem, lagMs, needsSeed }: FollowReport): Judgment {
+function judge(view: ClusterView, { phase, problem, lagMs, needsSeed }: FollowReport): Judgment {
   // The cluster has taken over from its source, so following is done.
   if (phase === "Off") {
     const remark = problem === "" ? "" : `, but ${problem}`;
@@ -89,20 +91,24 @@ function judge({ phase, problem, lagMs, needsSeed }: FollowReport): Judgment {
   }
   if (phase === "Diverged")
     return ["Diverged", false, "Diverged", `${problem}. ${REMEDIES.createWithoutClaims()}`];
-  if (needsSeed)
-    return [
-      "TooFarBehind",
-      false,
-      "TooFarBehind",
-      `${problem}. The operator takes a new snapshot, unless spec.repair.mode is Manual`,
-    ];
+  if (needsSeed) {
+    const obstacle = seedObstacle(view);
+    const outlook =
+      obstacle === null
+        ? "The operator sets the present data aside and takes a new snapshot, unless spec.repair.mode is Manual"
+        : `The operator cannot take a new snapshot yet: ${obstacle.message}`;
+    return ["TooFarBehind", false, "TooFarBehind", `${problem}. ${outlook}`];
+  }
   if (phase === "Switching")
     return ["Switching", true, "Switching", "this cluster is about to take over"];
   if (problem !== "") return ["Following", false, "SourceFails", problem];
   if (lagMs === null) return ["Following", false, "Behind", "the replication lag is not known yet"];
+  const remark = setAsideCopies(view).some(({ isFromSeed }) => isFromSeed)
+    ? ", but the data from before a seed may have writes that the other cluster has lost: see status.setAside"
+    : "";
   return lagMs > BEHIND_MS
     ? ["Following", false, "Behind", "this cluster is more than a minute behind"]
-    : ["Following", true, "UpToDate", "every change arrives within seconds"];
+    : ["Following", true, "UpToDate", `every change arrives within seconds${remark}`];
 }
 
 function statusOf(

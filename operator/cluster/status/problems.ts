@@ -13,6 +13,7 @@ import { decisionWaits } from "../plan/kept-claims.ts";
 import { overduePodsMessage, silentNodesMessage } from "../plan/repair/overdue-pods.ts";
 import { lacksMemory, lacksStorageClass } from "../plan/pod-diagnosis.ts";
 import { bestSurvivor, emptiedMajority, recoveryCommand } from "../plan/repair/quorum-recovery.ts";
+import { seedObstacle } from "../plan/restore/seed.ts";
 import { failedRolloutMessage } from "../plan/rollout/rollout-rollback.ts";
 import { whyAuthCannotBeEnabled } from "../plan/security/root-password.ts";
 import { spaceAdviceForAdmin } from "../plan/repair/space-repair.ts";
@@ -66,6 +67,7 @@ export function problemsOf(
   // Reports voters whose claims are being deleted. It is listed early if it is stalled, and last if it is not.
   const claimsWait = deletedClaimsWait(view);
   const decisions = decisionWaits(view);
+  const seedWait = seedObstacle(view);
   const outOfMemorySlots = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
     // What is wrong with the members, their pods, and their disks. A null message adds no problem.
@@ -94,6 +96,7 @@ export function problemsOf(
         ? stalling(wait.reason, wait.message)
         : [],
     ),
+    ...(seedWait?.stalled === true ? stalling(seedWait.reason, seedWait.message) : []),
     ...stalling("SpecRefused", unfulfilledSpec(view)),
 
     // What may end by itself.

@@ -19,6 +19,7 @@ import { describePod } from "../plan/pod-diagnosis.ts";
 import { expectsQuorum } from "../plan/repair/quorum-recovery.ts";
 import { followingState } from "./following.ts";
 import { orphanedUsersOf } from "./orphaned-users.ts";
+import { setAsideStatusOf } from "./set-aside.ts";
 import { endpointOf, memberEndpointsOf } from "./tls-condition.ts";
 import {
   type MemberSlot,
@@ -91,6 +92,7 @@ export function buildStatus(
     members: view.slots.map((slot) => memberStatus(view, slot)),
     ...lastBackupOf(observed),
     ...orphanedUsersOf(observed),
+    ...setAsideStatusOf(view),
     ...(journal.lineage === undefined ? {} : { lineage: journal.lineage }),
     ...(observed.archive === null ? {} : { archive: observed.archive.status }),
     ...(following?.status == null ? {} : { follow: following.status }),

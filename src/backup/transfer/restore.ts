@@ -1,7 +1,8 @@
 /**
  * Implements the commands that the operator's restore Jobs run. `transfer restore` builds the data directory of the restored
  * cluster's first member from a stored snapshot. `transfer restore-copy` builds it from a copied volume, which holds the data of
- * a member of another cluster. A restore uses these files beside the data directory `D` on the mounted volume:
+ * a member of another cluster, and `transfer restore-set-aside` from the previous data of an earlier restore. A restore uses these
+ * files beside the data directory `D` on the mounted volume:
  *
  * ```
  * D                    data directory of the member
@@ -13,10 +14,11 @@
  * The marker says "built" before `D` is touched and "done" afterwards. In between are two renames: `D` becomes
  * `D.before-<nonce>`, and the new data become `D`. The files that exist show which of the renames have happened.
  */
-import { mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { lstat, mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { deleteWorkDirs, workDirPrefix } from "../../process/restore-dir.ts";
+import { deleteWorkDirs, previousDirPrefix, workDirPrefix } from "../../process/restore-dir.ts";
 import { blockBytesOf } from "../../process/block-size.ts";
+import { type Copy, type StoredCopy, reasonToKeep } from "../../base/copies.ts";
 import { codeOf } from "../../base/errors.ts";
 import { replaceFile } from "../../process/replace-file.ts";
 import type { ObjectStore } from "../store.ts";
@@ -30,7 +32,7 @@ import {
 } from "./quorate.ts";
 import { type RestoreResult, TransferError } from "./result.ts";
 import { downloadSnapshot } from "./download.ts";
-import { spaceShortage } from "./space.ts";
+import { copySpaceBytes, restoreSpaceBytes, shortageOf } from "./space.ts";
 import { type ExpectedHashes, retryIfDamaged } from "./verify.ts";
 
 export interface StoredSnapshot {
@@ -59,12 +61,17 @@ export interface StoredLog {
   readonly flags: readonly string[];
 }
 
+/** The previous data of an earlier restore. They stay as they are. */
+export interface SetAsideData {
+  readonly directory: string;
+}
+
 export interface RestoreOptions {
   /**
-   * What to restore: a backup's snapshot, or an archive's snapshot with its log. Null if the volume is a copy of a member's
-   * volume, and the data on it are the source.
+   * What to restore: a backup's snapshot, an archive's snapshot with its log, or data that was set aside. Null if the volume is a
+   * copy of a member's volume, and the data on it are the source.
    */
-  readonly snapshot: StoredSnapshot | StoredLog | null;
+  readonly snapshot: StoredSnapshot | StoredLog | SetAsideData | null;
   readonly dataDir: string;
   readonly nonce: string;
   /** Whether existing data are moved aside. Otherwise the restore refuses a volume with data. */
@@ -92,12 +99,11 @@ export interface SnapshotInfo {
   readonly clusterId?: string | null;
 }
 
+/** Earlier releases also wrote `dropsPrevious`, which is ignored. */
 interface Marker {
   readonly nonce: string;
   readonly phase: "built" | "done";
   readonly result: RestoreResult;
-  /** Whether the previous data are deleted. Absent in markers of earlier releases. */
-  readonly dropsPrevious?: boolean;
 }
 
 type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
@@ -107,10 +113,6 @@ type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
  */
 export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
   const { dataDir, nonce, log } = options;
-  // The previous data are deleted if they exist elsewhere: in the VolumeSnapshot from which this volume was copied, or in the
-  // cluster that the restored one will follow. They may take little space at first, if they share files with the new data through
-  // hard links. But once the member has replaced those files, the volume would hold two copies.
-  const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
   let marker = await readMarker(dataDir);
   // Without a marker of this restore, its data have not been built yet.
   if (marker?.nonce !== nonce) {
@@ -122,11 +124,12 @@ export async function runRestore(options: RestoreOptions): Promise<RestoreResult
         throw thrown;
       },
     );
-    marker = { nonce, phase: "built", result, dropsPrevious };
+    const previousBytes = await memberBytes(dataDir);
+    marker = { nonce, phase: "built", result: { ...result, previousBytes } };
     await writeMarker(dataDir, marker);
   }
   if (options.buildOnly === true) return marker.result;
-  return await replaceData(options, { ...marker, dropsPrevious });
+  return await replaceData(options, marker, options.snapshot === null);
 }
 
 /** Completes a restore that ran with `buildOnly`. */
@@ -134,25 +137,75 @@ export async function runReplace(target: Target): Promise<RestoreResult> {
   const marker = await readMarker(target.dataDir);
   if (marker?.nonce !== target.nonce)
     throw new TransferError("NotFound", `there is no restored data in ${workDirOf(target)}`);
-  return await replaceData(target, marker);
+  return await replaceData(target, marker, /* isCopiedVolume */ false);
 }
 
 /** Takes a restore from "built" to "done": makes the two renames, updates the marker, and cleans up. */
-async function replaceData(target: Target, marker: Marker): Promise<RestoreResult> {
+async function replaceData(
+  target: Target,
+  marker: Marker,
+  isCopiedVolume: boolean,
+): Promise<RestoreResult> {
   const { dataDir, nonce, log } = target;
-  const { phase, result, dropsPrevious = false } = marker;
-  if (phase === "done") {
+  if (marker.phase === "done") {
     log(`a previous attempt has already restored ${dataDir}`);
-    return result;
+    return marker.result;
   }
-  await renameIntoPlace(target, dropsPrevious);
+  await renameIntoPlace(target);
   // Sync even if an earlier attempt made the renames, because it may have been killed before they were durable.
   await syncDirectory(dirname(dataDir));
-  if (dropsPrevious) await rm(previousDirOf(target), { recursive: true, force: true });
+  const result = {
+    ...marker.result,
+    previousBytes: await keepOrDeletePrevious(target, isCopiedVolume),
+  };
   await writeMarker(dataDir, { nonce, phase: "done", result });
   await rm(workDirOf(target), { recursive: true, force: true });
   log(`restored ${dataDir}: cluster ${result.clusterId}, revision ${result.revision}`);
   return result;
+}
+
+/** Describes both a VolumeSnapshot and the data on a volume that was made from it, since no member has run on that volume. */
+const VOLUME_SNAPSHOT: StoredCopy = {
+  kind: "stored",
+  history: "copied",
+  revision: 0,
+  isConfirmed: false,
+};
+
+/** A followed cluster does not contain the data of its standby, because it may have been restored to an older state. */
+export function keepsPrevious(isCopiedVolume: boolean): boolean {
+  const previous: Copy = isCopiedVolume
+    ? VOLUME_SNAPSHOT
+    : { kind: "member", history: null, doubt: "apart" };
+  return reasonToKeep(previous, isCopiedVolume ? [VOLUME_SNAPSHOT] : []) !== null;
+}
+
+/** The only place that deletes previous data. Resolves to the size of what stays. */
+async function keepOrDeletePrevious(target: Target, isCopiedVolume: boolean): Promise<number> {
+  const previousDir = previousDirOf(target);
+  if (!keepsPrevious(isCopiedVolume)) await rm(previousDir, { recursive: true, force: true });
+  const bytes = await memberBytes(previousDir);
+  if (bytes > 0) target.log(`keeping the previous data of ${target.dataDir} in ${previousDir}`);
+  return bytes;
+}
+
+/**
+ * Resolves to the size of a data directory. A file counts in full even if another directory has a hard link to it, because the
+ * member will replace its own link with a new file. Resolves to 0 if the directory holds no member, or if it cannot be read,
+ * which may be the reason for the restore.
+ */
+async function memberBytes(dataDir: string): Promise<number> {
+  const sizes = new Map<number, number>();
+  try {
+    await stat(join(dataDir, "member"));
+    for (const name of await readdir(dataDir, { recursive: true })) {
+      const { ino, size } = await lstat(join(dataDir, name));
+      sizes.set(ino, size);
+    }
+  } catch {
+    return 0;
+  }
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
 }
 
 function workDirOf({ dataDir, nonce }: Target): string {
@@ -160,7 +213,7 @@ function workDirOf({ dataDir, nonce }: Target): string {
 }
 
 function previousDirOf({ dataDir, nonce }: Target): string {
-  return `${dataDir}.before-${nonce}`;
+  return previousDirPrefix(dataDir) + nonce;
 }
 
 /** Rejects if a copied volume has no data, or if any other volume has data that the restore may not replace. */
@@ -244,12 +297,22 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
   const { snapshot, dataDir, signal, log } = options;
   const folder = join(work, "source");
   if (snapshot === null) {
-    await checkSpace(dataDir, 0);
+    await checkSpace(dataDir, copySpaceBytes(0));
     return { path: dataDir, flags: [], folder, bytes: 0 };
+  }
+  if ("directory" in snapshot) {
+    const { directory } = snapshot;
+    const bytes = await memberBytes(directory);
+    if (bytes === 0)
+      throw new TransferError("NotFound", `there is no member's data in ${directory}`);
+    await checkSpace(dataDir, copySpaceBytes(bytes));
+    return { path: directory, flags: [], folder, bytes };
   }
   // Only a snapshot from an archive has `fetch`.
   if ("fetch" in snapshot) {
-    const fetched = await snapshot.fetch(folder, (bytes) => checkSpace(dataDir, bytes));
+    const fetched = await snapshot.fetch(folder, (bytes) =>
+      checkSpace(dataDir, restoreSpaceBytes(bytes)),
+    );
     log(`fetched ${fetched.bytes} bytes`);
     const flags = [`--log=${fetched.log}`, ...snapshot.flags];
     return {
@@ -261,7 +324,7 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
     };
   }
   const info = await snapshot.describe();
-  await checkSpace(dataDir, info.sizeBytes);
+  if (info.sizeBytes !== null) await checkSpace(dataDir, restoreSpaceBytes(info.sizeBytes));
   await mkdir(folder, { mode: 0o700 });
   const file = join(folder, "snapshot.db");
   const { store, key } = snapshot;
@@ -270,20 +333,15 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
   return { path: file, flags: [], folder, bytes, clusterId: info.clusterId };
 }
 
-/**
- * Rejects if the volume lacks the space to restore a snapshot of this size. A size of 0 still checks the space for the new WAL.
- * Null means that the size is unknown, and skips the check.
- */
-async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<void> {
-  if (sizeBytes === null) return;
+async function checkSpace(dataDir: string, neededBytes: number): Promise<void> {
   const stats = await statfs(dirname(dataDir));
-  const shortage = spaceShortage(stats.bavail * blockBytesOf(stats), sizeBytes);
+  const shortage = shortageOf(stats.bavail * blockBytesOf(stats), neededBytes);
   if (shortage !== null) throw new TransferError("VolumeFull", shortage);
 }
 
 /** Replaces the data directory with the new one. Continues if an earlier attempt was interrupted. */
-async function renameIntoPlace(target: Target, dropsPrevious: boolean): Promise<void> {
-  const { dataDir, log } = target;
+async function renameIntoPlace(target: Target): Promise<void> {
+  const { dataDir } = target;
   const newDir = join(workDirOf(target), "data");
   const previousDir = previousDirOf(target);
   // The work directory stays until the marker says "done". If it is gone, the old data must not pass for the restored ones.
@@ -298,8 +356,6 @@ async function renameIntoPlace(target: Target, dropsPrevious: boolean): Promise<
         "VolumeInUse",
         `${dataDir} was created by another process during the restore`,
       );
-    if (!dropsPrevious && (await hasData(dataDir)))
-      log(`keeping the previous data of ${dataDir} in ${previousDir}`);
     await rename(dataDir, previousDir);
   }
   await rename(newDir, dataDir);

@@ -57,6 +57,11 @@ export interface RestoreResult {
   readonly memberId: string;
   /** The cluster whose data was restored. Null for a file without a manifest, and absent if the source is no file. */
   readonly sourceClusterId?: string | null;
+  /**
+   * The size of the previous data, which is set aside; 0 if the volume had no member. Absent before 0.5.0, which deletes the
+   * previous data of a cluster that follows another one.
+   */
+  readonly previousBytes?: number;
   /** First revision of the restored cluster. */
   readonly revision: number;
   readonly sizeBytes: number;
@@ -286,6 +291,7 @@ const PERMANENT_FOR_READERS: ReadonlySet<FailureReason> = new Set(["NotFound", "
 const READERS: ReadonlySet<string> = new Set([
   "restore",
   "restore-copy",
+  "restore-set-aside",
   "replace",
   "verify",
   "newest-archived",

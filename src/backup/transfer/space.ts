@@ -10,9 +10,17 @@ export function restoreSpaceBytes(snapshotBytes: number): number {
   return snapshotBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES;
 }
 
+/** Returns the free space that a restore from a data directory needs, which keeps that directory. */
+export function copySpaceBytes(directoryBytes: number): number {
+  return directoryBytes + SPACE_EXTRA_BYTES;
+}
+
 /** Returns a message that says how much space the restore needs, or null if there is enough. */
 export function spaceShortage(freeBytes: number, snapshotBytes: number): string | null {
-  const needed = restoreSpaceBytes(snapshotBytes);
+  return shortageOf(freeBytes, restoreSpaceBytes(snapshotBytes));
+}
+
+export function shortageOf(freeBytes: number, needed: number): string | null {
   return freeBytes >= needed
     ? null
     : `the volume has ${mebibytes(freeBytes)} MiB of free space, but the restore needs ${mebibytes(needed)} MiB: increase its size`;

@@ -19,6 +19,7 @@ import {
   PLACE,
   RELAYED,
   RELAY_KEY,
+  SET_ASIDE,
   SNAPSHOT,
   SOURCE,
   STORE,
@@ -219,6 +220,19 @@ const restoreCopy = command(
   (options, io) => runRestore({ snapshot: null, ...destinationOf(options, io) }),
 );
 
+const restoreSetAside = command(
+  {
+    words: "restore-set-aside",
+    help: "creates a member's data from the data that an earlier restore has set aside, and keeps that data",
+    flags: { ...MEMBER, ...SET_ASIDE, ...ONE_TIME },
+  },
+  (options, io) =>
+    runRestore({
+      snapshot: { directory: required(options, "set-aside") },
+      ...destinationOf(options, io),
+    }),
+);
+
 const replace = command(
   {
     words: "replace",
@@ -265,6 +279,7 @@ export const SUBCOMMANDS: readonly Runnable<TransferResult>[] = [
   remove,
   exists,
   restoreCopy,
+  restoreSetAside,
   replace,
   relay,
 ];

@@ -36,6 +36,8 @@ export interface Disk {
   sidelined?: string;
   /** How often its store was replaced with a copy of the leader's. Absent if it never was. */
   snapshots?: number;
+  /** The writes that restores have set aside, by their nonces. */
+  setAside?: Map<string, readonly number[]>;
 }
 
 export function emptyDisk(): Disk {

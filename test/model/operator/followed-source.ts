@@ -28,6 +28,7 @@ export class FollowedSource {
   readonly diverged: Set<string> = new Set();
   /** The clusters that follow it, by id, and when each had everything. */
   readonly #upToDateAt = new Map<string, number | null>();
+  #lastFiller = 0;
 
   constructor(world: World) {
     this.#world = world;
@@ -39,6 +40,15 @@ export class FollowedSource {
       this.#world.time.after(TICK_MS, tick);
     };
     tick();
+  }
+
+  /** Goes back to a state without the newest `lost` writes, at a revision that is higher than any before, and compacted. */
+  restore(lost: number): void {
+    const kept = this.writes.slice(0, Math.max(0, this.writes.length - lost));
+    // Writes that no client made fill the revisions.
+    const bump = Array.from({ length: lost + 1 }, () => --this.#lastFiller);
+    this.writes = [...kept, ...bump];
+    this.compacted = this.writes.length;
   }
 
   /** A cluster has begun with a copy. */

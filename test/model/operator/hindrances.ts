@@ -8,6 +8,9 @@ import { PERSISTENT_VOLUME_CLAIM } from "../../../operator/kube/resources.ts";
 import type { DiskState, ReachedLimit } from "../../../operator/members/port.ts";
 import type { Process, World } from "./world.ts";
 
+/** The size of any data that is set aside. */
+export const SET_ASIDE_BYTES: number = 2 ** 30;
+
 export class Hindrances {
   /** The size of other files on each volume, by the UID of its claim. */
   readonly otherBytes: Map<string, number> = new Map();
@@ -15,6 +18,8 @@ export class Hindrances {
   readonly prefixBytes: Map<string, number> = new Map();
   /** UIDs of claims with slow volumes. */
   readonly slow: Set<string> = new Set();
+  /** Members before 0.5.0 do not report the data that is set aside. */
+  reportsSetAside = true;
   readonly #world: World;
 
   constructor(world: World) {
@@ -33,12 +38,13 @@ export class Hindrances {
     if (process !== undefined) this.slow.add(process.claimUid);
   }
 
-  /** Only other files take space on a modeled disk. */
+  /** Only other files and data that is set aside take space on a modeled disk. */
   diskOf(process: Process): Omit<DiskState, "quotaUsedBytes"> {
     const otherBytes = this.otherBytes.get(process.claimUid);
-    if (otherBytes === undefined) return { isFull: false, size: null };
+    const copies = this.#world.disks.get(process.claimUid)?.setAside?.size;
+    if (otherBytes === undefined && copies === undefined) return { isFull: false, size: null };
     const totalBytes = this.#capacityOf(process);
-    const freeBytes = Math.max(0, totalBytes - otherBytes);
+    const freeBytes = Math.max(0, totalBytes - (otherBytes ?? 0) - (copies ?? 0) * SET_ASIDE_BYTES);
     return { isFull: freeBytes < FULL_BELOW * workBytes(0), size: { freeBytes, totalBytes } };
   }
 

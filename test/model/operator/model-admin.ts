@@ -21,6 +21,7 @@ import { VERSION } from "./pod-status.ts";
 import { isMuted } from "./soundness.ts";
 import { schemeOfUrl } from "./spoken.ts";
 import type { Process, World } from "./world.ts";
+import { SET_ASIDE_BYTES } from "./hindrances.ts";
 
 /** Called before and after each call. If it throws, so does the call. */
 export type AdminHook = (call: string, when: "before" | "after") => Promise<void>;
@@ -70,8 +71,11 @@ export class ModelAdmin implements Admin {
     return this.#call(`disk ${member}`, () => {
       const { hindrances, overheadPercent, sizes, percentBytes } = this.#world;
       const usedBytes = (sizes.get(idOf(this.#self(member).disk)) ?? 1) * percentBytes;
+      const ids = [...(this.#self(member).disk.setAside?.keys() ?? [])];
+      const setAside = ids.map((id) => ({ id, bytes: SET_ASIDE_BYTES }));
       return {
         ...hindrances.diskOf(this.#process(member)),
+        ...(hindrances.reportsSetAside ? { setAside } : {}),
         quotaUsedBytes: overheadPercent === null ? null : usedBytes,
       };
     });

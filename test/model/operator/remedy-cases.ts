@@ -28,6 +28,7 @@ import {
   sizeOf,
 } from "./problems.ts";
 import { CLUSTER } from "./sandbox.ts";
+import { SEED_CASES } from "./set-aside.ts";
 import { MINUTE, lineageOf } from "./settled.ts";
 import * as storage from "./storage-problems.ts";
 import { deleteKeys } from "./theme-space.ts";
@@ -205,6 +206,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
     ],
     ...DISASTER_CASES,
     ...ACCESS_CASES,
+    ...SEED_CASES,
     createWithoutClaims: [
       {
         problem: problems.divergedStandby,

@@ -1,10 +1,11 @@
 /** Runs the Jobs that verify and restore snapshots. A restore writes a cluster of one member to the disk of the first pod. */
 import { JOB, PERSISTENT_VOLUME_CLAIM, SECRET, SERVICE } from "../../../operator/kube/resources.ts";
 import type { TransferResult } from "../../../src/backup/transfer/result.ts";
+import { keepsPrevious } from "../../../src/backup/transfer/restore.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import type { ObjectRef } from "../../../operator/kube/api.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import { Lineage, emptyDisk } from "./consensus.ts";
+import { type Disk, Lineage, emptyDisk, writesOf } from "./consensus.ts";
 import {
   dueJobs,
   endJob,
@@ -15,6 +16,7 @@ import {
   programImageOf,
   purposeOf,
 } from "./jobs.ts";
+import { SET_ASIDE_BYTES } from "./hindrances.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { feasibleNodes } from "./scheduler.ts";
 import type { Snapshot } from "./stored-backups.ts";
@@ -31,7 +33,7 @@ export const SPARE_NODE = "node-spare";
 const NODES = [SPARE_NODE, ...Array.from({ length: 9 }, (_, at) => `node-kv-${at}`)];
 /** Commands and flags that earlier releases reject. */
 const NEW_WORDS =
-  /^(relay|replace|newest-|--relay|--build-only|--check-program|--min-revision|--raise-to)/;
+  /^(relay|replace|restore-set-aside|newest-|--relay|--build-only|--check-program|--min-revision|--raise-to)/;
 
 export class Restores {
   readonly #sandbox: Sandbox;
@@ -41,10 +43,12 @@ export class Restores {
   isMeshed = false;
   /** Whether network policies keep Jobs from reaching each other. */
   isIsolated = false;
-  /** Images that nodes cannot pull, that a policy denies to pods, or that have the program of an earlier release. */
-  readonly images: Map<string, "private" | "denied" | "released"> = new Map();
+  /** Images that nodes cannot pull, that a policy denies to pods, or that have the program of 0.1.0 or, "deleting", of 0.4.0. */
+  readonly images: Map<string, "private" | "denied" | "released" | "deleting"> = new Map();
   /** The node to which the claim with backups is attached; null if any node can attach it. */
   attachedTo: string | null = null;
+  /** Whether the snapshot of the followed cluster does not fit on the volume. */
+  isTooLarge = false;
   /** Number of checks that will be killed and not retried before their deadline. */
   checkKills = 0;
   /** Number of restores that will be killed after they wrote the data, before they reported it. */
@@ -84,7 +88,9 @@ export class Restores {
       for (const job of this.placed("relay")) keepActive(api, job, SPARE_NODE);
       for (const job of this.placed("verify"))
         endJob(api, time, job, this.#cutOff(job) ?? this.#check(job), this.isMeshed);
-      for (const job of [...this.placed("restore"), ...this.placed("replace")])
+      for (const job of ["restore", "restore-set-aside", "replace"].flatMap((each) =>
+        this.placed(each),
+      ))
         endJob(api, time, job, this.#cutOff(job) ?? this.#run(job), this.isMeshed);
       time.after(1_000, pass);
     };
@@ -174,7 +180,15 @@ export class Restores {
     this.#built.set(place, built);
     const clusterId = clusterIdOf(nonce);
     if (job.spec.template.spec.containers[0]?.args.includes("--build-only") === true)
-      return { kind: "restore", clusterId, memberId: "0", revision: 0, sizeBytes: 1, seconds: 1 };
+      return {
+        kind: "restore",
+        clusterId,
+        memberId: "0",
+        revision: 0,
+        ...this.#previousBytes(job, this.#diskOf(job).identity !== null),
+        sizeBytes: 1,
+        seconds: 1,
+      };
     const result = this.renew(job, built);
     if (built.follows === true) this.#sandbox.world.source.begin(clusterId);
     if (this.kills === 0) return result;
@@ -182,7 +196,43 @@ export class Restores {
     return null;
   }
 
+  #diskOf(job: Job): Disk {
+    const { api, world } = this.#sandbox;
+    const ref = { namespace: NAMESPACE, name: `data-${flagOf(job, "member")}` };
+    const uid = api.store.get(PERSISTENT_VOLUME_CLAIM, ref)?.metadata.uid ?? "";
+    const disk = world.disks.get(uid) ?? emptyDisk();
+    world.disks.set(uid, disk);
+    return disk;
+  }
+
+  #isEarlierProgram(job: Job): boolean {
+    return ["released", "deleting"].includes(this.images.get(programImageOf(job)) ?? "");
+  }
+
+  #previousBytes(job: Job, hasData: boolean): { readonly previousBytes?: number } {
+    return this.#isEarlierProgram(job) ? {} : { previousBytes: hasData ? SET_ASIDE_BYTES : 0 };
+  }
+
+  /** Returns whether the previous data stay. */
+  #setAside(job: Job, disk: Disk, follows: boolean): boolean {
+    const lineage = this.#sandbox.world.lineages.get(disk.identity?.clusterId.toString(16) ?? "");
+    const isDeleted = follows && this.#isEarlierProgram(job);
+    if (lineage === undefined || isDeleted || !keepsPrevious(purposeOf(job) === "restore-copy"))
+      return false;
+    const writes = disk.isDamaged ? [] : writesOf(lineage.entries.slice(0, disk.index));
+    disk.setAside = (disk.setAside ?? new Map<string, readonly number[]>()).set(
+      flagOf(job, "nonce"),
+      writes,
+    );
+    return true;
+  }
+
   #build(job: Job): Built | TransferResult {
+    const [, id] = flagOf(job, "set-aside").split(".before-");
+    if (id !== undefined) {
+      const writes = this.#diskOf(job).setAside?.get(id);
+      return writes === undefined ? gone(id) : { writes, password: this.password };
+    }
     if (flagOf(job, "follow") !== "") return this.#copy(job);
     const key = sourceOf(job);
     return this.damage.has(key)
@@ -195,6 +245,8 @@ export class Restores {
     const { source } = this.#sandbox.world;
     if (flagOf(job, "endpoints") === source.wrongEndpoint)
       return { kind: "failure", reason: "Misconfigured", message: "it is another kind of server" };
+    if (this.isTooLarge)
+      return { kind: "failure", reason: "VolumeFull", message: "the volume has too little space" };
     if (source.isAway)
       return { kind: "failure", reason: "ClusterUnavailable", message: "no member answers" };
     return { writes: [...source.writes], password: null, follows: true };
@@ -215,8 +267,11 @@ export class Restores {
   }
 
   /** Makes the disk of the Job's member that of a new cluster with this content. A retry reports the same result. */
-  renew(job: Job, { writes, password, clusterId: sourceClusterId }: Built): TransferResult {
-    const { api, world } = this.#sandbox;
+  renew(
+    job: Job,
+    { writes, password, follows, clusterId: sourceClusterId }: Built,
+  ): TransferResult {
+    const { world } = this.#sandbox;
     const nonce = flagOf(job, "nonce");
     const done = this.#done.get(nonce);
     if (done !== undefined) return done;
@@ -224,10 +279,8 @@ export class Restores {
     this.onRestore(member, writes);
     world.rootPassword = password;
     world.users = new Map(this.users);
-    const ref = { namespace: NAMESPACE, name: `data-${member}` };
-    const uid = api.store.get(PERSISTENT_VOLUME_CLAIM, ref)?.metadata.uid ?? "";
-    const disk = world.disks.get(uid) ?? emptyDisk();
-    world.disks.set(uid, disk);
+    const disk = this.#diskOf(job);
+    const previous = this.#previousBytes(job, this.#setAside(job, disk, follows === true));
     const clusterId = clusterIdOf(flagOf(job, "nonce"));
     const id = world.newId();
     const url = flagOf(job, "peer-urls");
@@ -251,6 +304,7 @@ export class Restores {
       clusterId,
       memberId: id,
       revision,
+      ...previous,
       ...(sourceClusterId === undefined ? {} : { sourceClusterId }),
       sizeBytes: 1,
       seconds: 1,

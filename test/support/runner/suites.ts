@@ -46,6 +46,7 @@ export const VARIATIONS: Readonly<Record<string, string>> = {
   "kubernetes/issuers.test.ts": "kubernetes/certificates.test.ts",
   "kubernetes/restore.test.ts": "model/operator/restore-nodes.test.ts",
   "kubernetes/rights.test.ts": "conformance/operator/rights.test.ts",
+  "kubernetes/seed-again.test.ts": "model/operator/seed-again.test.ts",
   "kubernetes/strict-cluster.test.ts": "conformance/operator/strict.test.ts",
   "kubernetes/transport.test.ts": "process/move-to-tls.test.ts",
   "kubernetes/wrong-data.test.ts": "kubernetes/guards.test.ts",

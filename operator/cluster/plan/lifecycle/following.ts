@@ -9,8 +9,8 @@ import type { Action } from "../../model/action.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { valueOf } from "../../model/observed-state.ts";
 import { begin, write } from "../../model/step.ts";
-import { reasonNotToStop } from "../restore/restore-cancel.ts";
 import { restoreInPlace } from "../restore/restore.ts";
+import { isSeedDue, seedObstacle } from "../restore/seed.ts";
 import { rolloutStateFor } from "../rollout/rollout-rollback.ts";
 import { mayAccept } from "../spec-acceptance.ts";
 
@@ -43,15 +43,12 @@ function mayStillBeFollowing({ following }: ClusterView["observed"]): boolean {
 }
 
 /**
- * Seeds the cluster again if the source no longer has the history that this cluster needs next. That loses nothing, because the
- * source has everything that this cluster has. If the data has diverged instead, a person has to examine it and create the
- * cluster again.
+ * Seeds the cluster again if the source no longer has the history that this cluster needs next. If the data has diverged instead,
+ * a person has to examine it and create the cluster again.
  */
 export function planSeedAgain(view: ClusterView): Action | null {
-  const { observed, journal, spec } = view;
-  const report = valueOf(observed.following ?? undefined);
-  if (report?.phase !== "Following" || !report.needsSeed || spec.repair.mode === "Manual")
-    return null;
+  const { observed, journal } = view;
+  if (!isSeedDue(view) || seedObstacle(view) !== null) return null;
   // Waits longer after each attempt, in case the source always discards its history before a snapshot has arrived here.
   const recentRestoreAgesMs = journal.history
     .filter(({ type }) => type === "Restore")
@@ -59,7 +56,8 @@ export function planSeedAgain(view: ClusterView): Action | null {
     .filter((age) => age < DAY_MS);
   const delayMs = backoffMs(SEED_BACKOFF, recentRestoreAgesMs.length);
   const isTooSoon = recentRestoreAgesMs.some((age) => age < delayMs);
+  if (isTooSoon) return null;
+  const clusterId = valueOf(observed.following ?? undefined)?.clusterId ?? null;
   // Seeding is a restore in place, which stops all members.
-  if (isTooSoon || reasonNotToStop(view) !== null) return null;
-  return begin(view, restoreInPlace(view, { followed: { clusterId: report.clusterId } }));
+  return begin(view, restoreInPlace(view, { followed: { clusterId } }), { refusedSeed: undefined });
 }

@@ -75,17 +75,17 @@ export function reasonNotToStop(view: ClusterView): string | null {
 /**
  * Fails the restore, and starts the members again with their old data. The caller must ensure one of two things:
  * - No Job has replaced the first member's data, and none can still do so.
- * - `boot` has a boot file that fences the first member, so that it cannot run with whatever is on its disk.
+ * - `changes` has a boot file that fences the first member, so that it cannot run with whatever is on its disk.
  */
 export function failAndRestartMembers(
   view: ClusterView,
   { size }: Operation<"Restore">,
   why: string,
-  boot: Journal["boot"] = view.journal.boot,
+  changes: Partial<Journal> = {},
 ): Action {
   return finish(view, "Failed", `${why}. The members start again with their old data`, {
+    ...changes,
     size,
-    boot,
   });
 }
 
@@ -120,7 +120,7 @@ export function planRestoreTimeout(
   const memberId = journal.boot[name]?.fence?.memberId ?? null;
   const fence = { incarnation: journal.incarnation + 1, clusterId: journal.clusterId, memberId };
   const boot = withBootFile(journal, name, { ticket: null, fence });
-  return failAndRestartMembers(view, operation, `${why}. ${name} will get a new disk`, boot);
+  return failAndRestartMembers(view, operation, `${why}. ${name} will get a new disk`, { boot });
 }
 
 /** Whether the other members are a quorum without the first one. */

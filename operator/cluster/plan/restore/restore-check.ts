@@ -27,6 +27,7 @@ import {
 } from "./restore-cancel.ts";
 import { ONLY_INTO_NEW_CLUSTER, withOrigin } from "./restore-job.ts";
 import { planSwitchToRelay } from "./restore-relay.ts";
+import { whyNotRestorable } from "./set-aside.ts";
 
 /** How long the check waits for a snapshot that may still appear, or for a Job that has a problem. */
 const CHECK_WAIT_MS = 600_000;
@@ -93,6 +94,9 @@ function planWithoutJob(
   source: FoundSnapshot,
   isOutOfTime: boolean,
 ): Action {
+  const { setAside } = operation.source;
+  if (setAside !== undefined)
+    return recordVerdict(view, operation, whyNotRestorable(view, setAside));
   if (source.kind === "found") {
     const next = planCheckJob(view, operation, source.origin);
     if (next.kind === "wait" && isOutOfTime) return recordVerdict(view, operation, next.message);

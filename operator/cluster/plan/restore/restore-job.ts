@@ -52,6 +52,8 @@ import { withReachedRevision } from "./reached-revision.ts";
 import { recordOfOrigin } from "./restored-origin.ts";
 import { planSwitchToRelay, planRelay } from "./restore-relay.ts";
 import { deleteEmptyClaim } from "../claim-deletion.ts";
+import { failedSeed, isSeedAgain, planUnsafeSeed } from "./seed.ts";
+import { withPreviousData } from "./set-aside.ts";
 
 /** The message for an attempt to restore a VolumeSnapshot in place. */
 export const ONLY_INTO_NEW_CLUSTER = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
@@ -72,6 +74,8 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
     observed.jobs.includes(restoreJobName(name, { nonce }, { purpose: "restore" }));
   const isBuiltDataLost =
     stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
+  if (isBuiltDataLost && isSeedAgain(operation) && operation.isFirstSpare === true)
+    return failAndRestartMembers(view, operation, `the volume of ${firstMemberOf(view)} is lost`);
   if (hasJobOfEarlierRelease || isBuiltDataLost)
     return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build" && isCanceled(view, operation))
@@ -95,8 +99,9 @@ function planByJobState(
   jobState: JobProgress<"restore">,
 ): Action {
   const { stage } = operation;
-  // The stage `Replace` needs no origin, because the built data is on the volume.
-  if (jobState.kind === "absent" && stage === "Replace") return RESTORE_FROM_CLAIM;
+  const hasSetAside =
+    operation.inPlace && operation.source.setAside !== undefined && claim !== undefined;
+  if (jobState.kind === "absent" && (stage === "Replace" || hasSetAside)) return RESTORE_FROM_CLAIM;
   if (jobState.kind === "absent")
     return planFromSource(
       view,
@@ -125,7 +130,10 @@ function planByJobState(
     case "succeeded":
       // Recording the stage `Replace` is the point of no return: the restore can no longer be canceled.
       if (stage === "Build")
-        return proceed(view, operation, { step: "ReplaceData", stage: "Replace" });
+        return (
+          planUnsafeSeed(view, operation, jobState.result) ??
+          proceed(view, operation, { step: "ReplaceData", stage: "Replace" })
+        );
       return (
         planCopyAnnotationRemoval(claim) ?? recordRestoredCluster(view, operation, jobState.result)
       );
@@ -140,6 +148,8 @@ function planFailedJob(
   { name, reason, message }: Extract<JobProgress<"restore">, { readonly kind: "failed" }>,
 ): Action {
   const { stage, step, inPlace, isRelayed = false } = operation;
+  if (stage === "Build" && isSeedAgain(operation))
+    return failedSeed(view, operation, reason, message);
   // The Job's image is of an earlier release, whose program has no stages. Falls back to one Job for both stages. That Job can
   // be expected to start, because the failed one did.
   if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
@@ -270,7 +280,7 @@ function recordRestoredCluster(
   operation: Operation<"Restore">,
   result: RestoreResult,
 ): Action {
-  const { clusterId, memberId, revision } = result;
+  const { clusterId, memberId, revision, previousBytes = 0 } = result;
   const incarnation = incarnationOf(view.journal, operation);
   const boot: Record<string, BootFile> = {};
   // Only the first member's ID is known. The other members get theirs when they join.
@@ -280,10 +290,12 @@ function recordRestoredCluster(
   const restored = { clusterId, memberId, revision };
   const reached = withReachedRevision(view.journal, revision);
   const origin = recordOfOrigin(view, operation, result);
+  // If a seed has set nothing aside, the other claims have the only copies of the previous data, and stay.
+  const claimUids = isSeedAgain(operation) && previousBytes === 0 ? [] : operation.claimUids;
   return proceed(
     view,
     operation,
-    { step: "StartSeed", restored },
+    { step: "StartSeed", restored, claimUids },
     // The restored data may have authentication off, or another password for root, so the password is set again.
     {
       incarnation,
@@ -293,6 +305,7 @@ function recordRestoredCluster(
       ...awaitingAuth(view.spec),
       ...reached,
       ...origin,
+      ...withPreviousData(view, operation, previousBytes),
     },
   );
 }

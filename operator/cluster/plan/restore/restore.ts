@@ -11,6 +11,7 @@ import type { ObservedState } from "../../model/observed-state.ts";
 import { isOverdue, isTerminating } from "../../model/kube-types.ts";
 import { type OperationStart, finish, isLate, proceed } from "../../model/step.ts";
 import { type ClusterView, slotOf } from "../../model/cluster-view.ts";
+import { SEED_PREFIX } from "../../model/set-aside.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { planSnapshotCheck, stopMembers } from "./restore-check.ts";
 import { firstMemberOf } from "./restore-cancel.ts";
@@ -30,7 +31,7 @@ export function restoreInPlace(view: ClusterView, source: DataSource): Operation
     source,
     inPlace: true,
     stage: "Build",
-    nonce: observed.entropy,
+    nonce: (source.followed === undefined ? "" : SEED_PREFIX) + observed.entropy,
     // A hibernating cluster has no pods, and `wakeSize` is its size before hibernation.
     size: size === 0 ? (wakeSize ?? spec.replicas) : size,
     ...discardedClaims(view, { keeps, isAsked, stopsLater: true }),

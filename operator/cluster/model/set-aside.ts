@@ -1,0 +1,36 @@
+/**
+ * Describes the data that restores and seeds have set aside on the first member's volume. The journal has the list, because the
+ * data matters most when that member cannot be asked, and because members before 0.5.0 do not report it.
+ */
+import type { ClusterView } from "./cluster-view.ts";
+import { claimName } from "./names.ts";
+
+export interface SetAsideCopy {
+  /** The nonce of the restore that has set the data aside. */
+  readonly id: string;
+  readonly bytes: number;
+  /** Whether a seed has set it aside. The task of any other restore has acknowledged the loss of the data. */
+  readonly isFromSeed: boolean;
+}
+
+export interface SetAsideRecord {
+  /** The claim that has the copies. */
+  readonly claimUid: string;
+  readonly copies: readonly SetAsideCopy[];
+}
+
+/** The nonce of a seed begins with this, so that the name of the directory shows its origin even without the journal. */
+export const SEED_PREFIX = "seed-";
+
+/** On a QuorateCluster: the ID of a copy that the user has deleted. It stands in for the report of a member before 0.5.0. */
+export const DELETED_ANNOTATION = "quorate.io/deleted-set-aside";
+
+/** Returns the copies on the first member's present claim. */
+export function setAsideCopies({
+  journal,
+  observed,
+}: Pick<ClusterView, "journal" | "observed">): readonly SetAsideCopy[] {
+  const { claimUid, copies = [] } = journal.setAside ?? {};
+  const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
+  return claim?.metadata.uid === claimUid ? copies : [];
+}

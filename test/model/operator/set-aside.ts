@@ -1,0 +1,73 @@
+/** The data that restores have set aside on modeled volumes, and a user who runs the commands of `status.setAside`. */
+import assert from "node:assert/strict";
+import { PERSISTENT_VOLUME_CLAIM, QUORATE_CLUSTER } from "../../../operator/kube/resources.ts";
+import type { Case } from "./remedy-cases.ts";
+import type { Disk } from "./consensus.ts";
+import { type Problem, at } from "./problems.ts";
+import { CLUSTER, type Sandbox } from "./sandbox.ts";
+import { MINUTE, lineageOf } from "./settled.ts";
+
+export const STANDBY = { follow: { etcd: { endpoints: ["http://10.1.0.1:2379"] } } };
+export const EARLIER_IMAGE = "example.org/quorate:0.4.0";
+export const EARLIER_JOBS = { spec: { containers: [{ name: "transfer", image: EARLIER_IMAGE }] } };
+
+export function firstDisk({ api, world }: Sandbox): Disk {
+  const uid = api.store.get(PERSISTENT_VOLUME_CLAIM, at("data-kv-0"))?.metadata.uid ?? "";
+  return world.disks.get(uid) ?? assert.fail("the first member has no disk");
+}
+
+/** Runs a `restoreCommand` or a `deleteCommand`. */
+export function runPrinted(sandbox: Sandbox, line: string): void {
+  for (const command of line.split(" && ")) {
+    const [, restored] =
+      /^kubectl quorate restore kv --set-aside (\S+) --acknowledge-data-loss -n data$/.exec(
+        command,
+      ) ?? [];
+    const [, deleted] =
+      /^kubectl exec kv-0 -n data -c quorate -- rm -rf \S+\/data\.before-(\S+)$/.exec(command) ??
+      [];
+    const [, key, value] =
+      /^kubectl annotate quoratecluster kv -n data --overwrite (\S+)=(\S+)$/.exec(command) ?? [];
+    if (restored !== undefined)
+      sandbox.task(`back-${restored}`, {
+        restore: { from: { setAside: restored }, acknowledgeDataLoss: true },
+      });
+    else if (deleted !== undefined) firstDisk(sandbox).setAside?.delete(deleted);
+    else if (key !== undefined)
+      sandbox.api.store.mergePatch(
+        QUORATE_CLUSTER,
+        at(CLUSTER),
+        { metadata: { annotations: { [key]: value } } },
+        "person",
+      );
+    else assert.fail(`cannot run ${command}`);
+  }
+}
+
+/** Restores the source without its newest write, and waits until the standby has been seeded again. */
+export async function seedAgain(sandbox: Sandbox): Promise<void> {
+  const { time, world } = sandbox;
+  const { clusterId } = lineageOf(sandbox);
+  world.source.restore(1);
+  const isNew = (): boolean => sandbox.journal?.clusterId !== clusterId;
+  await time.until(
+    "it is seeded",
+    90 * MINUTE,
+    () => isNew() && sandbox.isSettled(sandbox.cluster.spec.replicas ?? 3),
+  );
+}
+
+const earlierJobs: Problem = {
+  spec: { ...STANDBY, jobTemplate: EARLIER_JOBS },
+  later: (sandbox) => {
+    sandbox.restores.images.set(EARLIER_IMAGE, "deleting");
+    sandbox.world.source.writes = lineageOf(sandbox).writes;
+    sandbox.world.source.restore(0);
+  },
+};
+
+export const SEED_CASES: { readonly useOperatorImage: readonly [Case<"useOperatorImage">] } = {
+  useOperatorImage: [
+    { problem: earlierJobs, follow: (sandbox) => sandbox.edit({ jobTemplate: null } as object) },
+  ],
+};
