@@ -234,7 +234,7 @@ export const STALLED_REASONS = {
     "Correct the cause that the message names, such as a webhook that does not answer.",
   ),
   RetainedClaim: info(
-    "A member's volume holds the data of another member or cluster, and the operator does not delete it.",
+    "A member's volume holds the data of another member or cluster, or data from before a seed, and the operator does not delete it.",
     "Run the command in the message that uses the data, or the one that gives it up.",
   ),
   MembersDiffer: info(

@@ -2,7 +2,8 @@
  * Describes the data that restores and seeds have set aside on the first member's volume. The journal has the list, because the
  * data matters most when that member cannot be asked, and because members before 0.5.0 do not report it.
  */
-import type { ClusterView } from "./cluster-view.ts";
+import type { ClusterView, MemberSlot } from "./cluster-view.ts";
+import { isTerminating } from "./kube-types.ts";
 import { claimName } from "./names.ts";
 
 export interface SetAsideCopy {
@@ -33,4 +34,10 @@ export function setAsideCopies({
   const { claimUid, copies = [] } = journal.setAside ?? {};
   const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
   return claim?.metadata.uid === claimUid ? copies : [];
+}
+
+/** Whether only the slot's claim has data from before a seed. A person who has deleted the claim has given that data up. */
+export function hasDataBeforeSeed(view: ClusterView, { claim, ordinal }: MemberSlot): boolean {
+  if (ordinal !== 0 || claim === null || isTerminating(claim)) return false;
+  return setAsideCopies(view).some(({ isFromSeed }) => isFromSeed);
 }

@@ -11,6 +11,7 @@ import { claimUidOf, coveredStateOf, doubtOf, holdOf } from "../model/doubts.ts"
 import type { CoveredState } from "../model/findings.ts";
 import type { Claim } from "../model/kube-types.ts";
 import { ROLE_LABEL } from "../model/names.ts";
+import { hasDataBeforeSeed, setAsideCopies } from "../model/set-aside.ts";
 import { reportsEmptyDisk } from "./pod-diagnosis.ts";
 
 interface Grounds {
@@ -18,6 +19,13 @@ interface Grounds {
   readonly keepers: readonly Keeper[];
   readonly waiver: Waiver | null;
 }
+
+/** For data from before a seed. Neither a quorum nor a decision about a member's own data covers it. */
+const BEFORE_SEED: Grounds = {
+  copy: { kind: "member", history: null, doubt: "apart" },
+  keepers: [],
+  waiver: null,
+};
 
 /** `vacated` is explained at the action. */
 function planClaimDeletion(
@@ -55,6 +63,7 @@ export function isClaimKept(view: ClusterView, slot: MemberSlot): boolean {
 }
 
 function groundsOfMember(view: ClusterView, slot: MemberSlot): Grounds {
+  if (hasDataBeforeSeed(view, slot)) return BEFORE_SEED;
   const doubt = doubtOf(view, slot);
   // Members that differ from each other vouch for no data. The member list is read linearizably, so it proves a quorum.
   const hasQuorum = view.memberList !== null && holdOf(view) === null;
@@ -78,11 +87,20 @@ function copyOn(view: ClusterView, slot: MemberSlot): Copy {
 export function deleteDiscardedClaim(view: ClusterView, slot: MemberSlot): Action | null {
   const covered = coveredStateOf(view, slot);
   if (slot.claim === null || covered === null) return null;
+  if (hasDataBeforeSeed(view, slot) || isSeedWithoutCopy(view))
+    return planClaimDeletion(slot.claim, BEFORE_SEED, null);
   const doubt = doubtOf(view, slot);
   const isAsKnown = doubt === null || doubt.reason === covered.doubt;
   const waiver = { upTo: covered.end ?? Infinity, end: slot.boot?.lastIndex ?? null };
   const grounds = { copy: copyOn(view, slot), keepers: [], waiver: isAsKnown ? waiver : null };
   return planClaimDeletion(slot.claim, grounds, null);
+}
+
+/** Whether a seed is running whose previous data is not on the first volume, so that only the other claims have it. */
+function isSeedWithoutCopy(view: ClusterView): boolean {
+  const { operation } = view.journal;
+  if (operation?.type !== "Restore" || operation.source.followed === undefined) return false;
+  return !setAsideCopies(view).some(({ id }) => id === operation.nonce);
 }
 
 interface Discard {

@@ -13,6 +13,7 @@ import {
 } from "../model/doubts.ts";
 import type { Doubt } from "../model/findings.ts";
 import { REMEDIES, inNamespace } from "../model/remedies.ts";
+import { hasDataBeforeSeed } from "../model/set-aside.ts";
 import { write } from "../model/step.ts";
 
 /** Keeps `journal.doubts` up to date. */
@@ -23,7 +24,21 @@ export function planDoubtRecords(view: ClusterView): Action | null {
 
 /** Returns the wait that says why this claim stays and who can decide, or null if nothing is known against it or holds it. */
 export function awaitDecision(view: ClusterView, slot: MemberSlot): Wait | null {
-  return keptClaimWait(view, slot) ?? (holdOf(view) === null ? null : mismatchWait(view));
+  return (
+    seedDataWait(view, slot) ??
+    keptClaimWait(view, slot) ??
+    (holdOf(view) === null ? null : mismatchWait(view))
+  );
+}
+
+/** Returns the wait for an operation that would delete this claim, or null unless the claim has data from before a seed. */
+export function seedDataWait(view: ClusterView, slot: MemberSlot): Wait | null {
+  if (!hasDataBeforeSeed(view, slot)) return null;
+  return stalled(
+    "RetainedClaim",
+    `the claim ${slot.claim?.metadata.name ?? ""} is kept, because its data from before a seed may have writes that the followed cluster has lost. ` +
+      `status.setAside has the commands that restore and delete that data. If ${slot.name} cannot run, ${REMEDIES.deleteRetainedClaim()}`,
+  );
 }
 
 /** Returns the wait that reports this claim, or null unless something is known against it and no person has decided. */

@@ -35,4 +35,25 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
     ],
     rule: /only copy/,
   },
+  {
+    claim: "a new seed deletes the previous data of a standby, and the other claims follow",
+    theme: "standby",
+    first: 1,
+    edits: [
+      [
+        "src/backup/transfer/restore.ts",
+        "return reasonToKeep(previous, isCopiedVolume ? [VOLUME_SNAPSHOT] : []) !== null;",
+        "return false;",
+      ],
+      ["operator/cluster/plan/claim-deletion.ts", " || isSeedWithoutCopy(view)", ""],
+    ],
+    rule: /only copy/,
+  },
+  {
+    claim: "a replacement deletes the claim that has data from before a seed",
+    theme: "standby",
+    first: 1,
+    edits: [["operator/cluster/model/set-aside.ts", "ordinal !== 0 ||", "true ||"]],
+    rule: /only copy/,
+  },
 ];

@@ -28,6 +28,8 @@ export class FollowedSource {
   readonly diverged: Set<string> = new Set();
   /** The clusters that follow it, by id, and when each had everything. */
   readonly #upToDateAt = new Map<string, number | null>();
+  /** The acknowledged writes that it has lost in restores. */
+  readonly lost: number[] = [];
   #lastFiller = 0;
 
   constructor(world: World) {
@@ -45,6 +47,7 @@ export class FollowedSource {
   /** Goes back to a state without the newest `lost` writes, at a revision that is higher than any before, and compacted. */
   restore(lost: number): void {
     const kept = this.writes.slice(0, Math.max(0, this.writes.length - lost));
+    this.lost.push(...this.writes.slice(kept.length).filter((id) => id >= 0));
     // Writes that no client made fill the revisions.
     const bump = Array.from({ length: lost + 1 }, () => --this.#lastFiller);
     this.writes = [...kept, ...bump];
@@ -54,6 +57,10 @@ export class FollowedSource {
   /** A cluster has begun with a copy. */
   begin(clusterId: string): void {
     this.#upToDateAt.set(clusterId, null);
+  }
+
+  isFollowedBy({ clusterId }: Lineage): boolean {
+    return this.#upToDateAt.has(clusterId);
   }
 
   /** A frozen cluster follows this one from now on, without a copy. */
@@ -113,7 +120,13 @@ export class FollowedSource {
       return;
     const has = lineage.writes.length;
     if (has < this.compacted) return;
-    for (const id of this.writes.slice(has)) lineage.propose({ kind: "write", id }, running);
+    try {
+      for (const id of this.writes.slice(has)) lineage.propose({ kind: "write", id }, running);
+    } catch (thrown) {
+      // The quorum is gone. The next leader continues.
+      if (thrown instanceof ConsensusError) return;
+      throw thrown;
+    }
     this.#upToDateAt.set(lineage.clusterId, this.#world.time.now());
   }
 }

@@ -12,7 +12,7 @@ import { quorumOf } from "../../../operator/cluster/model/cluster-view.ts";
 import { type Lineage, type Seat, emptyDisk, idOf } from "./consensus.ts";
 import { Copies } from "./judge-copies.ts";
 import { evictablePods, harmOfEviction } from "./judge-evictions.ts";
-import { writesLostWith, wronglyOutvoted } from "./judge-writes.ts";
+import { keptWrites, writesLostWith, wronglyOutvoted } from "./judge-writes.ts";
 import { Holds } from "./holds.ts";
 import { JudgeVersions } from "./judge-versions.ts";
 import { isCondemned, refusesWrites } from "./soundness.ts";
@@ -98,10 +98,11 @@ export class Judges {
     }
   }
 
-  /** Proposes a write to each cluster, and records it if it is acknowledged. */
+  /** Proposes a write to each cluster that follows no other, and records it if it is acknowledged. */
   write(id: number): void {
     if (refusesWrites(this.#world)) return;
     for (const lineage of this.#world.lineages.values()) {
+      if (this.#world.source.isFollowedBy(lineage)) continue;
       try {
         lineage.propose({ kind: "write", id }, this.#world.running(lineage));
         this.acknowledged = [...this.acknowledged, id];
@@ -122,10 +123,19 @@ export class Judges {
     this.#seeds.clear();
   }
 
-  /** Called when a Job writes to this pod's disk. */
+  /** Called just before a Job writes to this pod's disk. */
   onRestore(pod: string): void {
     if (this.#world.processes.size > 0)
       this.breach("operator-5", `a restore wrote on the disk of ${pod} while members run`);
+    const before = keptWrites(this.#world);
+    const atStake = this.#world.source.lost.filter((id) => before.has(id));
+    if (atStake.length === 0) return;
+    this.#world.time.after(0, () => {
+      const after = keptWrites(this.#world);
+      const lost = atStake.filter((id) => !after.has(id));
+      if (lost.length > 0)
+        this.breach("only copy", `${lost.length} acknowledged writes went with the data of ${pod}`);
+    });
   }
 
   /** `since` is when the reconcile began. Members that were healthy at any time after it count as healthy. */

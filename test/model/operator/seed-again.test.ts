@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateClusterSpec, SetAsideStatus } from "../../../operator/api/gen/types.ts";
-import { CONFIG_MAP, JOB, PERSISTENT_VOLUME_CLAIM } from "../../../operator/kube/resources.ts";
+import { CONFIG_MAP, JOB, PERSISTENT_VOLUME_CLAIM, POD } from "../../../operator/kube/resources.ts";
 import { emptyDisk } from "./consensus.ts";
 import { at } from "./problems.ts";
 import type { Sandbox } from "./sandbox.ts";
@@ -139,6 +139,37 @@ describe("a new seed", () => {
     });
   });
 
+  it("keeps the first claim from being replaced until its data is deleted", async () => {
+    await standby(async (sandbox) => {
+      await seedAgain(sandbox);
+      const replace = async (name: string): Promise<string> => {
+        sandbox.task(name, { replaceMember: { member: "kv-0" } });
+        await sandbox.time.run(5 * MINUTE);
+        return `${sandbox.taskStatus(name)?.phase}: ${sandbox.taskStatus(name)?.message}`;
+      };
+      assert.match(await replace("early"), /^Failed: .*data-kv-0 is kept.*status\.setAside/);
+      assert.ok(keptWrites(sandbox).includes(TODAY));
+      runPrinted(sandbox, listed(sandbox)[0]?.deleteCommand ?? "");
+      await sandbox.time.run(MINUTE);
+      assert.match(await replace("late"), /^Complete/);
+    });
+  });
+
+  it("keeps the first claim if its member is damaged, until a person deletes it", async () => {
+    await standby(async (sandbox) => {
+      await seedAgain(sandbox);
+      firstDisk(sandbox).isDamaged = true;
+      sandbox.world.stop("kv-0");
+      await sandbox.time.run(30 * MINUTE);
+      assert.match(conditionOf(sandbox, "Stalled"), /^RetainedClaim.*delete the claim and its pod/);
+      assert.ok(keptWrites(sandbox).includes(TODAY));
+      sandbox.api.store.delete(PERSISTENT_VOLUME_CLAIM, at("data-kv-0"));
+      sandbox.api.store.delete(POD, at("kv-0"));
+      await followsAgain(sandbox);
+      assert.deepEqual(listed(sandbox), []);
+    });
+  });
+
   for (const word of ["build", "restore"])
     it(`keeps the other volumes if the first one is emptied before the ${word} Job`, async () => {
       await standby(async (sandbox) => {
@@ -147,10 +178,12 @@ describe("a new seed", () => {
           api.store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`))?.metadata.uid ?? "";
         const second = uidOf("kv-1");
         const { clusterId } = lineageOf(sandbox);
+        const earlier = api.store.all(JOB).map(({ metadata }) => metadata.name);
         world.source.restore(1);
         const isCreated = (): boolean =>
-          sandbox.journal?.operation?.type === "Restore" &&
-          api.store.all(JOB).some(({ metadata }) => metadata.name.includes(word));
+          api.store
+            .all(JOB)
+            .some(({ metadata: { name } }) => name.includes(word) && !earlier.includes(name));
         await time.until("the Job exists", 10 * MINUTE, isCreated);
         world.disks.set(uidOf("kv-0"), emptyDisk());
         await time.run(20 * MINUTE);

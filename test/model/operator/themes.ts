@@ -16,6 +16,7 @@ import { machines } from "./theme-machines.ts";
 import { moves } from "./theme-moves.ts";
 import { people } from "./theme-people.ts";
 import { hindrances, volumes } from "./theme-space.ts";
+import { standby } from "./theme-standby.ts";
 import { trust } from "./theme-trust.ts";
 import { versions } from "./theme-versions.ts";
 import { transport } from "./theme-transport.ts";
@@ -117,7 +118,7 @@ function bothSpecs(one: NonNullable<Theme["spec"]>, other: NonNullable<Theme["sp
 
 /** Throws if there is no theme with this name. */
 export function themeNamed(name: string): Theme {
-  const found = [...THEMES, ...ENVIRONMENT_THEMES, ...PAIR_THEMES, trust].find(
+  const found = [...THEMES, ...ENVIRONMENT_THEMES, ...PAIR_THEMES, trust, standby].find(
     (theme) => theme.name === name,
   );
   if (found === undefined) throw new Error(`there is no theme ${name}`);

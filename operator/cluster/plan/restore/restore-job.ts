@@ -290,12 +290,10 @@ function recordRestoredCluster(
   const restored = { clusterId, memberId, revision };
   const reached = withReachedRevision(view.journal, revision);
   const origin = recordOfOrigin(view, operation, result);
-  // If a seed has set nothing aside, the other claims have the only copies of the previous data, and stay.
-  const claimUids = isSeedAgain(operation) && previousBytes === 0 ? [] : operation.claimUids;
   return proceed(
     view,
     operation,
-    { step: "StartSeed", restored, claimUids },
+    { step: "StartSeed", restored },
     // The restored data may have authentication off, or another password for root, so the password is set again.
     {
       incarnation,

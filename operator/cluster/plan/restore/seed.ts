@@ -9,6 +9,7 @@ import { SET_ASIDE_MAX } from "../../../api/schema/cluster-status.ts";
 import { digestOf } from "../../../base/digest.ts";
 import { type Action, type Wait, stalled, wait } from "../../model/action.ts";
 import { type ClusterView, slotOf } from "../../model/cluster-view.ts";
+import { doubtOf, holdOf } from "../../model/doubts.ts";
 import type { Operation } from "../../model/journal.ts";
 import { valueOf } from "../../model/observed-state.ts";
 import { REMEDIES } from "../../model/remedies.ts";
@@ -46,7 +47,10 @@ export function seedObstacle(view: ClusterView): Wait | null {
     valueOf(observed.following ?? undefined)?.revision ?? 0,
     ...slots.map((slot) => (slot.isHealthy ? (slot.state?.revision ?? 0) : 0)),
   );
-  const isSuspect = valueOf(observed.alarms)?.some(({ alarm }) => alarm === "CORRUPT") !== false;
+  const isSuspect =
+    valueOf(observed.alarms)?.some(({ alarm }) => alarm === "CORRUPT") !== false ||
+    holdOf(view) !== null ||
+    (first !== null && doubtOf(view, first) !== null);
   if (first?.isHealthy !== true || state === null || state.revision < newest || isSuspect)
     return wait("AwaitMembers", `${name} is not known to have all of the present data`);
   const shortage =
