@@ -61,8 +61,10 @@ it(
       await new Plugin(namespace).shell(copy.restoreCommand);
       const copies = await listed(2);
       assert.equal(await order(), "today");
-      for (const { deleteCommand } of copies) await new Plugin(namespace).shell(deleteCommand);
-      await listed(0);
+      for (const [at, { deleteCommand }] of copies.entries()) {
+        await new Plugin(namespace).shell(deleteCommand);
+        await listed(copies.length - at - 1);
+      }
     } finally {
       await cluster.remove();
     }

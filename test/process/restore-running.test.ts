@@ -83,7 +83,10 @@ describe("a restore from a running cluster", { timeout: 120_000 }, () => {
       follower.restart(follower.member(0));
       await follower.awaitHealthy();
       await using restored = clientOf(follower);
-      assert.equal(Buffer.from((await restored.kv.get("greeting"))?.value ?? []).toString(), "again");
+      assert.equal(
+        Buffer.from((await restored.kv.get("greeting"))?.value ?? []).toString(),
+        "again",
+      );
       await restored.kv.put("greeting", "it takes writes");
       keep = false;
     } finally {

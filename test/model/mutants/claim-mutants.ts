@@ -38,7 +38,7 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
   {
     claim: "a new seed deletes the previous data of a standby, and the other claims follow",
     theme: "standby",
-    first: 1,
+    first: 2,
     edits: [
       [
         "src/backup/transfer/restore.ts",
@@ -52,7 +52,7 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
   {
     claim: "a replacement deletes the claim that has data from before a seed",
     theme: "standby",
-    first: 1,
+    first: 8,
     edits: [["operator/cluster/model/set-aside.ts", "ordinal !== 0 ||", "true ||"]],
     rule: /only copy/,
   },
