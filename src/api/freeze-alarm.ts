@@ -29,11 +29,16 @@ export function describeRivalFreeze(id: bigint): string {
 }
 
 /** An alarm as members list it among their errors. The id is decimal. */
-const CORRUPT_ALARM_PATTERN = /memberID:(\d+) alarm:CORRUPT/g;
+const CORRUPT_ALARM_PATTERN = /memberID:(\d+) +alarm:CORRUPT/g;
 
 /** Whether the errors in the status of a member name a freeze. */
 export function reportsFreeze(errors: readonly string[]): boolean {
   return errors.some((text) =>
     [...text.matchAll(CORRUPT_ALARM_PATTERN)].some(([, id = "0"]) => isFreezeId(BigInt(id))),
   );
+}
+
+/** Whether those errors name a CORRUPT alarm that is no freeze. etcd leaves out the member id if it is 0. */
+export function reportsCorruption(errors: readonly string[]): boolean {
+  return errors.some((text) => text.includes("alarm:CORRUPT") && !reportsFreeze([text]));
 }

@@ -34,7 +34,7 @@ export interface SnapshotPiece {
   /** The last log entry that the snapshot contains, and its term. Only in the first piece, and not from an etcd; otherwise 0. */
   readonly logIndex: number;
   readonly logTerm: number;
-  /** Says how old the data is. Only in the first piece, and only from a member of Quorate that has no leader. */
+  /** Says that the alarm CORRUPT is raised, or how old the data is without a leader. Only in the first piece, from Quorate. */
   readonly warning?: string;
 }
 

@@ -9,6 +9,7 @@
  * the queue shrinks to half of that limit within `STALL_MS`.
  */
 import {
+  AlarmType,
   encodeHashResponse,
   encodeSnapshotResponse,
   snapshotResponse,
@@ -22,6 +23,7 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
+import { isFreeze } from "../../../src/state-machine/alarms.ts";
 import { EtcdDatabase } from "../../etcd-database/database.ts";
 import { EtcdExport } from "../../etcd-database/export.ts";
 import { ETCD_BUCKETS, EtcdBucket, MetaKey } from "../../etcd-database/layout.ts";
@@ -52,7 +54,8 @@ const UNHASHED: ReadonlySet<string> = new Set([
   MetaKey.storageVersion,
 ]);
 
-export type SnapshotContext = Pick<Replica, "machine" | "logger" | "stats"> & AgeContext;
+export type SnapshotContext = Pick<Replica, "identity" | "machine" | "logger" | "stats"> &
+  AgeContext;
 
 /** Serves Maintenance.Snapshot for one listener, and limits how many snapshots it sends at a time. */
 export class SnapshotStreams {
@@ -119,9 +122,10 @@ class SnapshotCall implements StreamReceiver {
   async #run(): Promise<void> {
     const { logger, stats } = this.#context;
     const began = performance.now();
-    this.#warning = ageWarning(this.#context);
+    const warnings = [corruptionWarning(this.#context), ageWarning(this.#context)];
+    this.#warning = warnings.filter((text) => text !== "").join("; ");
     if (this.#warning !== "")
-      logger.warn({ reason: this.#warning }, "sending a snapshot that may be outdated");
+      logger.warn({ reason: this.#warning }, "sending a snapshot that may be outdated or wrong");
     try {
       const { bytes, digest } = await withView(this.#context, (sealed) => this.#send(sealed));
       if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
@@ -217,6 +221,14 @@ class SnapshotCall implements StreamReceiver {
       this.#call.onDrained(QUEUED_BYTES_MAX, this.#endWait);
     });
   }
+}
+
+/** Returns an empty text unless the alarm CORRUPT is raised. The snapshot is sent anyway, since it may be the last copy. */
+function corruptionWarning({ machine: { alarms }, identity }: SnapshotContext): string {
+  if (alarms.isCorrupt(identity.memberId))
+    return "the alarm CORRUPT names this member, so the snapshot may have wrong data: save one from another member";
+  if (alarms.list(AlarmType.corrupt).every(isFreeze)) return "";
+  return "the alarm CORRUPT is raised, so the members' data may differ: keep your earlier snapshots";
 }
 
 /** Returns a number that changes with every read and write. */

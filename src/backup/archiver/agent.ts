@@ -28,7 +28,7 @@ import { type Time, sleep } from "../../process/time.ts";
 import { StoreError } from "../store.ts";
 import {
   type SourceOptions,
-  chooseSource,
+  findCurrent,
   openClient,
   toTransferError,
 } from "../transfer/source.ts";
@@ -142,7 +142,8 @@ export class ArchiveAgent {
     const client = await openClient(source);
     try {
       const endpoints = source.endpoints.filter((each) => each !== avoided);
-      const { endpoint, name, clusterId } = await chooseSource(client, { ...source, endpoints });
+      const { preferred } = await findCurrent(client, { ...source, endpoints });
+      const { endpoint, name, clusterId } = preferred;
       const archived =
         this.#archived?.clusterId === clusterId
           ? this.#archived

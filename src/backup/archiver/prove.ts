@@ -1,15 +1,18 @@
 /**
  * Implements `archive prove`, a test restore. It restores the archive to a member's current revision, and compares the hash of
- * the result with the member's HashKV. The outcome is stored in the archive, and is called a proof.
+ * the result with the member's HashKV. The outcome is stored in the archive, and is called a proof. A difference counts against
+ * the archive only if a second member confirms that hash, because the archiver then goes on from a snapshot of the members.
  */
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClientError } from "../../client/client.ts";
 import { type Time, sleep } from "../../process/time.ts";
+import { NEWEST_REVISION, hashOf } from "../transfer/comparison.ts";
 import { runQuorate } from "../transfer/quorate.ts";
 import { type ArchiveProveResult, TransferError } from "../transfer/result.ts";
 import {
+  type Choice,
   type SourceOptions,
   chooseSource,
   openClient,
@@ -36,8 +39,8 @@ const CATCH_UP_MS = 120_000;
 /** The pause between two attempts to fetch the archive during that wait. */
 const FETCH_RETRY_MS = 2_000;
 
-/** A member's answer to HashKV, and the ID of its cluster. */
-interface HashedState {
+/** A member's answer to HashKV, and the ID of its cluster, and what the other members say to it. */
+interface HashedState extends Omit<Choice, "member" | "hashed"> {
   readonly clusterId: bigint;
   readonly revision: number;
   readonly compactRevision: number;
@@ -46,14 +49,16 @@ interface HashedState {
 
 /**
  * Restores the archive, compares it with the cluster, and stores the result in the archive. Rejects with "SnapshotDamaged" if the
- * data differ or a file is damaged. When the archiver reads such a result, it takes a new snapshot.
+ * data differ or a file is damaged. When the archiver reads such a result, it takes a new snapshot. Rejects with "Failed",
+ * and stores nothing, if it is unknown whether the member is right.
  */
 export async function proveArchive(
   options: ProveOptions,
 ): Promise<Omit<ArchiveProveResult, "seconds">> {
   const { archive, source, time, log } = options;
   const expected = await hashOfMember(source);
-  const { revision, clusterId } = expected;
+  const { revision, clusterId, finding } = expected;
+  log(finding);
   log(`restoring revision ${revision}`);
   const folder = await mkdtemp(join(options.folder, "prove-"));
   const storeProof = async (
@@ -72,6 +77,13 @@ export async function proveArchive(
       throw thrown;
     });
     const isEqual = hash === expected.hash;
+    // A single member has no peer to contradict it, and its data is what the clients get.
+    const isConclusive = isEqual ? !expected.isSplit : expected.isConfirmed || expected.isAlone;
+    if (!isConclusive)
+      throw new TransferError(
+        "Failed",
+        `it is unknown whether the archive or a member is wrong: at revision ${revision} the archive's hash is ${hash}, and the member's ${expected.hash}, but ${finding}. Compare all members with quorate ctl endpoint hashkv --cluster, and name all of them in --endpoints`,
+      );
     await storeProof(isEqual ? "provedAt" : "differedAt", hash);
     if (isEqual) return { kind: "archiveProve", revision, hash };
     throw new TransferError(
@@ -86,10 +98,10 @@ export async function proveArchive(
 async function hashOfMember(source: SourceOptions): Promise<HashedState> {
   const client = await openClient(source);
   try {
-    const { endpoint, clusterId } = await chooseSource(client, source);
-    const found = await client.maintenance.hashKv({ endpoint, signal: source.signal });
-    const { hash, hashRevision: revision, compactRevision } = found;
-    return { clusterId, revision, compactRevision, hash };
+    const { member, hashed, ...choice } = await chooseSource(client, { ...source, kind: "proof" });
+    const { hash, revision, compactRevision } =
+      hashed ?? (await hashOf(client, member, NEWEST_REVISION, source.signal));
+    return { ...choice, clusterId: member.clusterId, revision, compactRevision, hash };
   } catch (thrown) {
     throw thrown instanceof ClientError ? toTransferError(thrown) : thrown;
   } finally {

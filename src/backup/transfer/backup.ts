@@ -153,6 +153,7 @@ export async function storeSnapshot(
   const { store, backup, compression, log } = options;
   const created = new Date(options.now()).toISOString();
   const { member } = source;
+  log(source.finding);
   log(
     `reading ${member.name} (${member.isLeader ? "the leader" : "a follower"}) at revision ${source.revision}`,
   );
@@ -170,6 +171,7 @@ export async function storeSnapshot(
     revision: source.revision,
     // The index is 0 if the server does not report the snapshot's position in the log, as with etcd.
     ...(index === 0 ? {} : { index, term }),
+    confirmed: source.isConfirmed,
     authEnabled: source.authEnabled,
     created,
     file: key.slice(folder.length + 1),

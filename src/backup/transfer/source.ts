@@ -1,6 +1,7 @@
-/** Chooses the member that a backup or an archive reads from, which is called the source, and reads its snapshot. */
+/** Chooses the member that a backup, an archive, or a standby copies, which is called the source, and reads its snapshot. */
 import { openAsRoot } from "../../client/passwords.ts";
-import { reportsFreeze } from "../../api/freeze-alarm.ts";
+import { reportsCorruption, reportsFreeze } from "../../api/freeze-alarm.ts";
+import { assertDefined } from "../../base/assert.ts";
 import { QuorateError } from "../../base/errors.ts";
 import {
   Client,
@@ -10,6 +11,7 @@ import {
   type StatusResponse,
 } from "../../client/client.ts";
 import { systemTime } from "../../process/time.ts";
+import { type MemberHash, collectHashes, vote } from "./comparison.ts";
 import { TransferError } from "./result.ts";
 import { readRootPasswords } from "./root-passwords.ts";
 
@@ -39,11 +41,43 @@ export interface Candidate {
 }
 
 /** A candidate with the parts of its status that `chooseMember` does not need. */
-interface DetailedCandidate extends Candidate {
+export interface DetailedCandidate extends Candidate {
+  readonly id: bigint;
   readonly clusterId: bigint;
-  readonly isFrozen: boolean;
+  readonly hasLeader: boolean;
+  readonly errors: readonly string[];
   /** Size of the member's database. */
   readonly sizeBytes: number;
+}
+
+/** What a copy is for, which decides from which members it may be taken. */
+export type Purpose = { readonly endpoints: readonly string[]; readonly signal: AbortSignal } &
+  /** A backup, an archive's snapshot, or a test restore's reference must have every write that was acknowledged. */
+  (
+    | { readonly kind: "backup" | "proof"; readonly policy: SourcePolicy }
+    /** A standby catches up later, so its seed needs no quorum. `clusterId` is hexadecimal, or null for any cluster. */
+    | { readonly kind: "seed"; readonly clusterId: string | null }
+  );
+
+export interface Choice {
+  readonly member: DetailedCandidate;
+  /** Whether all members have the same hash as this one, or two witnesses do. */
+  readonly isConfirmed: boolean;
+  /** Whether hashes differ, and it is unknown which members are right. */
+  readonly isSplit: boolean;
+  /** Whether the cluster has no other voting member to compare with. */
+  readonly isAlone: boolean;
+  /** The member's hash; null if it gave none. */
+  readonly hashed: MemberHash<DetailedCandidate> | null;
+  /** What the comparison has found, for the log. */
+  readonly finding: string;
+}
+
+/** The members that have answered, and the one to copy if its hash allows that. */
+interface Survey {
+  readonly members: readonly Member[];
+  readonly candidates: readonly DetailedCandidate[];
+  readonly preferred: DetailedCandidate;
 }
 
 /** The last log entry that a snapshot contains. Both fields are 0 if the member does not report them. */
@@ -52,7 +86,7 @@ export interface SnapshotPosition {
   readonly term: number;
 }
 
-export interface Source {
+export interface Source extends Pick<Choice, "isConfirmed" | "finding"> {
   readonly member: Candidate;
   readonly clusterId: string;
   readonly authEnabled: boolean;
@@ -77,6 +111,11 @@ const IDLE_MS = 60_000;
  * every `BYTES_PER_IDLE` bytes of the database.
  */
 const BYTES_PER_IDLE = 128 * 1024 * 1024;
+/** How long the members may take to hash their data: this long, and as long again for each GiB, up to `COMPARE_MS_MAX`. */
+const COMPARE_MS = 10_000;
+const COMPARE_MS_MAX = 60_000;
+/** A test restore is useless without hashes, and no data waits for it. */
+const PROOF_COMPARE_MS = 600_000;
 
 /**
  * Connects to the cluster and chooses a member that has every write acknowledged so far: a partitioned member would give an old
@@ -86,12 +125,15 @@ export async function openSource(options: SourceOptions): Promise<Source> {
   const { signal } = options;
   const client = await openClient(options);
   try {
-    const member = await chooseSource(client, options);
+    const choice = await chooseSource(client, { ...options, kind: "backup" });
+    const { member, isConfirmed, finding } = choice;
     const { enabled } = await client.auth.status({ signal });
     const { clusterId } = member;
     const snapshot = new SnapshotReader(snapshotPieces(client, member, signal), member);
     return {
       member,
+      isConfirmed,
+      finding,
       clusterId: clusterId.toString(16),
       authEnabled: enabled,
       revision: member.revision,
@@ -105,16 +147,87 @@ export async function openSource(options: SourceOptions): Promise<Source> {
   }
 }
 
-/** Chooses a member that has every write acknowledged so far. */
-export async function chooseSource(
+/**
+ * Chooses the member to copy, for every kind of copy. The hashes are compared first, so that a copy never confirms its own source.
+ * The comparison can change the member, even against the policy, but it never prevents the copy.
+ */
+export async function chooseSource(client: Client, purpose: Purpose): Promise<Choice> {
+  const { members, candidates, preferred } =
+    purpose.kind === "seed"
+      ? await findNewest(client, purpose)
+      : await findCurrent(client, purpose);
+  const voterIds = new Set(members.filter(({ isLearner }) => !isLearner).map(({ id }) => id));
+  // Two endpoints can lead to one member. A member that is behind and has no leader would only delay the comparison.
+  const voters = [preferred, ...candidates.toSorted(byPreference)].filter(
+    ({ id, hasLeader, revision }, at, all) =>
+      voterIds.has(id) &&
+      (hasLeader || revision >= preferred.revision) &&
+      all.findIndex((each) => each.id === id) === at,
+  );
+  const msMax =
+    purpose.kind === "proof"
+      ? PROOF_COMPARE_MS
+      : Math.min(COMPARE_MS * (1 + preferred.sizeBytes / 2 ** 30), COMPARE_MS_MAX);
+  const limits = { revisionMin: preferred.revision, msMax };
+  const hashes =
+    voters.length < 2 ? [] : await collectHashes(client, voters, limits, purpose.signal);
+  const { chosen, isConfirmed, isSplit, differing } = vote(preferred, hashes, voterIds.size);
+  const hashed = hashes.find(({ id }) => id === chosen) ?? null;
+  const member = { ...chosen, revision: Math.max(chosen.revision, hashed?.revision ?? 0) };
+  const names = differing.map(({ name }) => name).join(", ");
+  const finding = [
+    `${isConfirmed ? "a" : "no"} second member confirms the data of ${member.name}`,
+    `${hashes.length} of ${voterIds.size} members were compared`,
+    ...(names === "" ? [] : [`the data of ${names} DIFFERS at revision ${hashes[0]?.revision}`]),
+  ].join("; ");
+  return { member, isConfirmed, isSplit, isAlone: voterIds.size === 1, hashed, finding };
+}
+
+/** Prefers a member that has every write acknowledged so far. By itself, this is enough for a reader of the log. */
+export async function findCurrent(
   client: Client,
-  options: SourceOptions,
-): Promise<DetailedCandidate> {
+  options: Pick<SourceOptions, "endpoints" | "policy" | "signal">,
+): Promise<Survey> {
   const { signal } = options;
   // A linearizable read returns a revision that includes every acknowledged write. The key does not matter.
   const { revision } = await client.kv.range("\0", { countOnly: true, signal });
   const members = await client.cluster.list({ signal });
   return await waitForMember(client, members, revision, options);
+}
+
+/**
+ * Prefers the member with the highest revision, and a follower if several have it. Rejects if no member answers, if one belongs to
+ * another cluster, or if the alarm CORRUPT is raised. A freeze does not matter, although it is such an alarm too.
+ */
+async function findNewest(
+  client: Client,
+  { endpoints, clusterId, signal }: Extract<Purpose, { kind: "seed" }>,
+): Promise<Survey> {
+  const { answers, failure } = await askStatuses(client, endpoints, signal, {});
+  signal.throwIfAborted();
+  const [first] = answers;
+  if (first === undefined) throw toTransferError(failure);
+  const members = await client.cluster
+    .list({ endpoint: first.endpoint, serializable: true, signal, timeoutMs: STATUS_MS })
+    .catch(() => []);
+  const candidates = answers
+    .map((answer) => candidateOf(answer, members))
+    .toSorted((a, b) => b.revision - a.revision || byPreference(a, b));
+  const preferred = assertDefined(candidates[0], "a member has answered");
+  const expectedId = clusterId ?? preferred.clusterId.toString(16);
+  const outsider = candidates.find((each) => each.clusterId.toString(16) !== expectedId);
+  if (outsider !== undefined)
+    throw new TransferError(
+      "Misconfigured",
+      `${outsider.endpoint} belongs to the cluster ${outsider.clusterId.toString(16)}, and not to ${expectedId}`,
+    );
+  const alarmed = candidates.find(({ errors }) => reportsCorruption(errors));
+  if (alarmed !== undefined)
+    throw new TransferError(
+      "ClusterUnavailable",
+      `${alarmed.endpoint} reports the alarm CORRUPT, so the cluster is not copied: repair the member whose data differs, and disarm the alarm`,
+    );
+  return { members, candidates, preferred };
 }
 
 export async function openClient({
@@ -232,19 +345,21 @@ async function waitForMember(
   client: Client,
   members: readonly Member[],
   revisionMin: number,
-  { endpoints, policy, signal }: SourceOptions,
-): Promise<DetailedCandidate> {
+  { endpoints, policy, signal }: Pick<SourceOptions, "endpoints" | "policy" | "signal">,
+): Promise<Survey> {
   const end = performance.now() + CATCH_UP_MS;
   for (;;) {
     signal.throwIfAborted();
     const isLast = performance.now() >= end;
-    const found = await askCandidates(client, endpoints, members, signal);
+    const { answers } = await askStatuses(client, endpoints, signal, { timeoutMs: STATUS_MS });
+    const found = answers.map((answer) => candidateOf(answer, members));
     const chosen = chooseMember(
       found,
       revisionMin,
       isLast && policy === "PreferFollower" ? "Any" : policy,
     );
-    if (chosen !== null) return chosen;
+    if (chosen !== null)
+      return { members, candidates: found.filter((each) => !each.isCorrupt), preferred: chosen };
     if (isLast) {
       const seen = found.map(describe).join(", ");
       throw new TransferError(
@@ -259,13 +374,13 @@ async function waitForMember(
 function describe({
   name,
   revision,
-  isFrozen,
+  errors,
   isCorrupt,
   isLearner,
   isLeader,
 }: DetailedCandidate): string {
   const member = `${name} at ${revision}`;
-  if (isFrozen) return `${member} (frozen for a switch to another cluster)`;
+  if (reportsFreeze(errors)) return `${member} (frozen for a switch to another cluster)`;
   if (isCorrupt) return `${member} (reports the alarm CORRUPT)`;
   return `${member} (${isLearner ? "learner" : isLeader ? "leader" : "follower"})`;
 }
@@ -276,12 +391,11 @@ export function chooseMember<T extends Candidate>(
   revisionMin: number,
   policy: SourcePolicy,
 ): T | null {
-  // Followers come before the leader, and are ordered by name.
   const suitable = candidates
     .filter(
       ({ isLearner, isCorrupt, revision }) => !isLearner && !isCorrupt && revision >= revisionMin,
     )
-    .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
+    .toSorted(byPreference);
   switch (policy) {
     case "Leader":
       return suitable.find(({ isLeader }) => isLeader) ?? null;
@@ -293,33 +407,42 @@ export function chooseMember<T extends Candidate>(
   }
 }
 
-/** Asks each endpoint for its status, and leaves out those that fail to answer. */
-async function askCandidates(
+/** Followers come before the leader, and are ordered by name. */
+function byPreference(a: Candidate, b: Candidate): number {
+  return Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1);
+}
+
+interface StatusAnswer {
+  readonly endpoint: string;
+  readonly status: StatusResponse;
+}
+
+/** Asks each endpoint for its status. `failure` is the error of the first one that gave none. */
+async function askStatuses(
   client: Client,
   endpoints: readonly string[],
-  members: readonly Member[],
   signal: AbortSignal,
-): Promise<DetailedCandidate[]> {
+  limit: { readonly timeoutMs?: number },
+): Promise<{ readonly answers: readonly StatusAnswer[]; readonly failure: unknown }> {
   const asked = await Promise.allSettled(
-    endpoints.map(async (endpoint) => {
-      const status = await client.maintenance.status({
-        endpoint,
-        signal,
-        timeoutMs: STATUS_MS,
-      });
-      return candidateOf(endpoint, status, members);
-    }),
+    endpoints.map(async (endpoint) => ({
+      endpoint,
+      status: await client.maintenance.status({ endpoint, signal, ...limit }),
+    })),
   );
-  return asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+  return {
+    answers: asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : [])),
+    failure: asked.find((each) => each.status === "rejected")?.reason,
+  };
 }
 
 function candidateOf(
-  endpoint: string,
-  status: StatusResponse,
+  { endpoint, status }: StatusAnswer,
   members: readonly Member[],
 ): DetailedCandidate {
   const id = status.header?.memberId ?? 0n;
   return {
+    id,
     endpoint,
     name: members.find((member) => member.id === id)?.name ?? id.toString(16),
     isLeader: status.leader === id && id !== 0n,
@@ -328,7 +451,8 @@ function candidateOf(
     revision: status.header?.revision ?? 0,
     version: status.version,
     clusterId: status.header?.clusterId ?? 0n,
-    isFrozen: reportsFreeze(status.errors),
+    hasLeader: status.leader !== 0n,
+    errors: status.errors,
     sizeBytes: status.dbSize,
   };
 }

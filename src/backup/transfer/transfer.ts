@@ -356,7 +356,7 @@ async function copyRunning(
   follow: "etcd" | "quorate",
   io: TransferIo,
 ): Promise<TransferResult> {
-  const running = await RunningCluster.open(options, io.signal);
+  const running = await RunningCluster.open(options, io);
   const describe = async (): Promise<SnapshotInfo> => {
     const sizeBytes = await running.size(io.signal);
     return { expected: { sha256: null, plainSha256: null }, sizeBytes };

@@ -34,7 +34,8 @@ async function serving(
   const { machine } = fixture;
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, text: string) => void warnings.push(text) };
-  const host = { machine, logger, leader: () => 1n, stats: new MemberStats() };
+  const identity = { memberId: 1n };
+  const host = { identity, machine, logger, leader: () => 1n, stats: new MemberStats() };
   const streams = new SnapshotStreams(stallMs);
   const server = new GrpcServer({
     router: new Map([

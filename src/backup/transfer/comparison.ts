@@ -1,0 +1,115 @@
+/**
+ * Compares the members' hashes before one member is copied, so that a copy does not rest on the word of a member whose data
+ * differs. The comparison never fails: a member that gives no hash in time, for whatever reason, has no vote.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Testimony, compareHashes } from "../../base/witnesses.ts";
+import { type Client, ClientError } from "../../client/client.ts";
+
+export interface Voter {
+  readonly id: bigint;
+  readonly endpoint: string;
+}
+
+/** The answer of the member `id` to HashKV. Hashes can be compared only if both revisions are equal. */
+export interface MemberHash<Id> extends Testimony<Id> {
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+export interface Vote<Id> {
+  /** The member to copy. */
+  readonly chosen: Id;
+  /** Whether the chosen member has the same hash as all other members, or as two witnesses. False for a single member. */
+  readonly isConfirmed: boolean;
+  /** The members outside the largest group of equal hashes. */
+  readonly differing: readonly Id[];
+  /** Whether the hashes differ, and it is unknown which members are right. */
+  readonly isSplit: boolean;
+}
+
+/** In a request for a hash, this stands for the member's newest revision. */
+export const NEWEST_REVISION = 0;
+/** A compaction, or a member that is a little behind, spoils one round. */
+const ROUNDS_MAX = 3;
+const RETRY_MS = 250;
+
+/**
+ * Decides which member to copy. That is `preferred`, unless it is in a smaller group of equal hashes, or gave no hash while others
+ * confirmed each other. `hashes` are in the order of preference, and `voters` is the size of the cluster. Pure.
+ */
+export function vote<Id>(
+  preferred: Id,
+  hashes: readonly Testimony<Id>[],
+  voters: number,
+): Vote<Id> {
+  const verdict = compareHashes(hashes, voters);
+  const witnessesIn = (group: readonly Testimony<Id>[]): number =>
+    group.filter(({ isWitness }) => isWitness).length;
+  // A majority is also the largest group. Without one, the largest group is only the best guess.
+  const [best = []] = [...Map.groupBy(hashes, ({ hash }) => hash).values()].toSorted(
+    (a, b) => b.length - a.length || witnessesIn(b) - witnessesIn(a),
+  );
+  const isSplit = verdict.kind === "split";
+  const isUnanimous = verdict.kind === "equal" && verdict.isUnanimous;
+  const isConfirmed = !isSplit && (isUnanimous ? best.length : witnessesIn(best)) >= 2;
+  const isSilent = !hashes.some(({ id }) => id === preferred);
+  const stays = isSilent ? !isConfirmed : best.some(({ id }) => id === preferred);
+  const differing = hashes.filter((each) => !best.includes(each)).map(({ id }) => id);
+  const chosen = stays ? preferred : (best[0]?.id ?? preferred);
+  return { chosen, isConfirmed, differing, isSplit };
+}
+
+/**
+ * Returns the most hashes that can be compared with each other, in the order of `voters`. They cover at least `revisionMin`,
+ * so each member that has given one has reached that revision. Takes at most `msMax`.
+ */
+export async function collectHashes<T extends Voter>(
+  client: Client,
+  voters: readonly T[],
+  { revisionMin, msMax }: { readonly revisionMin: number; readonly msMax: number },
+  signal: AbortSignal,
+): Promise<readonly MemberHash<T>[]> {
+  const timeout = AbortSignal.timeout(Math.ceil(msMax));
+  const limited = AbortSignal.any([signal, timeout]);
+  let revision = revisionMin;
+  let most: readonly MemberHash<T>[] = [];
+  for (let round = 1; round <= ROUNDS_MAX && !timeout.aborted; round++) {
+    if (round > 1) await sleep(RETRY_MS);
+    const asked = await Promise.allSettled(
+      voters.map((voter) => hashOf(client, voter, revision, limited)),
+    );
+    signal.throwIfAborted();
+    const hashes = asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+    const groups = [...Map.groupBy(hashes, ({ compactRevision }) => compactRevision).values()];
+    for (const group of groups) if (group.length > most.length) most = group;
+    const isSpoiled =
+      groups.length > 1 ||
+      asked.some((each) => each.status === "rejected" && isOutOfRange(each.reason));
+    if (!isSpoiled) break;
+    // A compaction may have removed the revision, but not the newest one.
+    const newest = client.maintenance.status({ endpoint: voters[0]?.endpoint, signal: limited });
+    revision = Math.max(revision, (await newest.catch(() => null))?.header?.revision ?? 0);
+  }
+  return most;
+}
+
+/** Rejects if another member answers, as it can behind a load balancer. */
+export async function hashOf<T extends Voter>(
+  client: Client,
+  voter: T,
+  revision: number,
+  signal: AbortSignal,
+): Promise<MemberHash<T>> {
+  const { endpoint } = voter;
+  const found = await client.maintenance.hashKv({ endpoint, revision, signal });
+  if (found.header?.memberId !== voter.id)
+    throw new ClientError("unavailable", `${endpoint} now leads to another member`);
+  const { hash, compactRevision, witness: isWitness } = found;
+  return { id: voter, hash, isWitness, revision: revision || found.hashRevision, compactRevision };
+}
+
+/** Whether the member has compacted the revision, or has not reached it. */
+function isOutOfRange(thrown: unknown): boolean {
+  return thrown instanceof ClientError && thrown.code === "outOfRange";
+}

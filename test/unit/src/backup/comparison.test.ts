@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { vote } from "../../../../src/backup/transfer/comparison.ts";
+import { type Testimony, compareHashes } from "../../../../src/base/witnesses.ts";
+import "../../../support/seed.ts";
+
+/** One letter for each member: its hash, in upper case for a witness. A dash is a member that gave no hash. */
+function hashesOf(letters: string): Testimony<number>[] {
+  return letters
+    .split("")
+    .map((letter, id) => ({
+      id,
+      hash: letter.toLowerCase().charCodeAt(0),
+      isWitness: letter < "a",
+    }))
+    .filter(({ id }) => letters[id] !== "-");
+}
+
+describe("the vote on the member to copy, which prefers member 0", () => {
+  const table: readonly [string, string, number, boolean][] = [
+    ["confirms it if all members agree, although none is a witness", "aaa", 0, true],
+    ["confirms it if two witnesses agree", "AA-", 0, true],
+    ["confirms a copy with which two witnesses agree", "aAA--", 0, true],
+    ["does not let a copy confirm its source", "Aa-", 0, false],
+    ["takes the last survivor, unconfirmed", "A--", 0, false],
+    ["takes a single member, unconfirmed", "A", 0, false],
+    ["takes it if no member gives a hash", "---", 0, false],
+    ["passes it over if it is outvoted", "BAA", 1, true],
+    ["passes it over if it is silent, and the others confirm each other", "-AA", 1, true],
+    ["keeps it if it is silent, and the others do not confirm each other", "-Aa", 0, false],
+    ["takes the larger group, unconfirmed, if the origins are unknown", "baa", 1, false],
+    ["confirms nothing if a member and its copy differ from a witness", "BbA", 0, false],
+    ["confirms nothing if two witnesses contradict two others", "AABB-", 0, false],
+  ];
+  for (const [claim, letters, chosen, isConfirmed] of table)
+    it(claim, () => {
+      const found = vote(0, hashesOf(letters), letters.length);
+      assert.deepEqual([found.chosen, found.isConfirmed], [chosen, isConfirmed]);
+    });
+
+  const clusters = fc.array(fc.constantFrom(..."AaBbCc-".split("")), {
+    minLength: 1,
+    maxLength: 7,
+  });
+
+  it("never takes an outvoted member", () => {
+    fc.assert(
+      fc.property(clusters, (letters) => {
+        const hashes = hashesOf(letters.join(""));
+        const verdict = compareHashes(hashes, letters.length);
+        const { chosen } = vote(0, hashes, letters.length);
+        return verdict.kind !== "minority" || !verdict.divergent.includes(chosen);
+      }),
+    );
+  });
+
+  it("confirms the data of one odd member only once every member has copied it", () => {
+    const steps = fc.array(fc.tuple(fc.nat(4), fc.nat(4)), { maxLength: 8 });
+    const silent = fc.subarray([0, 1, 2, 3, 4]);
+    fc.assert(
+      fc.property(fc.constantFrom(3, 5), fc.nat(4), steps, silent, (size, odd, copies, down) => {
+        const letters = Array.from({ length: size }, (_, at): string => (at === odd ? "B" : "A"));
+        for (const [from, to] of copies)
+          if (from < size && to < size) letters[to] = letters[from]?.toLowerCase() ?? "";
+        const answers = letters.map((letter, at) => (down.includes(at) ? "-" : letter));
+        const { chosen, isConfirmed } = vote(0, hashesOf(answers.join("")), size);
+        const isRight = (letter = ""): boolean => letter.toLowerCase() === "a";
+        return !isConfirmed || isRight(letters[chosen]) || !letters.some(isRight);
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+});
