@@ -15,7 +15,8 @@ import { QuorateError, type ErrorCode } from "../../src/base/errors.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Identity } from "../storage/data-dir.ts";
-import type { PeerDialer } from "./dialer.ts";
+import { checked } from "./checksum.ts";
+import { type PeerDialer, requestFor } from "./dialer.ts";
 import { grpcJs } from "./grpc-js.ts";
 import { makeHandshake } from "./handshake.ts";
 import type { Route } from "./link.ts";
@@ -237,8 +238,8 @@ export function askPeer<Request, Response>(
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest<Request, Response>(
       method.path,
-      (message) => Buffer.from(method.encodeRequest(message)),
-      (bytes) => method.decodeResponse(bytes),
+      (message) => requestFor(client, method.encodeRequest(message)),
+      (bytes) => method.decodeResponse(checked(bytes)),
       request,
       new (grpcJs().Metadata)(),
       { deadline: Date.now() + deadlineMs },

@@ -13,6 +13,7 @@ import { grpcTarget, LOCATE, type Locate, optionsFor } from "../../src/client/re
 import { flawOf, isSecure, toWrittenUrl } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import { HANDSHAKE_MS_MAX } from "../tls/handshake.ts";
+import { withChecksum } from "./checksum.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 /**
@@ -99,12 +100,21 @@ export function peerDialer(tls: Credentials, locate: Locate = addressesOf): Peer
       ? peerChannel(tls, url.hostname)
       : grpc.credentials.createInsecure();
     const resolverOptions = { ...optionsFor(url.hostname, portOf(url)), [LOCATE]: locate };
-    return new grpc.Client(target, channel, {
+    const client = new grpc.Client(target, channel, {
       ...resolverOptions,
       ...PEER_CHANNEL_OPTIONS,
       ...USES[use],
     });
+    if (!isSecure(url)) plaintextClients.add(client);
+    return client;
   };
+}
+
+const plaintextClients = new WeakSet<Client>();
+
+/** Copies an encoded request for a client of a `PeerDialer`. Adds a checksum unless the client uses TLS. */
+export function requestFor(client: Client, encoded: Uint8Array): Buffer {
+  return Buffer.from(plaintextClients.has(client) ? withChecksum(encoded) : encoded);
 }
 
 export function peerConnector(tls: Credentials, locate: Locate = addressesOf): PeerConnector {

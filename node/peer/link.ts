@@ -26,6 +26,7 @@ import { ClientStream } from "../../src/grpc/client-stream.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { Absence } from "./absence.ts";
+import { StreamChecker, withChecksum } from "./checksum.ts";
 import { toWire } from "./codec.ts";
 import {
   arePeerUrls,
@@ -94,6 +95,8 @@ export class Link {
   #url = "";
   #route: Route | null = null;
   #stream: ClientStream | null = null;
+  /** Whether the current stream lacks TLS, so that its messages need a checksum. */
+  #isPlaintext = false;
   /** Whether `#renew` was called for the current stream. */
   #isRenewing = false;
   /**
@@ -229,9 +232,7 @@ export class Link {
     }
     const health = this.#connected ? this.#events.reportFor(this.peer) : null;
     const bytes = encodePeerMessages({ handshake: null, messages, leaseNews: null, health });
-    this.bytesSent += bytes.length;
-    stream.send(bytes);
-    stream.flush();
+    this.bytesSent += this.#write(stream, bytes);
   }
 
   /**
@@ -240,9 +241,15 @@ export class Link {
   sendNews(bytes: Uint8Array): void {
     const stream = this.#stream;
     if (stream === null || stream.queuedBytes > NEWS_QUEUED_BYTES_MAX) return;
-    this.bytesSent += bytes.length;
+    this.bytesSent += this.#write(stream, bytes);
+  }
+
+  /** Returns the size of the message as it was sent. */
+  #write(stream: ClientStream, encoded: Uint8Array): number {
+    const bytes = this.#isPlaintext ? withChecksum(encoded) : encoded;
     stream.send(bytes);
     stream.flush();
+    return bytes.length;
   }
 
   /**
@@ -269,8 +276,7 @@ export class Link {
 
   #sendProbe(stream: ClientStream): void {
     this.#probedAtMs = performance.now();
-    stream.send(encodePeerMessages(peerMessages({ handshake: this.#makeHandshake() })));
-    stream.flush();
+    this.#write(stream, encodePeerMessages(peerMessages({ handshake: this.#makeHandshake() })));
   }
 
   /** Called when the peer's URLs in the member list have changed. Reconnects, unless the link is connected at the first one. */
@@ -343,12 +349,14 @@ export class Link {
 
   /** Makes a new stream the current one. It queues messages, after its handshake, until it gets a socket. */
   #beginStream(wasRefused: () => boolean): ClientStream {
-    const scheme = isTls(this.#url) ? "https" : "http";
+    this.#isPlaintext = !isTls(this.#url);
+    const scheme = this.#isPlaintext ? "http" : "https";
+    const checker = new StreamChecker();
     const { hostname, port } = hostUrl(this.#url);
     const stream: ClientStream = new ClientStream(
       { scheme, authority: withoutZone(`${hostname}:${port}`), path: Peer.stream.path },
       {
-        onMessage: (message) => this.#onMessage(stream, message),
+        onMessage: (message) => this.#onMessage(stream, checker, message),
         onEnd: (reason) => this.#onEnd(stream, reason, wasRefused()),
         onGoingAway: () => void this.#renew(stream),
       },
@@ -399,10 +407,10 @@ export class Link {
     return urls[(urls.indexOf(this.#url) + 1) % urls.length] ?? "";
   }
 
-  #onMessage(stream: ClientStream, message: Uint8Array): void {
+  #onMessage(stream: ClientStream, checker: StreamChecker, message: Uint8Array): void {
     if (stream !== this.#stream) return;
     try {
-      this.#onAnswer(decodePeerMessages(message));
+      this.#onAnswer(decodePeerMessages(checker.check(message)));
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       stream.fail(error.message);

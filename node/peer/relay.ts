@@ -13,6 +13,8 @@ import {
 } from "../../src/api/gen/peer.ts";
 import type { MemoryAccount } from "../../src/base/memory-account.ts";
 import { cancelCall } from "../../src/client/cancel.ts";
+import { ChecksumError, StreamChecker } from "./checksum.ts";
+import { requestFor } from "./dialer.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 export interface RelayListener {
@@ -23,6 +25,8 @@ export interface RelayListener {
   onLost(): void;
   /** The connection has failed. This also comes after `close`, because a client often gives up before that is known. */
   onDisconnected(): void;
+  /** A response was damaged in transit. The stream breaks. */
+  onDamaged(): void;
 }
 
 /** The memory of a request in grpc-js, apart from its bytes. */
@@ -32,6 +36,8 @@ export class Relay {
   /** The memory of the requests that have not been written to a connection yet. It also counts in the account. */
   unsentBytes = 0;
   readonly #account: MemoryAccount;
+  readonly #client: Client;
+  readonly #checker = new StreamChecker();
   readonly #listener: RelayListener;
   readonly #stream: ClientDuplexStream<Buffer, ForwardResponse>;
   #isClosed = false;
@@ -41,11 +47,12 @@ export class Relay {
 
   constructor(account: MemoryAccount, client: Client, listener: RelayListener) {
     this.#account = account;
+    this.#client = client;
     this.#listener = listener;
     this.#stream = client.makeBidiStreamRequest(
       Peer.forward.path,
       (bytes: Buffer) => bytes,
-      (bytes: Buffer) => decodeForwardResponse(bytes),
+      (bytes: Buffer) => this.#decode(bytes),
       { interceptors: [this.#holdWhilePaused] },
     );
     this.#stream.on("data", (response: ForwardResponse) => {
@@ -63,7 +70,10 @@ export class Relay {
     if (this.#isClosed) return;
     // The messages are copied first, because a service's message is in the buffer that all encoders share.
     const messages = (fields.messages ?? []).map((message) => Buffer.from(message));
-    const bytes = Buffer.from(encodeForwardRequest(forwardRequest({ ...fields, messages })));
+    const bytes = requestFor(
+      this.#client,
+      encodeForwardRequest(forwardRequest({ ...fields, messages })),
+    );
     this.#addUnsentBytes(WRITE_BYTES + bytes.length);
     this.#stream.write(bytes, () => {
       if (!this.#isClosed) this.#addUnsentBytes(-WRITE_BYTES - bytes.length);
@@ -115,6 +125,17 @@ export class Relay {
       start: (metadata, _, next) => next(metadata, { onReceiveMessage }),
     });
   };
+
+  /** If this throws, grpc-js cancels the stream. No later response may be passed on, because one is missing before it. */
+  #decode(bytes: Buffer): ForwardResponse {
+    try {
+      return decodeForwardResponse(this.#checker.check(bytes));
+    } catch (error) {
+      if (error instanceof ChecksumError) this.#listener.onDamaged();
+      this.#onEnd();
+      throw error;
+    }
+  }
 
   #onEnd(): void {
     if (this.#release()) this.#listener.onLost();

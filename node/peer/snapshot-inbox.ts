@@ -9,6 +9,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import { withChecksum } from "./checksum.ts";
 import {
   type SnapshotAnswers,
   SnapshotReceiver,
@@ -62,7 +63,7 @@ export class SnapshotInbox {
     } catch (error) {
       const reason = QuorateError.from(error).message;
       this.#logger.warn({ reason }, "rejected snapshot from peer");
-      call.send(encodeSnapshotReply(snapshotReply({ refusal: reason })));
+      call.send(withChecksum(encodeSnapshotReply(snapshotReply({ refusal: reason }))));
       call.end(Status.ok, "");
     }
   }
@@ -107,7 +108,7 @@ export class SnapshotInbox {
 
 function answersOf(call: StreamCall): SnapshotAnswers {
   return {
-    reply: (reply) => call.send(encodeSnapshotReply({ ...reply, resumable: true })),
+    reply: (reply) => call.send(withChecksum(encodeSnapshotReply({ ...reply, resumable: true }))),
     end: () => call.end(Status.ok, ""),
   };
 }

@@ -14,6 +14,7 @@ import type { Logger } from "../../src/base/ports.ts";
 import { decodeSnapshotChunk, snapshotReply } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { Backend, BackendOperation } from "../../src/backend/backend.ts";
+import { checked } from "./checksum.ts";
 import { ProgressDeadline } from "./progress-deadline.ts";
 import { RowUnpacker, SNAPSHOT_FORMAT } from "./snapshot-format.ts";
 
@@ -92,7 +93,7 @@ export class SnapshotReceiver {
     const bytes = takeBuffer(message.length).subarray(0, message.length);
     bytes.set(message);
     this.#enqueue(async () => {
-      const chunk = decodeSnapshotChunk(bytes);
+      const chunk = decodeSnapshotChunk(checked(bytes));
       await this.#handleChunk(chunk);
       // Return the buffer to the pool, unless it holds the header, which is kept.
       if (chunk.header === null) giveBuffer(bytes);

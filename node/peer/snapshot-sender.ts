@@ -21,6 +21,7 @@ import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { cancelCall } from "../../src/client/cancel.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
+import { checked, withChecksum } from "./checksum.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
 import { packedBytesOf, packRows } from "./snapshot-format.ts";
 import { TransferPace } from "./transfer-pace.ts";
@@ -57,7 +58,7 @@ export async function sendSnapshot(
     const stream: ClientDuplexStream<Buffer, SnapshotReply> = connect().makeBidiStreamRequest(
       Peer.snapshot.path,
       (bytes: Buffer) => bytes,
-      (bytes: Buffer) => decodeSnapshotReply(bytes),
+      (bytes: Buffer) => decodeSnapshotReply(checked(bytes)),
     );
     current = stream;
     const onBroken = (error: Error): void => {
@@ -136,7 +137,9 @@ export class SnapshotSender {
   /** Begins a stream: the first one before `run`, and another one after each break. */
   attach(pipe: SnapshotPipe): void {
     this.#pipe = pipe;
-    pipe(encode(snapshotChunk({ header: { ...this.#header, resumes: this.#isBroken } })));
+    const header = { ...this.#header, resumes: this.#isBroken };
+    // Neither the chunks' CRCs nor the digest cover the header.
+    pipe(Buffer.from(withChecksum(encodeSnapshotChunk(snapshotChunk({ header })))));
   }
 
   /** Resolves with the bytes sent, once the peer has all of them on disk. */

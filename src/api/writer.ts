@@ -90,6 +90,13 @@ export class Writer {
     return this.#buffer.subarray(this.#at);
   }
 
+  /** Whether `message` is the view that `finish` would return. */
+  holds(message: Uint8Array): boolean {
+    const { buffer, byteOffset } = this.#buffer;
+    const beginsHere = message.buffer === buffer && message.byteOffset === byteOffset + this.#at;
+    return beginsHere && message.length === this.size;
+  }
+
   /** Writes bytes without a tag or a length. */
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
@@ -250,5 +257,11 @@ const shared = new Writer();
 /** Resets and returns the writer that the whole thread shares. What it returned before is no longer valid. */
 export function openWriter(): Writer {
   shared.reset();
+  return shared;
+}
+
+/** Returns the shared writer with `message` in it, so that fields can be put in front. A message from elsewhere is copied. */
+export function resumeWriter(message: Uint8Array): Writer {
+  if (!shared.holds(message)) openWriter().raw(message);
   return shared;
 }

@@ -106,6 +106,20 @@ export class Sickness {
     return () => Buffer.concat(sent);
   }
 
+  /** Changes the last bit of `text`, the next time that `from` sends it to any peer. Returns whether that has happened. */
+  flipOnce(from: Member, text: string): () => boolean {
+    let isFlipped = false;
+    for (const peer of this.cluster.members)
+      this.#proxy.link(from, peer).onBytes = (bytes) => {
+        const at = isFlipped ? -1 : bytes.indexOf(text);
+        if (at < 0) return;
+        isFlipped = true;
+        const last = at + text.length - 1;
+        bytes.writeUInt8(bytes.readUInt8(last) ^ 1, last);
+      };
+    return () => isFlipped;
+  }
+
   #boutOf(member: Member, fault: Fault): Bout {
     const peers = this.cluster.members.filter((peer) => peer !== member);
     const linksTo = (others: readonly Member[], only?: "in" | "out"): Link[] => [

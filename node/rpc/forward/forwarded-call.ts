@@ -25,6 +25,7 @@ import {
   type UnaryCall,
 } from "../../../src/grpc/service.ts";
 import type { Replica } from "../../consensus/replica.ts";
+import { withChecksum } from "../../peer/checksum.ts";
 
 /** The next part of a reply waits while more than this is queued for the peer. */
 const QUEUED_BYTES_MAX = 64 * 1024;
@@ -48,6 +49,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   /** Whether the service has replied, or has begun to. */
   isAnswered = false;
   isApplied = false;
+  /** Whether the peer has sent a checksum, so that each response gets one too. */
+  wantsChecksums = false;
   /** The peer's stream of `Peer.Forward`, which carries the requests and responses of this one call. */
   readonly #carrier: StreamCall;
   readonly #member: Pick<Replica, "machine">;
@@ -225,7 +228,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     this.#sendBatch();
     if (this.ended) return;
     const { appliedIndex } = this.#member.machine;
-    this.#carrier.send(encodeForwardResponse(forwardResponse({ ...fields, appliedIndex })));
+    const bytes = encodeForwardResponse(forwardResponse({ ...fields, appliedIndex }));
+    this.#carrier.send(this.wantsChecksums ? withChecksum(bytes) : bytes);
   }
 
   async #sendParts(totalBytes: number, source: ReplySource): Promise<void> {

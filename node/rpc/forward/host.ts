@@ -16,6 +16,7 @@ import {
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
+import { hasChecksum } from "../../peer/checksum.ts";
 import type { RpcContext } from "../context.ts";
 import { reasonToRejectPeer } from "../peers/refuse-peer.ts";
 import { ALL_RPCS } from "../rpcs.ts";
@@ -54,7 +55,7 @@ export class HostedCall implements StreamReceiver {
   onMessage(bytes: Uint8Array): void {
     try {
       const { head, messages, halfClosed, recall } = decodeForwardRequest(copyBytes(bytes));
-      const call = this.#call ?? this.#begin(head);
+      const call = this.#call ?? this.#begin(head, hasChecksum(bytes));
       if (call === null) return;
       for (const message of messages) if (!call.ended) this.#deliver(call, message);
       if (halfClosed && !call.ended) this.#receiver?.onHalfClose();
@@ -86,7 +87,7 @@ export class HostedCall implements StreamReceiver {
   }
 
   /** Starts the forwarded call and returns it. Returns null if the call is rejected. */
-  #begin(head: ForwardHead | null): ForwardedCall | null {
+  #begin(head: ForwardHead | null, wantsChecksums: boolean): ForwardedCall | null {
     const method = head === null ? undefined : this.#clientRouter.get(head.path);
     if (head?.handshake == null || method === undefined || !PORTABLE_PATHS.has(head.path))
       return this.#reject("this call cannot be forwarded");
@@ -95,6 +96,7 @@ export class HostedCall implements StreamReceiver {
     if (this.#context.admission.isApart(head.handshake.from))
       return this.#reject("the two members have different histories");
     const call = new ForwardedCall(this.#carrier, head, this.#context);
+    call.wantsChecksums = wantsChecksums;
     this.#call = call;
     this.#method = method;
     if (method.kind !== "unary") this.#receiver = method.open(call);

@@ -4,6 +4,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import type { ServerCall } from "../../../src/grpc/service.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import type { Lane } from "../../peer/calls.ts";
+import { DAMAGED_MESSAGE } from "../../peer/checksum.ts";
 import { makeHandshake } from "../../peer/handshake.ts";
 import { Relay, type RelayListener } from "../../peer/relay.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
@@ -49,6 +50,10 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
 
   onDisconnected(): void {
     this.context.paths.onLost(this.peer);
+  }
+
+  onDamaged(): void {
+    this.context.logger.warn({ peer: this.peer }, DAMAGED_MESSAGE);
   }
 
   /** Called if the call should leave the stand-in, because its client has long stopped reading. */

@@ -138,6 +138,7 @@ export function hashKvChecked(
   call: UnaryCall,
   message: Uint8Array,
   checkBeforeReply: () => ApiError | null,
+  encode: typeof encodeHashKVResponse = encodeHashKVResponse,
 ): void {
   const { revision } = decodeHashKVRequest(message);
   const abort = new AbortController();
@@ -161,7 +162,7 @@ export function hashKvChecked(
       const { hash, compactRevision, revision: hashRevision } = outcome.hash;
       const header = headerOf(context, outcome.current);
       call.reply(
-        encodeHashKVResponse({
+        encode({
           header,
           hash,
           compactRevision,

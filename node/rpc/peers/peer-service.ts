@@ -48,6 +48,7 @@ import type { LeaderRpc } from "../row.ts";
 import { cancelHash, hashKvChecked } from "../handlers/maintenance.ts";
 import { clusterVersionOf } from "../../consensus/cluster-version.ts";
 import { QUORATE_VERSION } from "../../runtime/version.ts";
+import { hasChecksum, withChecksum } from "../../peer/checksum.ts";
 import { fromWire } from "../../peer/codec.ts";
 import {
   CHECKING_PROTOCOL,
@@ -55,6 +56,7 @@ import {
   PROTOCOL_MAX,
   PROTOCOL_MIN,
 } from "../../peer/handshake.ts";
+import { checkedMethod } from "./checked-method.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
 import { assertSameHistory, reasonToRejectPeer, dataWithheldError } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../../peer/snapshot-inbox.ts";
@@ -90,12 +92,13 @@ export function buildPeerRouter(
     followPromote: leaderOnly(follow.promote),
     followBegin: leaderOnly(follow.begin),
     followCatchUp: leaderOnly(catchUp),
-    hashKv: () => ({
+    hashKv: ({ encodeResponse }) => ({
       kind: "unary",
       handle: (call, message) => {
         const error = dataWithheldError(context); // not null if this member's data cannot be trusted
+        const encode = encoderFor(message, encodeResponse);
         // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
-        if (error === null) hashKvChecked(context, call, message, () => null);
+        if (error === null) hashKvChecked(context, call, message, () => null, encode);
         else failWith(call, error);
       },
       onCancel: cancelHash,
@@ -113,7 +116,7 @@ export function buildPeerRouter(
   const router = new Map<string, Method>();
   for (const [name, spec] of Object.entries(Peer)) {
     const method = builders[name as keyof typeof Peer](spec as never);
-    if (method !== null) router.set(spec.path, method);
+    if (method !== null) router.set(spec.path, checkedMethod(method, context.logger));
   }
   return router;
 }
@@ -137,14 +140,23 @@ function unary<Request, Response>(
     return {
       kind,
       handle: (call, message) => {
+        const encode = encoderFor(message, encodeResponse);
         answer(message).then(
-          (response) => call.reply(encodeResponse(response)),
+          (response) => call.reply(encode(response)),
           (error: unknown) => failWith(call, error),
         );
       },
       onCancel: null,
     };
   };
+}
+
+/** Returns the encoder for the answer to `request`, which adds a checksum if the request has one. */
+function encoderFor<Response>(
+  request: Uint8Array,
+  encode: (response: Response) => Uint8Array,
+): (response: Response) => Uint8Array {
+  return hasChecksum(request) ? (response) => withChecksum(encode(response)) : encode;
 }
 
 /** Receives a peer's Raft messages, after a handshake. */
@@ -166,7 +178,8 @@ class PeerStream implements StreamReceiver {
       kept.set(message);
       const batch = decodePeerMessages(kept);
       if (batch.handshake !== null || this.#peerHandshake === null) {
-        this.#onHandshake(batch.handshake); // the first message, or a later one that measures the round-trip time
+        // The first message, or a later one that measures the round-trip time.
+        this.#onHandshake(batch.handshake, encoderFor(message, encodePeerMessages));
         return;
       }
       // Drop the batch unless `admission`, which checks the members' histories, lets this peer's messages through to Raft.
@@ -229,7 +242,7 @@ class PeerStream implements StreamReceiver {
    *
    * Unless the peer is foreign, the answer includes what this member knows (`evidence`), so that both reach the same verdict.
    */
-  #onHandshake(theirs: Handshake | null): void {
+  #onHandshake(theirs: Handshake | null, encode: typeof encodePeerMessages): void {
     if (theirs === null) {
       this.#call.end(Status.failedPrecondition, "a peer stream begins with a handshake");
       return;
@@ -243,7 +256,7 @@ class PeerStream implements StreamReceiver {
     const error = isForeign ? foreignError : admission.meet(theirs, this);
     const evidence = isForeign ? null : admission.evidenceFor(from);
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
-    this.#call.send(encodePeerMessages(peerMessages({ handshake })));
+    this.#call.send(encode(peerMessages({ handshake })));
     if (error === "") {
       this.#peerHandshake = theirs;
       this.#context.links.onPeerHandshake(theirs, this);

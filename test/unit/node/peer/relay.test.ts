@@ -9,7 +9,13 @@ import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
 import { until } from "../../../support/tools.ts";
 
-const IGNORED = { onResponse() {}, onClosed() {}, onLost() {}, onDisconnected() {} };
+const IGNORED = {
+  onResponse() {},
+  onClosed() {},
+  onLost() {},
+  onDisconnected() {},
+  onDamaged() {},
+};
 
 for (const end of ["reset", "abort"]) {
   it(`${end} leaves no stream at the peer, even in the turn that began the relay`, async (t) => {
