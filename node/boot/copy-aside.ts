@@ -15,9 +15,10 @@ import { syncDirectory } from "../../src/process/sync-directory.ts";
 const WRITTEN_ONCE = /\.(?:ldb|sst|values)$/;
 /**
  * LevelDB files that a copy does not need. The lock belongs to one directory, and `LOG` has only diagnostics. LevelDB's own
- * write-ahead log, the `.log` files, is deleted before each open, because the member's WAL takes its place.
+ * write-ahead log, the `.log` files, is deleted before each open, because the member's WAL takes its place. ORIGIN and
+ * DOUBT are about the original only.
  */
-const UNNEEDED_STORE_FILES = /^(?:LOCK|LOG(?:\.old)?|\d+\.log)$/;
+const UNNEEDED_STORE_FILES = /^(?:LOCK|LOG(?:\.old)?|\d+\.log|ORIGIN|DOUBT)$/;
 /** Files of the member's directory that are copied. */
 const MEMBER_FILES = /^(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR)$/;
 /** Disk space that must stay free beside the copy, for the member to continue. */

@@ -39,6 +39,7 @@ import {
 import type { DiskAtStart } from "../admission/recollection.ts";
 import { beginRun, readRuns, readSeen } from "../admission/runs.ts";
 import { repair } from "../integrity/repair.ts";
+import { replayLog } from "../storage/replay-log.ts";
 import { openCheckpoint } from "../storage/index-checkpoint.ts";
 import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
@@ -462,7 +463,18 @@ async function rebuild(
     await wal.close();
     return indexBeforeFirst;
   };
-  return await repair({ config, logger, dataDir, dial, identity, probeLog }, request);
+  const completeStore = async (): Promise<void> => {
+    await using undo = new AsyncDisposableStack();
+    const { wal, recovery } = await openWal(options, dataDir, identity);
+    undo.defer(() => wal.close());
+    // If the store is damaged too, the replay or `close` rejects, and the rebuild goes on.
+    const quiet = { ...options, onFatal: (): void => {} };
+    const machine = await openStateMachine(quiet, dataDir.storePath(), identity);
+    undo.defer(() => machine.close());
+    await replayLog(machine, wal, recovery.hardState.commit, null);
+  };
+  const parts = { config, logger, dataDir, dial, identity, probeLog, completeStore };
+  return await repair(parts, request);
 }
 
 /**

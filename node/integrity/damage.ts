@@ -3,8 +3,10 @@
  * next start replaces the damaged data with a snapshot from a peer (repair.ts).
  */
 import { QuorateError } from "../../src/base/errors.ts";
+import type { MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
 import { DataDir } from "../storage/data-dir.ts";
+import { doubtStore } from "../storage/discard-store.ts";
 import { explainDisk } from "../storage/disk-error.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import { restartInPlace } from "../runtime/restart-process.ts";
@@ -24,6 +26,17 @@ const HINT_WITHOUT_PEERS =
 /** The most restarts for a rebuild. After that the process ends, and its supervisor decides when to try again. */
 const RESTARTS_MAX = 8;
 
+/** A majority of witnesses has other data than this member. */
+export class OutvotedError extends QuorateError {
+  /** All members that were outvoted. */
+  readonly divergent: readonly MemberId[];
+
+  constructor(message: string, divergent: readonly MemberId[]) {
+    super("corruption", message);
+    this.divergent = divergent;
+  }
+}
+
 /**
  * Returns the damage to this member's data that `error` reports, or null if it is any other error. In a `Finding`, `log` says
  * whether the log is lost too, and `avoid` lists the members that must not be the source of the rebuild.
@@ -31,7 +44,8 @@ const RESTARTS_MAX = 8;
 export function findDamageIn(error: unknown): Finding | null {
   if (!(error instanceof QuorateError)) return null;
   if (error.code !== "corruption" && error.code !== "logCorruption") return null;
-  return { reason: error.message, log: error.code === "logCorruption", avoid: [] };
+  const avoid = error instanceof OutvotedError ? error.divergent : [];
+  return { reason: error.message, log: error.code === "logCorruption", avoid };
 }
 
 /** Whether a member with this configuration rebuilds itself when its data is damaged. */
@@ -75,6 +89,8 @@ export function restartToRebuild(config: Config, logger: MemberLogger, finding: 
   // Delete the record of this run, so that the next start does not take the restart for a crash.
   dataDir.writeLastRun(null);
   try {
+    // A finding lists members to avoid only if they were outvoted, as this one was.
+    if (finding.avoid.length > 0) doubtStore(dataDir.storePath(), finding.reason);
     writeRebuildRequest(dataDir, request);
   } catch (error) {
     // A disk that damages data often cannot be written either. The next start looks for the damage again.

@@ -1,5 +1,4 @@
 /** Fetches a snapshot from a peer, to rebuild a damaged member. The snapshot goes into a new store beside the one in use. */
-import { rm } from "node:fs/promises";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { encodeRebuildRequest, rebuildRequest } from "../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
@@ -11,6 +10,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
+import { discardStore } from "../storage/discard-store.ts";
 import { grpcJs } from "../peer/grpc-js.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
 import { SnapshotReceiver, type SnapshotTarget } from "../peer/snapshot-receiver.ts";
@@ -122,6 +122,6 @@ class FetchTarget implements SnapshotTarget {
 
   async abandon(path: string, backend: Backend): Promise<void> {
     await backend.close();
-    await rm(path, { recursive: true, force: true });
+    await discardStore(path);
   }
 }

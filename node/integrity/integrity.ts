@@ -20,7 +20,7 @@ import type { MemberLogger } from "../runtime/logger.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
 import { RETRY_MAX_MS } from "../peer/dialer.ts";
 import type { Links } from "../peer/links.ts";
-import { canRebuild, restartToRebuild } from "./damage.ts";
+import { canRebuild, OutvotedError, restartToRebuild } from "./damage.ts";
 import { type Difference, HashCheck, type HashCheckContext } from "./hash-check.ts";
 import { Scrub, type ScrubContext } from "./scrub.ts";
 
@@ -96,7 +96,7 @@ export class Integrity {
       );
     }
     this.#rebuildSelf(difference);
-    throw new QuorateError("corruption", found);
+    throw new OutvotedError(found, verdict.divergent);
   }
 
   start(): void {
@@ -125,7 +125,7 @@ export class Integrity {
       setTimeout(() => {
         this.#rebuildSelf({ verdict, reason });
         // Reached only if the rebuild did not start. Stop anyway: the leader expects that, and therefore raises no alarm.
-        this.#onFatal(new QuorateError("corruption", reason));
+        this.#onFatal(new OutvotedError(reason, divergent));
       }, REPORT_GRACE_MS);
     }, this.#onFatal);
     return true;

@@ -27,6 +27,8 @@ import {
   REPLACE_HINT,
   writeRebuildRequest,
 } from "../storage/rebuild-request.ts";
+import { mustKeepStore } from "../storage/discard-store.ts";
+import { bytesBelow, keptStores, lackOfRoom } from "../storage/set-aside.ts";
 import { readPeers } from "../storage/peers-file.ts";
 
 export interface RepairParts {
@@ -37,6 +39,8 @@ export interface RepairParts {
   readonly identity: Identity;
   /** Opens and closes the log, and resolves with the index before its first entry. Rejects with "logCorruption". */
   readonly probeLog: () => Promise<number>;
+  /** Applies the committed entries of the log to the store, and closes both. */
+  readonly completeStore: () => Promise<void>;
 }
 
 const DESCRIBE_MS = 2_000;
@@ -78,6 +82,13 @@ export async function repair(
     const savedVote = request.savedVote ?? readLastVote(parts, request);
     updatedRequest = { ...request, log: true, savedVote };
     writeRebuildRequest(dataDir, updatedRequest);
+  }
+  if (!isLogLost && mustKeepStore(dataDir.storePath())) {
+    // The last writes may be only in the log, which continues with the new store.
+    await parts.completeStore().catch((error: unknown) => {
+      const reason = QuorateError.from(error).message;
+      logger.warn({ reason }, "the store that is set aside may lack the last writes");
+    });
   }
   // Without its log, the member needs a snapshot with every entry that it may have acknowledged.
   const options = { isLogLost, least: snapshotIndexMin };
@@ -123,10 +134,10 @@ async function fetchFromAny(
   let reason = "no peer answers";
   while (performance.now() < deadline) {
     for (const { url, described } of await findSources(parts, request)) {
-      // Move the damaged files aside only now that a peer has answered, because they may have been the only copy. They replace
-      // any files that an earlier rebuild has set aside, which frees that space.
+      // Move the damaged files aside only now that a peer has answered, because they may have been the only copy.
       if (request.log) dataDir.setLogAside();
       dataDir.setStoreAside();
+      await assertRoom(dataDir);
       const source = described.memberId as MemberId;
       const client = parts.dial([url], "transfer");
       try {
@@ -145,6 +156,13 @@ async function fetchFromAny(
     "corruption",
     `${request.reason}; no peer sent a snapshot (${reason}): start the other members, or keep a copy of the data directory and restore a snapshot`,
   );
+}
+
+/** Throws "resourceExhausted" if stores that were set aside leave no room for a snapshot as large as the smallest of them. */
+async function assertRoom(dataDir: DataDir): Promise<void> {
+  const sizes = await Promise.all(keptStores(dataDir).map(bytesBelow));
+  const question = lackOfRoom(dataDir, Math.min(...sizes));
+  if (question !== "") throw new QuorateError("resourceExhausted", question);
 }
 
 function removedError(): QuorateError {

@@ -100,6 +100,13 @@ export class LogRetention {
     await this.#flushing;
   }
 
+  /** Makes every entry that has been applied so far durable in the store. */
+  async flushApplied(): Promise<void> {
+    await this.#machine().buffer.drain();
+    await this.#flushing;
+    await this.#flush();
+  }
+
   /** Flushes the store, and then releases the log. A call during a flush only waits for that flush. */
   async #flush(): Promise<void> {
     if (this.#flushing === null) this.#onFlush?.();

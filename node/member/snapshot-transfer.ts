@@ -5,7 +5,6 @@
  * after a failure. `complete` offers the snapshot to Raft. If Raft accepts it, the member calls `take` and installs it.
  */
 import { randomBytes } from "node:crypto";
-import { rm } from "node:fs/promises";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { snapshotHeader } from "../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
@@ -19,6 +18,8 @@ import type { SnapshotMessage } from "../../src/raft/message.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import type { Index, MemberId, Membership, SnapshotPosition, Term } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
+import { discardStore, doubtStore } from "../storage/discard-store.ts";
+import { lackOfRoom } from "../storage/set-aside.ts";
 import type { Origin } from "../storage/origin.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { Admission } from "../admission/admission.ts";
@@ -76,6 +77,7 @@ interface Sending {
 export class SnapshotTransfer implements SnapshotTarget {
   readonly inbox: SnapshotInbox;
   readonly #context: SnapshotTransferContext;
+  readonly #flushStore: () => Promise<void>;
   readonly #sending = new Map<MemberId, Sending>();
   readonly #catchingUp = new Map<MemberId, CatchingUp>();
   /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
@@ -84,8 +86,9 @@ export class SnapshotTransfer implements SnapshotTarget {
   #candidate: Candidate | null = null;
   #isClosed = false;
 
-  constructor(context: SnapshotTransferContext) {
+  constructor(context: SnapshotTransferContext, flushStore: () => Promise<void>) {
     this.#context = context;
+    this.#flushStore = flushStore;
     this.inbox = new SnapshotInbox(this, context.logger);
   }
 
@@ -144,10 +147,15 @@ export class SnapshotTransfer implements SnapshotTarget {
     return candidate;
   }
 
-  /** Closes and deletes the store that a snapshot has replaced. The next snapshot may already be arriving in another one. */
+  /** Closes and discards the store that a snapshot has replaced. The next snapshot may already be arriving in another one. */
   async retire(machine: StateMachine, path: string): Promise<void> {
     await machine.close();
-    await rm(path, { recursive: true, force: true });
+    const kept = await discardStore(path);
+    if (kept !== null)
+      this.#context.logger.warn(
+        { path: kept },
+        "set the replaced store aside: see quorate ctl doctor",
+      );
   }
 
   /**
@@ -162,7 +170,8 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (refused !== "") return refused;
     if (!this.#context.admission.accepts(header.handshake)) return SENDER_NOT_ACCEPTED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
-    if (header.mark.index > machine.appliedIndex) return "";
+    if (header.mark.index > machine.appliedIndex)
+      return lackOfRoom(this.#context.dataDir, machine.buffer.liveBytes);
     // This member does not need the data, but the leader must learn that. So the position is offered anyway, and Raft replies
     // with this member's progress (unless the position shows that the two logs have diverged). Without that reply, a leader of
     // release 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers.
@@ -199,11 +208,14 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#context.dataDir.prepareStore(path);
     const machine = await this.#context.openMachine(backend);
     this.#recordReceive("succeeded", machine.buffer.liveBytes);
-    // During a long transfer, this member may have learned that the sender's log has diverged from its own.
-    const mayHaveDiverged = admission.isApart(header.handshake?.from ?? 0n);
-    if (mayHaveDiverged) {
+    try {
+      await this.#maybeDoubtStore(machine);
+      // During a long transfer, this member may have learned that the sender's log has diverged from its own.
+      if (admission.isApart(header.handshake?.from ?? 0n))
+        throw new QuorateError("failedPrecondition", SENDER_NOT_ACCEPTED);
+    } catch (error) {
       await machine.close();
-      throw new QuorateError("failedPrecondition", SENDER_NOT_ACCEPTED);
+      throw error;
     }
     this.#candidate = { path, machine };
     const position: SnapshotPosition = {
@@ -222,6 +234,19 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#candidate = null;
     await machine.close();
     throw new QuorateError("failedPrecondition", "the snapshot is no longer needed");
+  }
+
+  /**
+   * Under the alarm CORRUPT, the store in use may be right and the snapshot wrong, so the store is kept. A member that was away
+   * learns of the alarm only from the snapshot.
+   */
+  async #maybeDoubtStore(received: StateMachine): Promise<void> {
+    const { dataDir, machine } = this.#context;
+    const hasData = machine.members.list().length > 0;
+    if (!hasData || ![machine, received].some(({ alarms }) => alarms.isDataInDoubt)) return;
+    // The snapshot also replaces the log, which has the only durable copy of the last writes.
+    await this.#flushStore();
+    doubtStore(dataDir.storePath(), "a snapshot arrived during the alarm CORRUPT");
   }
 
   /** Tells Raft that a snapshot up to `position` has arrived from the sender of `header`. */
@@ -249,7 +274,7 @@ export class SnapshotTransfer implements SnapshotTarget {
   async abandon(path: string, backend: Backend): Promise<void> {
     this.#recordReceive("failed", 0);
     await backend.close();
-    await rm(path, { recursive: true, force: true });
+    await discardStore(path);
   }
 
   #recordReceive(outcome: TransferOutcome, bytes: number): void {

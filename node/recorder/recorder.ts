@@ -2,7 +2,7 @@
  * Observes a running member, records its events, and reports its vitals: the current figures about its health. The recorder only
  * reads counters that the member keeps anyway.
  */
-import type { MemberVitals } from "../../src/api/gen/events.ts";
+import type { MemberVitals, SetAside } from "../../src/api/gen/events.ts";
 import type { OnTurnedAway, ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { ignoredPeers } from "../config/initial-cluster.ts";
@@ -155,7 +155,7 @@ export class Recorder {
     this.#space.tick();
   }
 
-  vitals(): MemberVitals {
+  vitals(setAside: SetAside[]): MemberVitals {
     const { config, loop, machine, watch } = this.#context;
     const tls = this.#serving?.tls;
     const certificates = (tls === undefined ? [] : [tls.client, tls.peer])
@@ -174,6 +174,7 @@ export class Recorder {
       release: QUORATE_VERSION,
       ignoredPeers: ignoredPeers(config, machine.members).length,
       keepsAllHistory: config.autoCompaction.mode === "off",
+      setAside,
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),
       disk: { ...this.#delays.vitals(), ...this.#space.vitals() },

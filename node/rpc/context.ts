@@ -20,7 +20,7 @@ import type { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
-import type { StoreFormat } from "../storage/data-dir.ts";
+import type { DataDir, StoreFormat } from "../storage/data-dir.ts";
 import type { Origin } from "../storage/origin.ts";
 import type { Authors } from "../recorder/authors.ts";
 import type { LogTimes } from "../recorder/log-times.ts";
@@ -97,6 +97,7 @@ export interface FollowContext extends CallContext {
 
 /** For the lists of events, lease holders, and watchers. */
 export interface ReportContext extends CallContext {
+  readonly dataDir: DataDir;
   readonly events: EventRecord;
   readonly holders: LeaseHolders;
   readonly logTimes: LogTimes;

@@ -9,6 +9,8 @@
  *   LOCK/                   held by the process that uses the directory (a LevelDB lock, released when the process ends)
  *   STORE                   name of the store directory in use: changes when a snapshot of a peer is installed
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
+ *     ORIGIN                whether the store is a witness (origin.ts)
+ *     DOUBT                 only if the store must be kept when it is replaced (discard-store.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (node/recorder/log-times.ts)
  *   authors                 which user has made which revision (node/recorder/author-file.ts)
@@ -27,10 +29,11 @@
  *   kept-etcd.<n>/          etcd's files from before an adoption; wal/ has a directory of the same name
  *   kept-quorate.<n>/       Quorate's files from before a revert to etcd
  *   RESERVE                 only while the disk has little space: holds some back for the store (disk-space.ts)
- *   damaged/                the store that was replaced last, kept for analysis; a replaced log is in wal/damaged
+ *   damaged/                the last store in which the member found damage, kept for analysis; a replaced log is in wal/damaged
+ *   kept-store.<n>/         a store that was replaced while the members' data differed: only a person deletes it
  * ```
  * Beside member/, `member.before-<nonce>` is a copy from before a cluster was forced (node/boot/force-new.ts).
- * A `store.<n>` that STORE does not name is an incomplete snapshot of a peer. The next start deletes it.
+ * A `store.<n>` that STORE does not name is incomplete or was replaced. The next start discards it.
  */
 import {
   constants,
@@ -44,11 +47,12 @@ import {
   type Dirent,
 } from "node:fs";
 import { open } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { adoptDraftNow, replaceFileNow, writeDraftNow } from "../../src/process/replace-file.ts";
 import type { MemberId } from "../../src/raft/types.ts";
+import { discardStoreNow, isThere, mustKeepStore } from "./discard-store.ts";
 import { explainDisk } from "./disk-error.ts";
 import { DiskSpace } from "./disk-space.ts";
 import {
@@ -115,9 +119,9 @@ export class DataDir {
   /** The store that the draft `STORE.new` names; null if no draft is prepared. */
   #preparedStore: string | null = null;
 
-  constructor(root: string, walDir: string | null) {
+  constructor(root: string, walDir: string | null, memberName: string = "member") {
     this.root = root;
-    this.member = join(root, "member");
+    this.member = join(root, memberName);
     this.wal = walDir ?? join(this.member, "wal");
     this.space = new DiskSpace(this.member, this.wal);
   }
@@ -256,7 +260,7 @@ export class DataDir {
   createIncomingStore(): string {
     const current = Number(/\.(\d+)$/.exec(this.storePath())?.[1] ?? 0);
     const path = join(this.member, `store.${current + 1}`);
-    rmSync(path, { recursive: true, force: true });
+    discardStoreNow(path);
     mkdirSync(path, { mode: 0o700 });
     return path;
   }
@@ -330,12 +334,20 @@ export class DataDir {
     }
   }
 
-  /** Moves the store to `damaged`, replacing what an earlier call moved there. */
+  /** Moves the store to `damaged`, replacing what an earlier call moved there. A store that must be kept gets its own name. */
   setStoreAside(): void {
     // The file `authors` maps revisions to users. It is deleted too, because a store that differed from those of its peers may
     // have numbered the revisions differently than the rebuilt store will.
     rmSync(this.authorsPath, { recursive: true, force: true });
-    moveAside(this.storePath(), join(this.member, "damaged"));
+    const [path, damaged] = [this.storePath(), join(this.member, "damaged")];
+    if (!isThere(path)) return;
+    if (mustKeepStore(path)) {
+      discardStoreNow(path);
+      return;
+    }
+    discardStoreNow(damaged);
+    renameSync(path, damaged);
+    syncDirectoryNow(this.member);
   }
 
   /** Moves the log's files to `damaged` on the same file system. */
@@ -358,7 +370,7 @@ export class DataDir {
   }
 
   /**
-   * Deletes all stores but the one in use. If that one is missing, throws "corruption" instead, because another store may hold
+   * Discards all stores but the one in use. If that one is missing, throws "corruption" instead, because another store may hold
    * what is left of the data.
    */
   dropUnusedStores(): void {
@@ -368,8 +380,7 @@ export class DataDir {
     }
     for (const { name } of entriesOf(this.member)) {
       const path = join(this.member, name);
-      if (STORE_DIRECTORY.test(name) && path !== used)
-        rmSync(path, { recursive: true, force: true });
+      if (STORE_DIRECTORY.test(name) && path !== used) discardStoreNow(path);
     }
   }
 
@@ -397,7 +408,9 @@ export class DataDir {
   dropUnfinished(): void {
     for (const { name } of entriesOf(this.member)) {
       if (name === "LOCK" || name === "wal" || !MEMBER_ENTRY.test(name)) continue;
-      rmSync(join(this.member, name), { recursive: true, force: true });
+      const path = join(this.member, name);
+      if (STORE_DIRECTORY.test(name)) discardStoreNow(path);
+      else rmSync(path, { recursive: true, force: true });
     }
     if (isThere(this.wal)) this.dropLog();
   }
@@ -405,18 +418,6 @@ export class DataDir {
   #write(name: string, text: string): void {
     replaceFileNow(join(this.member, name), `${text}\n`);
   }
-}
-
-function moveAside(path: string, aside: string): void {
-  if (!isThere(path)) return;
-  rmSync(aside, { recursive: true, force: true });
-  renameSync(path, aside);
-  syncDirectoryNow(dirname(path));
-}
-
-/** Whether the path exists. Throws if it is not accessible, which must not count as absent. */
-function isThere(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
 function entriesOf(directory: string): Dirent[] {

@@ -173,6 +173,13 @@ function shownVitals(
     release: printable(vitals.release),
     peers: vitals.peers.map((peer) => ({ ...peer, id: idText(peer.id), name: nameOf(peer.id) })),
     certificates: vitals.certificates.map((one) => ({ ...one, use: printable(one.use) })),
+    setAside: vitals.setAside.map(({ path, what, bytes, restoreCommand, deleteCommand }) => ({
+      path: printable(path),
+      what: printable(what),
+      bytes,
+      restoreCommand: printable(restoreCommand),
+      deleteCommand: printable(deleteCommand),
+    })),
     mostConnections: shownShare(vitals.mostConnections),
     repeatedWatchers: shownShare(vitals.repeatedWatchers),
     disk: vitals.disk ?? diskVitals({}),

@@ -55,6 +55,11 @@ export class Alarms {
     return this.#raised.size > 0 && this.list().some(isFreeze);
   }
 
+  /** Whether an alarm says that the data of some members differs. A freeze does not. */
+  get isDataInDoubt(): boolean {
+    return this.list(AlarmType.corrupt).some((alarm) => !isFreeze(alarm));
+  }
+
   /** Returns the error for a command; null if no alarm forbids it. */
   errorFor(kind: CommandKind): ApiError | null {
     return this.#raised.size === 0 ? null : errorOfAlarms(kind, this.list());

@@ -55,7 +55,12 @@ async function condemn(accuser: Member, accused: Member): Promise<void> {
   const identityOf = ({ dataDir }: Member) => new DataDir(dataDir, null).readIdentity();
   const { memberId } = identityOf(accused);
   const handshake = makeHandshake(identityOf(accuser), memberId);
-  const request = { handshake, reason: "its hash differs", condemned: [memberId] };
+  const request = {
+    handshake,
+    reason: "its hash differs",
+    condemned: [memberId],
+    byWitnesses: true,
+  };
   await withClient({ endpoint: new URL(accused.peerUrl).host }, (client) =>
     client.send(Peer.condemn.path, encodeCondemnRequest(request)),
   );

@@ -3,7 +3,8 @@
  * prints one line for each candidate: the word, a tab, and its help text. A candidate that ends in `=` is a flag that still needs
  * its value, so the scripts for bash and zsh add no space after it.
  */
-import { pathToType, shellWord } from "./greeting.ts";
+import { shellWord } from "../../../src/base/shell-word.ts";
+import { pathToType } from "./greeting.ts";
 
 const BASH = `# Load it in ~/.bashrc: source <(quorate completion bash)
 _quorate() {

@@ -1,5 +1,6 @@
 /** Formats the text that a terminal shows after members have started: how to connect to them, and how to stop them. */
 import { delimiter, dirname, resolve } from "node:path";
+import { shellWord } from "../../../src/base/shell-word.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
 import { asCalled } from "../../runtime/program.ts";
 
@@ -49,9 +50,4 @@ export function commandLine(args: readonly string[]): string {
   const line = asCalled(["quorate", ...args.map(shellWord)].join(" "));
   // If the program was started under one of etcd's names, the line may begin with such a name instead.
   return line.replace(/^quorate/, (name) => shellWord(pathToType() ?? name));
-}
-
-/** Quotes the text for a POSIX shell, unless all its characters are safe without quotes. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -101,14 +101,18 @@ export function findingsText(
   const summaryLabel = findings.every(({ severity }) => severity === "ok") ? "ok" : "checked";
   const paragraphs = findings.map((finding) => {
     const { severity, cause, effect, remedy } = finding;
+    const okLabel = finding.kind === "setAside" ? "note" : summaryLabel;
     const when = severity === "ok" ? "" : `${whenText(finding, nowMs)}: `;
     const lines = [
-      (severity === "ok" ? summaryLabel : severity).toUpperCase().padEnd(INDENT.length) +
+      (severity === "ok" ? okLabel : severity).toUpperCase().padEnd(INDENT.length) +
         when +
         cause.replaceAll("\n", `\n${INDENT}  `),
       ...(effect === "" ? [] : [`${INDENT}Effect: ${effect}`]),
       ...(remedy === "" ? [] : [`${INDENT}Remedy: ${remedy}`]),
     ];
+    const [first = "", ...rest] = lines.join("\n").split("\n");
+    // A command that is wrapped cannot be pasted.
+    if (finding.kind === "setAside") return `${[fitText(first, width), ...rest].join("\n")}\n`;
     return `${fitText(lines.join("\n"), width)}\n`;
   });
   return paragraphs.join("\n");

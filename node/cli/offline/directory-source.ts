@@ -7,6 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
+import { basename, dirname } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
@@ -36,16 +37,14 @@ export class DirectorySource implements MemberSource {
    * process uses the directory, or if it holds no member.
    */
   static async open(path: string, io: CommandIo, config: Config): Promise<DirectorySource> {
-    const dataDir = new DataDir(path, null);
+    // The copy from before a forced cluster is a `member` directory with another name.
+    const dataDir = basename(path).startsWith("member.before-")
+      ? new DataDir(dirname(path), null, basename(path))
+      : new DataDir(path, null);
     refuseUnfinishedRestore(dataDir);
     dataDir.checkFormat();
     throwIfIncomplete(dataDir);
-    if (config.initialCluster.size > 1) {
-      throw new QuorateError(
-        "configuration",
-        "a data directory can only be restored as a single-member cluster: list only that member in --initial-cluster, and add the others once it is running",
-      );
-    }
+    requireSingleMember(config);
     const lock = await takeLock(dataDir);
     try {
       return new DirectorySource(dataDir, io, config, () => lock.close());
@@ -106,6 +105,14 @@ export class DirectorySource implements MemberSource {
       await machine.close();
     }
   }
+}
+
+export function requireSingleMember(config: Config): void {
+  if (config.initialCluster.size <= 1) return;
+  throw new QuorateError(
+    "configuration",
+    "a data directory can only be restored as a single-member cluster: list only that member in --initial-cluster, and add the others once it is running",
+  );
 }
 
 function throwIfIncomplete(dataDir: DataDir): void {

@@ -2,6 +2,7 @@
  * Opens the data that `snapshot restore` and `snapshot extract` read. Depending on the arguments, the source is one of these:
  *
  * - the data directory of a stopped member
+ * - a store that a member has set aside
  * - a snapshot file
  * - a snapshot file and the archived log after it (`--log`), up to a time, a revision, or the end of that log
  */
@@ -17,6 +18,7 @@ import type { MemberSource } from "./build-member.ts";
 import { DirectorySource } from "./directory-source.ts";
 import { FileSource } from "./file-source.ts";
 import { LogSource } from "./log-source.ts";
+import { isStore, StoreSource } from "./store-source.ts";
 import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
 /** The flags that select the source. Only `snapshot restore` has the optional ones. */
@@ -54,6 +56,7 @@ export async function openRestoreSource(
         `--follow requires the snapshot to be restored unchanged: remove --${conflictingFlag}`,
       );
   }
+  if (isDirectory && isStore(path)) return new StoreSource(path, config);
   if (isDirectory) return await DirectorySource.open(path, io, config);
   const skipHashCheck = flags["skip-hash-check"];
   if (folder === null) return await FileSource.open(path, io, skipHashCheck, follow);

@@ -16,7 +16,7 @@ import { openRestoreSource } from "./restore-source.ts";
 export const COMMAND = command({
   usage: "FILE --data-dir DIR",
   about:
-    "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. The new cluster keeps the\nkeys, leases, users, and roles, but has new members. Run the command once for each member, with the same file and the same\n--initial-cluster. FILE may also be the data directory of a stopped member, or a copy of a data directory from a volume snapshot.\nWith --log, the command also replays the archived log after the snapshot, up to a given time or to the end of the log.",
+    "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. The new cluster keeps the\nkeys, leases, users, and roles, but has new members. Run the command once for each member, with the same file and the same\n--initial-cluster. FILE may also be a stopped member's data directory, a volume snapshot of one, or what a member has set aside.\nWith --log, the command also replays the archived log after the snapshot, up to a given time or to the end of the log.",
   flags: { ...RESTORE_FLAGS, ...FORMAT_FLAGS },
   async run(flags, io, [path]) {
     const format = formatOf(flags);

@@ -500,14 +500,21 @@ export interface MemberVitals {
   ignoredPeers: number;
   /** Automatic compaction is off. */
   keepsAllHistory: boolean;
+  /** Since 0.5.0, only for root, and not with `vitals_only`. */
+  setAside: readonly SetAside[];
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  for (let at = m.setAside.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendSetAside(w, m.setAside[at] as SetAside);
+    w.wrap(186, before);
+  }
   if (m.keepsAllHistory) {
     w.bool(176, m.keepsAllHistory);
   }
@@ -598,11 +605,12 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
   let certificatesList: CertificateVitals[] | null = null;
+  let setAsideList: SetAside[] | null = null;
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
@@ -710,6 +718,12 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
         m.keepsAllHistory = r.bool();
         break;
       }
+      case 186: {
+        const outer = r.enter();
+        m.setAside = setAsideList = appended(setAsideList, m.setAside, mergeSetAside(r, setAside()));
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_MemberVitals);
     }
@@ -719,6 +733,83 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
 
 export function decodeMemberVitals(buffer: Uint8Array, start = 0, end: number = buffer.length): MemberVitals {
   return mergeMemberVitals(openReader(buffer, start, end), memberVitals());
+}
+
+/** A copy of earlier data on the member's volume. */
+export interface SetAside {
+  path: string;
+  /** A noun phrase, such as "a damaged log". */
+  what: string;
+  bytes: number;
+  /** For a shell on the member's machine. The first is empty if the copy cannot be restored by itself. */
+  restoreCommand: string;
+  deleteCommand: string;
+}
+
+export function setAside(init: Partial<SetAside> | null = null): SetAside {
+  const m: SetAside = { path: "", what: "", bytes: 0, restoreCommand: "", deleteCommand: "" };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendSetAside(w: Writer, m: SetAside): void {
+  if (m.deleteCommand !== "") {
+    w.string(42, m.deleteCommand);
+  }
+  if (m.restoreCommand !== "") {
+    w.string(34, m.restoreCommand);
+  }
+  if (m.bytes !== 0) {
+    w.int(24, m.bytes);
+  }
+  if (m.what !== "") {
+    w.string(18, m.what);
+  }
+  if (m.path !== "") {
+    w.string(10, m.path);
+  }
+}
+
+export function encodeSetAside(m: SetAside): Uint8Array {
+  const w = openWriter();
+  appendSetAside(w, m);
+  return w.finish();
+}
+
+const KNOWN_SetAside: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
+
+export function mergeSetAside(r: Reader, m: SetAside): SetAside {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.path = r.string();
+        break;
+      }
+      case 18: {
+        m.what = r.string();
+        break;
+      }
+      case 24: {
+        m.bytes = r.int64();
+        break;
+      }
+      case 34: {
+        m.restoreCommand = r.string();
+        break;
+      }
+      case 42: {
+        m.deleteCommand = r.string();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_SetAside);
+    }
+  }
+  return m;
+}
+
+export function decodeSetAside(buffer: Uint8Array, start = 0, end: number = buffer.length): SetAside {
+  return mergeSetAside(openReader(buffer, start, end), setAside());
 }
 
 export interface ClientShare {

@@ -6,7 +6,7 @@ import type { FindingKind } from "../doctor-report.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 
-export type FaultKind = Exclude<FindingKind, "checked" | "volatileDisk">;
+export type FaultKind = Exclude<FindingKind, "checked" | "setAside" | "volatileDisk">;
 
 export interface Period {
   readonly fromMs: number;

@@ -12,6 +12,7 @@
  * The last finding is a summary of what was checked.
  */
 import { assertDefined } from "../../base/assert.ts";
+import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import type { Diagnosis, Finding } from "../doctor-report.ts";
 import { ADVICE } from "./advice.ts";
@@ -97,7 +98,9 @@ export function judge(evidence: Evidence): Diagnosis {
     [summary, ...minorFailures.map(({ cause }) => `Note: ${cause}`)].join("\n"),
   );
   const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
-  const all = isAnyAnswering ? [...findings, summaryFinding] : [nobodyAnswers(evidence)];
+  const all = isAnyAnswering
+    ? [...findings, ...setAsideFindings(evidence), summaryFinding]
+    : [nobodyAnswers(evidence)];
   return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
 }
 
@@ -282,6 +285,22 @@ function nobodyAnswers(evidence: Evidence): Finding {
       ? `A member does that while it has too many connections, and a proxy while the members are down. ${ADVICE.connections[1]}`
       : "Start the members, or check --endpoints and the certificates.",
   };
+}
+
+/** Lists the earlier data on the members' volumes. It is no fault, but only a person deletes it. */
+function setAsideFindings({ members }: Evidence): Finding[] {
+  return members.flatMap(({ name, vitals }) =>
+    (vitals?.setAside ?? []).map(({ path, what, bytes, restoreCommand, deleteCommand }) => {
+      const lines = [
+        `${name} has set aside ${what}: ${size(bytes)} in ${path}. On its machine or in its pod:`,
+        ...(restoreCommand === ""
+          ? []
+          : [`To restore it as a new cluster, run \`${restoreCommand}\``]),
+        `To delete it, run \`${deleteCommand}\``,
+      ];
+      return { ...okFinding(lines.join("\n")), kind: "setAside", member: name };
+    }),
+  );
 }
 
 /** Returns the finding with the severity "ok", whose `cause` says what was checked. */

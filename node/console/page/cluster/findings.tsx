@@ -85,7 +85,7 @@ export function Findings(props: { readonly pulse: Pulse; readonly period: string
             <span class={summaryTone} role="img" aria-label={summaryTone}>
               <Icon name={summaryTone} />
             </span>
-            <p>{cause.replace(UNCHECKED_SENTENCES, "")}</p>
+            <p>{withCode(cause.replace(UNCHECKED_SENTENCES, ""))}</p>
           </li>
         ))}
         <NotChecked {...data} />

@@ -13,6 +13,7 @@ import { copyBytes } from "../../../../src/base/bytes.ts";
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
 import { EVENTS_PER_TURN } from "../../../recorder/event-file.ts";
 import { systemScheduler } from "../../../runtime/scheduler.ts";
+import { findSetAside } from "../../../storage/set-aside.ts";
 import type { ReportContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import type { Principal } from "../../access/principal.ts";
@@ -68,6 +69,7 @@ async function answer(
 ): Promise<void> {
   const { events, recorder } = context;
   await events.load();
+  const setAside = vitalsOnly || isRedacted ? [] : await findSetAside(context.dataDir);
   // Include what the recorder would otherwise record only at its next tick.
   recorder.flush();
   const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
@@ -80,12 +82,13 @@ async function answer(
     const batch = newest.slice(at, at + EVENTS_PER_TURN);
     parts.push(encode({ events: batch.map(isRedacted ? redacted : withoutDetail) }));
   }
+  const vitals = recorder.vitals(setAside);
   const otherFields = encode({
     header: headerOf(context, context.machine.store.revision),
     more: newest.length < found.length,
     isRedacted,
     oldestUnixMs: events.oldestUnixMs,
-    vitals: isRedacted ? redactedVitals(recorder.vitals()) : recorder.vitals(),
+    vitals: isRedacted ? redactedVitals(vitals) : vitals,
   });
   call.replyWhole([...parts, otherFields]);
 }

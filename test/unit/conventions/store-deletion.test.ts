@@ -1,0 +1,43 @@
+/** A member deletes its stores in one place, which asks whether the copies that remain contain them. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { readTree } from "./scan.ts";
+
+const GATE = "node/storage/discard-store.ts";
+/** How often other files delete a whole directory, and why that is never a store that has served. */
+const OTHERS: Readonly<Record<string, readonly [count: number, what: string]>> = {
+  "node/boot/adopt.ts": [
+    4,
+    "locks, drafts, and the empty database of an etcd that failed to start",
+  ],
+  "node/boot/copy-aside.ts": [2, "an incomplete copy"],
+  "node/boot/etcd-data.ts": [1, "the file that keeps etcd from starting"],
+  "node/boot/first-start.ts": [1, "a directory without an identity"],
+  "node/boot/revert.ts": [3, "a lock, drafts, and the remains of an etcd that failed to start"],
+  "node/storage/data-dir.ts": [
+    3,
+    "the authors, an earlier damaged log, and the other files of an interrupted first start",
+  ],
+};
+
+describe("a member's stores", () => {
+  const folders =
+    "admission boot consensus follow integrity member peer recorder rpc storage".split(" ");
+  const files = readTree(
+    folders.map((name) => `node/${name}`),
+    /\.ts$/,
+  );
+
+  it("are deleted only by the file that asks reasonToKeep", () => {
+    const counts = files
+      .filter(({ path }) => path !== GATE)
+      .map(
+        ({ path, text }) =>
+          [path, text.match(/\brm(?:Sync)?\([^;]*recursive/g)?.length ?? 0] as const,
+      )
+      .filter(([, count]) => count > 0);
+    const allowed = Object.entries(OTHERS).map(([path, [count]]) => [path, count]);
+    assert.deepEqual(Object.fromEntries(counts), Object.fromEntries(allowed));
+    assert.match(files.find(({ path }) => path === GATE)?.text ?? "", /reasonToKeep\(/);
+  });
+});
