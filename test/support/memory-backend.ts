@@ -79,6 +79,11 @@ export class MemoryBackend implements Backend {
     return new MemoryBackend({}, this.#flushed.copy());
   }
 
+  /** The records that survive any crash. The store may be closed. */
+  flushedRows(): readonly BackendRow[] {
+    return this.#flushed.rows();
+  }
+
   /** Changes a stored value as a bad disk would. `mutate` gets a copy of it, and returns null to delete the record. */
   damage(key: Uint8Array, mutate: (value: Uint8Array) => Uint8Array | null): void {
     const value = this.#table.get(toKey(key));
@@ -260,6 +265,10 @@ class Table {
 
   get(name: string): Uint8Array | undefined {
     return this.#values.get(name);
+  }
+
+  rows(): BackendRow[] {
+    return Array.from(this.#values, ([name, value]) => [Buffer.from(name, "latin1"), value]);
   }
 
   between(from: string, end: string | null): string[] {

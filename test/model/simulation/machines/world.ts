@@ -22,6 +22,8 @@ export class World {
   /** Set by what runs code of a process, and by what does not because the process has ended or waits for nothing any more. */
   hasRun = false;
   hasSkipped = false;
+  /** Called between any two events. It throws to end the run. */
+  invariant: () => void = () => {};
   #failure: unknown = null;
 
   constructor(seed: number) {
@@ -69,6 +71,7 @@ export class World {
     reject: (error: unknown) => void,
   ): void {
     try {
+      this.invariant();
       do {
         this.hasRun = false;
         this.hasSkipped = false;

@@ -16,6 +16,7 @@ import type { ArchiveProgram } from "./archiver.ts";
 import { Authentication } from "./authentication.ts";
 import { BusyClients } from "./busy-clients.ts";
 import { SimulatedClient } from "./client.ts";
+import { Differences } from "./differences.ts";
 import { Failovers } from "./failovers.ts";
 import { Faults, type FaultTarget } from "./faults.ts";
 import { HungTransfers, type ScenarioParts } from "./hung-transfers.ts";
@@ -225,7 +226,8 @@ class Cluster implements FaultTarget {
     const initial = this.#initialCluster(this.#members.map(({ peerUrl }) => peerUrl));
     const mistakes = this.#planMistakes();
     for (const member of this.#members) member.join(initial, "new");
-    if (this.#settings.has("resets")) return await this.#reset();
+    if (this.#settings.has("resets")) return await this.#playAlone("resets", Resets);
+    if (this.#settings.has("differences")) return await this.#playAlone("differences", Differences);
     for (const member of this.#members) {
       const asGuest = (): void => void this.#authentication?.readRevoked(member);
       member.onStart = () => void askAfterStart(this.#client, member, asGuest);
@@ -301,17 +303,18 @@ class Cluster implements FaultTarget {
       if (member === one || random.chance(0.3)) member.useRelease(released, mayExit);
   }
 
-  async #reset(): Promise<Outcome> {
+  /** Plays a scenario that has its own clients, and that alone decides which data is lost. */
+  async #playAlone(part: Part, Scenario: typeof Resets | typeof Differences): Promise<Outcome> {
     this.#faults.loseCopy();
-    const resets = new Resets({
+    const scenario = new Scenario({
       client: this.#client,
-      random: this.world.random.fork("resets"),
+      random: this.world.random.fork(part),
       members: this.#members,
       faults: this.#faults,
       faultsMs: this.#settings.faultsMs,
       log: this.#log,
     });
-    await this.#await("every request ends", resets.run(), RESETS_MS);
+    await this.#await("every request ends", scenario.run(), RESETS_MS);
     return this.#verify(0);
   }
 

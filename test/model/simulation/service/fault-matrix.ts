@@ -48,6 +48,7 @@ const ROWS: readonly Row[] = [
   },
   { id: "D7", fault: "disks are slow", events: ["disk slow", "disk stalled"] },
   { id: "D8", fault: "a data directory is lost", events: ["data directory lost"] },
+  { id: "D9", fault: "a member's data is intact but wrong", events: ["data of a member changed"] },
   { id: "C1", fault: "members are added and removed", events: ["voter added", "member removed"] },
   { id: "C2", fault: "learners join", events: ["learner added", "learner promoted"] },
   { id: "K1", fault: "clients read slowly", events: ["clients read slowly"] },

@@ -47,7 +47,7 @@ export class HungTransfers {
     const rebuilds = random.chance(0.3);
     receiver.kill(true);
     await this.#within("a living majority serves", SERVING_MS_MAX, this.#fill(others));
-    if (rebuilds) loseStore(receiver);
+    if (rebuilds) receiver.loseStore();
     else await this.#dropLogs(others);
     const leader = await this.#within("a leader is elected", SERVING_MS_MAX, this.#leader(others));
     // A member that rebuilds itself asks the followers first.
@@ -137,8 +137,4 @@ function filesOf({ machine }: Member): Map<string, unknown> {
 
 function storesOf(member: Member): readonly string[] {
   return [...filesOf(member).keys()].filter((name) => name.startsWith("store."));
-}
-
-function loseStore(member: Member): void {
-  for (const name of storesOf(member)) filesOf(member).delete(name);
 }

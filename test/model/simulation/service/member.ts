@@ -41,6 +41,8 @@ export class Member implements ProcessOwner, Endpoint {
   snapshotsInstalled = 0;
   /** Called when a process of the member begins. */
   onStart: () => void = () => {};
+  /** Called with each line of its log. */
+  onLine: (line: string) => void = () => {};
   #program: MemberProgram;
   /** The program from the next start on; null for the same one. */
   #next: MemberProgram | null;
@@ -238,6 +240,18 @@ export class Member implements ProcessOwner, Endpoint {
     this.machine.disk.damage(/\.values$/, kind);
   }
 
+  /** Ends the process, and deletes its stores. */
+  loseStore(): void {
+    this.machine.end(true);
+    const { entries } = this.machine.disk.directory(`${DATA_DIR}/member`, "list");
+    for (const name of entries.keys()) if (name.startsWith("store.")) entries.delete(name);
+  }
+
+  /** Its data may be lost, or differ from that of the others. */
+  expectRebuild(): void {
+    this.#isDamaged = true;
+  }
+
   /** The administrator ends the process of a member that was removed. */
   leave(): void {
     this.hasLeft = true;
@@ -259,6 +273,7 @@ export class Member implements ProcessOwner, Endpoint {
     if ((this.mayBeRefused || this.#mayExit) && REFUSAL.test(line)) this.refusal = line;
     this.#stopsOnFullDisk ||= this.#isRestarting && /fatal error.*ENOSPC/.test(line);
     this.#log(`${this.name} ${line}`);
+    this.onLine(line);
     // Its repair would hide the loss from all clients.
     if (!this.#isDamaged && DAMAGED_VALUES.test(line))
       this.machine.world.fail(new Violation(`no crash damages a value file: ${this.name} ${line}`));

@@ -2,6 +2,7 @@
 import type { SourceChange } from "../machines/program.ts";
 import { ADMISSION_MUTANTS } from "./admission-mutants.ts";
 import { ARCHIVE_MUTANTS } from "./archive-mutants.ts";
+import { COPY_MUTANTS } from "./copy-mutants.ts";
 import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
 import type { Part } from "./settings.ts";
 import { VALUE_MUTANTS } from "./value-mutants.ts";
@@ -18,6 +19,7 @@ export interface Mutant extends SourceChange {
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   ...ADMISSION_MUTANTS,
   ...ARCHIVE_MUTANTS,
+  ...COPY_MUTANTS,
   ...FAILOVER_MUTANTS,
   ...VALUE_MUTANTS,
   "a member answers linearizable reads from its own state": {

@@ -44,6 +44,8 @@ const SHARES = {
   noCaches: 0.25,
   /** Such a run takes several times as long as others. */
   busyClients: 0.1,
+  /** The members compare their data, and that of one becomes wrong. Such a run has no other part. */
+  differences: 0.08,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
@@ -78,13 +80,16 @@ export interface Settings {
 /** `needs` names the parts of the run. If it is null, the seed decides. */
 export function drawSettings(random: Prng, needs: readonly Part[] | null): Settings {
   const parts = new Set<string>(needs ?? drawParts(random.fork("parts")));
+  const differs = parts.has("differences");
+  for (const part of parts) if (differs && part !== "differences") parts.delete(part);
   const isReset = parts.has("resets");
+  const hasOwnClients = isReset || differs;
   for (const part of parts)
     if (isReset && part !== "resets" && part !== "released") parts.delete(part);
   const isLong = random.chance(0.04);
   // A standby knows the first members, and no password.
   const mayChange =
-    !isReset && needs?.includes("standby") !== true && needs?.includes("mistakes") !== true;
+    !hasOwnClients && needs?.includes("standby") !== true && needs?.includes("mistakes") !== true;
   const usesAuthentication = random.chance(0.3) && mayChange;
   // Without a quorum no client gets a token, and the administrator could not find out whether a member was added.
   const changesMembers = random.chance(0.3) && mayChange && !usesAuthentication;
@@ -113,7 +118,7 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
     faultsMs: isLong ? LONG_MS : isArchived ? ARCHIVING_MS : shortMs,
     pace: isLong ? 1 : pick(random, isArchived ? [1, 2] : [2, 4]),
     members: Math.max(
-      isReset || parts.has("mistakes") || parts.has("busyClients") ? 3 : 1,
+      hasOwnClients || parts.has("mistakes") || parts.has("busyClients") ? 3 : 1,
       pick(random, [1, 3, 3, 3, 5]),
     ),
     clockRates: random.chance(0.2) ? CLOCK_RATES : [],
@@ -121,7 +126,8 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
     flags: [
       ...drawFlags(random),
       ...(parts.has("busyClients") ? drawBusyFlags(random) : []),
-      ...(parts.has("hangs") ? SHORT_LOG : []),
+      ...(parts.has("hangs") || differs ? SHORT_LOG : []),
+      ...(differs ? [`--corrupt-check-time=${pick(random, [1, 3, 10])}s`] : []),
       ...(CALM_PARTS.some((part) => parts.has(part)) ? DEFAULT_TIMEOUTS : []),
       ...(parts.has("valueFiles") ? FREQUENT_SCRUB : []),
       ...(parts.has("noCaches") ? NO_CACHES : []),

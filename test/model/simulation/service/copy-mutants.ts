@@ -1,0 +1,35 @@
+/** Deliberate bugs with which members destroy the last right copy of a write. */
+import { KEPT } from "./kept-writes.ts";
+import type { Mutant } from "./mutants.ts";
+
+const EVERY_HASH_COUNTS = {
+  file: "src/base/witnesses.ts",
+  find: "group.filter(({ isWitness }) => isWitness).length",
+  replace: "group.length",
+};
+
+export const COPY_MUTANTS: Readonly<Record<string, Mutant>> = {
+  "a copy is a witness for its source, and the outvoted store is deleted": {
+    ...EVERY_HASH_COUNTS,
+    also: [
+      {
+        file: "node/storage/discard-store.ts",
+        find: '? "differs" : null',
+        replace: "? null : null",
+      },
+      // Otherwise the store would last until the next rebuild.
+      {
+        file: "node/storage/data-dir.ts",
+        find: "if (mustKeepStore(path)) {",
+        replace: 'if (isThere(join(path, "DOUBT"))) {',
+      },
+    ],
+    claim: KEPT,
+    needs: ["differences"],
+  },
+  "a copy is a witness for its source": {
+    ...EVERY_HASH_COUNTS,
+    claim: "wrong data never wins without an alarm",
+    needs: ["differences"],
+  },
+};
