@@ -169,7 +169,7 @@ export class Member implements Replica {
   readonly #options: MemberOptions;
   readonly #raft: Raft;
   readonly #storage: MemberRaftStorage;
-  readonly #retention: LogRetention;
+  readonly retention: LogRetention;
   readonly #selfRemoval: SelfRemoval;
   readonly #spaceQuota: SpaceQuota = new SpaceQuota(this);
   readonly #periodicTasks: PeriodicTasks;
@@ -224,7 +224,7 @@ export class Member implements Replica {
     this.restartGate = new RestartGate(this, opened);
     this.detours = new Detours(this);
     this.peers = this.#buildPeerCalls();
-    this.snapshots = new SnapshotTransfer(this, () => this.#retention.flushApplied());
+    this.snapshots = new SnapshotTransfer(this);
     this.space = new StoreSpace(() => this.#machine, config.quotaBytes);
     this.storeFormat = new FormatKeeper(this);
     this.#selfRemoval = new SelfRemoval(this, options.onEnd);
@@ -242,12 +242,11 @@ export class Member implements Replica {
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs, systemTime);
     this.holders = new LeaseHolders(this);
-    this.#retention = new LogRetention({
+    const firstNeeded = (nowMs: number): number =>
+      Math.min(this.logReaders.firstNeeded(nowMs), this.snapshots.firstNeeded());
+    this.retention = new LogRetention({
       wal: this.wal,
-      readers: {
-        firstNeeded: (nowMs) =>
-          Math.min(this.logReaders.firstNeeded(nowMs), this.snapshots.firstNeeded()),
-      },
+      readers: { firstNeeded },
       machine: () => this.#machine,
       storePath: () => this.#storePath,
       disk: this.dataDir.space,
@@ -257,7 +256,7 @@ export class Member implements Replica {
       onFatal: options.onFatal,
     });
     this.recorder = new Recorder(this);
-    this.#periodicTasks = new PeriodicTasks(this, this.version, this.#selfRemoval, this.#retention);
+    this.#periodicTasks = new PeriodicTasks(this, this.version, this.#selfRemoval, this.retention);
     this.#listenTo(this.#machine);
   }
 
@@ -313,7 +312,7 @@ export class Member implements Replica {
     this.authenticator.passwords.close();
     await this.admission.stop();
     await this.usage.stop();
-    await this.#retention.settle();
+    await this.retention.settle();
     await this.logTimes.close();
     await this.authors.close(this.#machine);
     await this.recorder.stop();

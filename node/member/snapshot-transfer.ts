@@ -45,6 +45,7 @@ export interface SnapshotTransferContext {
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
   readonly origin: Origin;
+  readonly retention: { flushApplied(): Promise<void> };
   readonly loop: RaftLoop;
   readonly machine: StateMachine;
   readonly peers: PeerCalls;
@@ -77,7 +78,6 @@ interface Sending {
 export class SnapshotTransfer implements SnapshotTarget {
   readonly inbox: SnapshotInbox;
   readonly #context: SnapshotTransferContext;
-  readonly #flushStore: () => Promise<void>;
   readonly #sending = new Map<MemberId, Sending>();
   readonly #catchingUp = new Map<MemberId, CatchingUp>();
   /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
@@ -86,9 +86,8 @@ export class SnapshotTransfer implements SnapshotTarget {
   #candidate: Candidate | null = null;
   #isClosed = false;
 
-  constructor(context: SnapshotTransferContext, flushStore: () => Promise<void>) {
+  constructor(context: SnapshotTransferContext) {
     this.#context = context;
-    this.#flushStore = flushStore;
     this.inbox = new SnapshotInbox(this, context.logger);
   }
 
@@ -241,11 +240,11 @@ export class SnapshotTransfer implements SnapshotTarget {
    * learns of the alarm only from the snapshot.
    */
   async #maybeDoubtStore(received: StateMachine): Promise<void> {
-    const { dataDir, machine } = this.#context;
+    const { dataDir, machine, retention } = this.#context;
     const hasData = machine.members.list().length > 0;
     if (!hasData || ![machine, received].some(({ alarms }) => alarms.isDataInDoubt)) return;
     // The snapshot also replaces the log, which has the only durable copy of the last writes.
-    await this.#flushStore();
+    await retention.flushApplied();
     doubtStore(dataDir.storePath(), "a snapshot arrived during the alarm CORRUPT");
   }
 

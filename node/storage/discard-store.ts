@@ -2,8 +2,8 @@
  * The only place where a member deletes a store. src/base/copies.ts decides whether it may. A store that must stay becomes
  * `kept-store.<n>`, which only a person deletes.
  *
- * What is known against a store is in the file DOUBT inside it. The file is written before the store is replaced, so the next start
- * decides the same after a crash.
+ * What is known against a store is in the file DOUBT inside it. The file is written before the store is replaced, so the next
+ * start decides the same after a crash.
  */
 import { renameSync, rmSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";

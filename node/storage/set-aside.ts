@@ -1,4 +1,4 @@
-/** Finds the copies that are set aside on a member's volume, and words the commands with which a person restores or deletes them. */
+/** Finds the copies that are set aside on a member's volume, and the commands with which a person restores or deletes them. */
 import { readdirSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
@@ -78,7 +78,7 @@ export async function findSetAside(dataDir: DataDir): Promise<SetAside[]> {
 async function listSetAside(dataDir: DataDir): Promise<SetAside[]> {
   const found: SetAside[] = [];
   for (const { folder, prefix, what, source } of kindsOf(dataDir)) {
-    for (const name of (await readdir(folder).catch(() => [])).toSorted()) {
+    for (const name of (await readdir(folder).catch((): string[] => [])).toSorted()) {
       // A draft is incomplete.
       if (!name.startsWith(prefix) || name.endsWith(".new")) continue;
       const path = join(folder, name);

@@ -7,6 +7,7 @@ import { readTree, withoutComments } from "./scan.ts";
 const OWN_FILES: readonly string[] = [
   "node/boot/boot-disk.ts",
   "node/cli/offline/archived-log.ts",
+  "node/cli/offline/store-source.ts",
   "node/etcd-database/snap-file.ts",
   "node/metrics/",
   "node/console/assets.ts",

@@ -9,7 +9,7 @@ import type { Member } from "./member.ts";
 
 export const KEPT = "each acknowledged write is on some copy that is kept";
 const RIGHT = "right";
-/** The polynomial of CRC-32. Adding it to a record changes no checksum of the store, but it does change the hash of the history. */
+/** The polynomial of CRC-32. Adding it to a record changes no checksum of the store, but it changes the hash of the history. */
 const POLYNOMIAL = [0x41, 0x06, 0x71, 0xdb, 0x01];
 const VALUE = /<(\d+)=(.{5})>/s;
 /** These calls remove nothing. A log file is renamed before it is overwritten. */

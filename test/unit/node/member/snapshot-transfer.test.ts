@@ -40,6 +40,7 @@ it("Raft gets no snapshot whose sender was found to have another history during 
     identity: { memberId: 1n },
     admission: { isApart: (peer: bigint) => peer === PEER },
     dataDir: { prepareStore: () => {} },
+    machine: { members: { list: () => [] } },
     openMachine: async () => ({ buffer: {}, membership: () => ({}), close }),
     loop: { receive: () => assert.fail("Raft has received the snapshot") },
   } as unknown as SnapshotTransferContext);
@@ -55,7 +56,14 @@ it("Raft answers a leader whose snapshot is rejected because the member has rebu
   const transfer = new SnapshotTransfer({
     identity,
     admission: { accepts: () => true },
-    machine: { appliedIndex: 91, appliedTerm: 3, members, membership: () => ({}) },
+    dataDir: { space: { size: { free: Infinity } } },
+    machine: {
+      appliedIndex: 91,
+      appliedTerm: 3,
+      buffer: { liveBytes: 1 },
+      members,
+      membership: () => ({}),
+    },
     loop: { softState: { term: 3 }, receive },
   } as unknown as SnapshotTransferContext);
   const leader = makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId);
