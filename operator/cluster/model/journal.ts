@@ -443,8 +443,8 @@ export interface Journal {
   /** Absent if no data is set aside. */
   readonly setAside?: SetAsideRecord | undefined;
   /**
-   * Why the last seed has failed, if the same attempt would fail again. `digest` identifies the conditions of that attempt. Absent
-   * after any other result.
+   * Why the last seed has failed, if the same attempt would fail again. `digest` identifies the conditions of that attempt.
+   * Absent after any other result.
    */
   readonly refusedSeed?:
     | {

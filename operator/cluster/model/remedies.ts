@@ -61,6 +61,8 @@ export const REMEDIES = {
     `kubectl annotate quoratecluster ${cluster} -n ${namespace} --overwrite ${annotation}`,
   releaseHold: (cluster: string, namespace: string, annotation: string): string =>
     REMEDIES.dismiss(cluster, namespace, annotation),
+  deleteSetAside: (pod: string, namespace: string, path: string): string =>
+    `kubectl exec ${pod} -n ${namespace} -c ${CONTAINER} -- rm -rf ${path}`,
   createWithoutClaims: (): string =>
     "Delete this cluster and its volume claims, and create it again",
   createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",

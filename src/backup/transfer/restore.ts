@@ -1,8 +1,8 @@
 /**
  * Implements the commands that the operator's restore Jobs run. `transfer restore` builds the data directory of the restored
  * cluster's first member from a stored snapshot. `transfer restore-copy` builds it from a copied volume, which holds the data of
- * a member of another cluster, and `transfer restore-set-aside` from the previous data of an earlier restore. A restore uses these
- * files beside the data directory `D` on the mounted volume:
+ * a member of another cluster, and `transfer restore-set-aside` from the previous data of an earlier restore. A restore uses
+ * these files beside the data directory `D` on the mounted volume:
  *
  * ```
  * D                    data directory of the member

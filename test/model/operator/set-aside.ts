@@ -5,7 +5,7 @@ import type { Case } from "./remedy-cases.ts";
 import type { Disk } from "./consensus.ts";
 import { type Problem, at } from "./problems.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
-import { MINUTE, lineageOf } from "./settled.ts";
+import { MINUTE, conditionOf, lineageOf } from "./settled.ts";
 
 export const STANDBY = { follow: { etcd: { endpoints: ["http://10.1.0.1:2379"] } } };
 export const EARLIER_IMAGE = "example.org/quorate:0.4.0";
@@ -20,7 +20,7 @@ export function firstDisk({ api, world }: Sandbox): Disk {
 export function runPrinted(sandbox: Sandbox, line: string): void {
   for (const command of line.split(" && ")) {
     const [, restored] =
-      /^kubectl quorate restore kv --set-aside (\S+) --acknowledge-data-loss -n data$/.exec(
+      /^kubectl quorate restore kv -n data --set-aside (\S+) --acknowledge-data-loss$/.exec(
         command,
       ) ?? [];
     const [, deleted] =
@@ -66,7 +66,27 @@ const earlierJobs: Problem = {
   },
 };
 
-export const SEED_CASES: { readonly useOperatorImage: readonly [Case<"useOperatorImage">] } = {
+/** The volume has room for one copy, and the cluster needs a second seed. */
+const noRoom: Problem = {
+  spec: { ...STANDBY, storage: { size: "1250Mi" } },
+  later: async (sandbox) => {
+    sandbox.world.source.writes = [...lineageOf(sandbox).writes, 0];
+    await seedAgain(sandbox);
+    sandbox.world.source.restore(0);
+  },
+};
+
+export const SEED_CASES: {
+  readonly [Name in "useOperatorImage" | "deleteSetAside"]: readonly [Case<Name>];
+} = {
+  deleteSetAside: [
+    {
+      problem: noRoom,
+      about: ["kv-0", "data", "/var/lib/quorate/data.before-seed-"],
+      follow: (sandbox) =>
+        runPrinted(sandbox, /kubectl .*/.exec(conditionOf(sandbox, "Stalled"))?.[0] ?? ""),
+    },
+  ],
   useOperatorImage: [
     { problem: earlierJobs, follow: (sandbox) => sandbox.edit({ jobTemplate: null } as object) },
   ],

@@ -73,7 +73,7 @@ function noRoomMessage(view: ClusterView): string {
     ...(oldest === undefined
       ? []
       : [
-          `delete data in status.setAside that you do not need: ${deletionCommand(view, oldest.id)}`,
+          `give up data in status.setAside that you do not need: ${deletionCommand(view, oldest.id)}`,
         ]),
   ];
   return `the cluster needs a new seed, but the volume of ${firstMemberOf(view)} has no room for it beside the present data: ${remedies.join(", or ")}`;

@@ -6,7 +6,7 @@ import { isSameJson } from "../../../base/json.ts";
 import type { Action } from "../../model/action.ts";
 import { type ClusterView, slotOf } from "../../model/cluster-view.ts";
 import type { Journal, Operation } from "../../model/journal.ts";
-import { CONTAINER, claimName } from "../../model/names.ts";
+import { claimName } from "../../model/names.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import {
   DELETED_ANNOTATION,
@@ -63,7 +63,7 @@ function recordOf(
   };
 }
 
-/** Returns why the copy with this ID cannot be restored, or null if it can. No Job can check that while the member has the volume. */
+/** Returns why this copy cannot be restored, or null if it can. No Job can check that while the member has the volume. */
 export function whyNotRestorable(view: ClusterView, id: string): string | null {
   const copy = setAsideCopies(view).find((each) => each.id === id);
   if (copy === undefined) return `status.setAside has no entry with the ID ${id}`;
@@ -79,7 +79,7 @@ export function setAsidePath(id: string): string {
 export function deletionCommand(view: ClusterView, id: string): string {
   const { name, namespace = "" } = view.observed.cluster.metadata;
   const member = firstMemberOf(view);
-  const deletion = `kubectl exec ${member} -n ${namespace} -c ${CONTAINER} -- rm -rf ${setAsidePath(id)}`;
+  const deletion = REMEDIES.deleteSetAside(member, namespace, setAsidePath(id));
   return slotOf(view, member)?.state?.disk?.setAside === undefined
     ? `${deletion} && ${REMEDIES.dismiss(name, namespace, `${DELETED_ANNOTATION}=${id}`)}`
     : deletion;
