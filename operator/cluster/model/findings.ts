@@ -76,3 +76,18 @@ export interface HashOrder {
 
 /** Hashes at one revision and one compact revision, by the name of the member. */
 export type Hashes = ReadonlyMap<string, HistoryHash>;
+
+/** The previous data of a restore or a seed, on the first member's volume. */
+export interface SetAsideCopy {
+  /** The nonce of the restore that has set the data aside. */
+  readonly id: string;
+  readonly bytes: number;
+  /** Whether a seed has set it aside. The task of any other restore has acknowledged the loss of the data. */
+  readonly isFromSeed: boolean;
+}
+
+export interface SetAsideRecord {
+  /** The claim that has the copies. */
+  readonly claimUid: string;
+  readonly copies: readonly SetAsideCopy[];
+}

@@ -19,10 +19,9 @@ import type {
 } from "../../api/gen/types.ts";
 import type { OperationType } from "../../api/operations.ts";
 import type { RestoreStage, SearchedPlace, SnapshotLocation } from "./backup-port.ts";
-import type { Comparison, CoveredState, Doubt } from "./findings.ts";
+import type { Comparison, CoveredState, Doubt, SetAsideRecord } from "./findings.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
-import type { SetAsideRecord } from "./set-aside.ts";
 
 /**
  * The inputs of the pod template besides the spec. They are pinned, which means stored here, so that an upgrade of the operator

@@ -3,22 +3,9 @@
  * data matters most when that member cannot be asked, and because members before 0.5.0 do not report it.
  */
 import type { ClusterView, MemberSlot } from "./cluster-view.ts";
+import type { SetAsideCopy } from "./findings.ts";
 import { isTerminating } from "./kube-types.ts";
 import { claimName } from "./names.ts";
-
-export interface SetAsideCopy {
-  /** The nonce of the restore that has set the data aside. */
-  readonly id: string;
-  readonly bytes: number;
-  /** Whether a seed has set it aside. The task of any other restore has acknowledged the loss of the data. */
-  readonly isFromSeed: boolean;
-}
-
-export interface SetAsideRecord {
-  /** The claim that has the copies. */
-  readonly claimUid: string;
-  readonly copies: readonly SetAsideCopy[];
-}
 
 /** The nonce of a seed begins with this, so that the name of the directory shows its origin even without the journal. */
 export const SEED_PREFIX = "seed-";

@@ -53,7 +53,7 @@ function giveUpIfAsked({ sandbox, chaos, judges }: Scene): void {
   const { api, cluster, world } = sandbox;
   if (cluster.status?.conditions === undefined) return;
   const stalled = conditionOf(sandbox, "Stalled");
-  const [command] = /^NoRoomToSeed/.test(stalled) ? (/kubectl .*/.exec(stalled) ?? []) : [];
+  const [command] = stalled.startsWith("NoRoomToSeed") ? (/kubectl .*/.exec(stalled) ?? []) : [];
   if (command !== undefined) runPrinted(sandbox, command);
   if (!stalled.includes("data-kv-0 is kept, because its data from before a seed")) return;
   if (cluster.status.setAside === undefined) return;

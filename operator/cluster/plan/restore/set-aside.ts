@@ -5,15 +5,11 @@ import { SET_ASIDE_MAX } from "../../../api/schema/cluster-status.ts";
 import { isSameJson } from "../../../base/json.ts";
 import type { Action } from "../../model/action.ts";
 import { type ClusterView, slotOf } from "../../model/cluster-view.ts";
+import type { SetAsideCopy } from "../../model/findings.ts";
 import type { Journal, Operation } from "../../model/journal.ts";
 import { claimName } from "../../model/names.ts";
 import { REMEDIES } from "../../model/remedies.ts";
-import {
-  DELETED_ANNOTATION,
-  SEED_PREFIX,
-  type SetAsideCopy,
-  setAsideCopies,
-} from "../../model/set-aside.ts";
+import { DELETED_ANNOTATION, SEED_PREFIX, setAsideCopies } from "../../model/set-aside.ts";
 import { write } from "../../model/step.ts";
 import { MEMBER_DIR } from "../../objects/layout.ts";
 import { firstMemberOf } from "./restore-cancel.ts";
