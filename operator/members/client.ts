@@ -8,10 +8,11 @@ import { CANARY_KEY } from "../../src/api/impairments.ts";
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
-import { diskVitals, eventsRequest } from "../../src/api/gen/events.ts";
+import { type MemberVitals, diskVitals, eventsRequest } from "../../src/api/gen/events.ts";
 import { Events, Follow, Usage } from "../../src/api/gen/methods.ts";
 import { UsageGrouping, usageRequest } from "../../src/api/gen/usage.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
+import { nonceOfPreviousDir } from "../../src/process/restore-dir.ts";
 import { printable } from "../../src/reports/report.ts";
 import type {
   Admin,
@@ -179,8 +180,10 @@ export class MemberAdmin implements Admin {
   }
 
   async disk(member: string): Promise<DiskState> {
-    const [request, endpoint] = [eventsRequest({ vitalsOnly: true }), this.#endpoint(member)];
-    const { vitals } = await this.#call((client) =>
+    // Asks for no events. With `vitalsOnly`, the member would not look for what is set aside.
+    const request = eventsRequest({ sinceUnixMs: Number.MAX_SAFE_INTEGER, limit: 1 });
+    const endpoint = this.#endpoint(member);
+    const { vitals, isRedacted } = await this.#call((client) =>
       client.call(Events.list, request, "local", { endpoint }),
     );
     // A size of 0 means that the member has not reported that size.
@@ -189,6 +192,7 @@ export class MemberAdmin implements Admin {
       isFull,
       size: totalBytes === 0 ? null : { freeBytes, totalBytes },
       quotaUsedBytes: quotaUsedBytes === 0 ? null : quotaUsedBytes,
+      ...(vitals === null || isRedacted ? {} : previousDataOf(vitals)),
     };
   }
 
@@ -391,4 +395,15 @@ async function enableAuth(auth: Client["auth"], password: string): Promise<void>
   // The password changes last, because calls with the old password fail from here on.
   if (hasRoot) await auth.changePassword("root", password);
   if (!enabled) await auth.enable();
+}
+
+/** Picks the previous data of restores from what a member has set aside. Only members since 0.5.0 report that. */
+function previousDataOf({ release, setAside }: MemberVitals): Pick<DiskState, "setAside"> {
+  if (release === "" || release.startsWith("0.4.")) return {};
+  return {
+    setAside: setAside.flatMap(({ path, bytes }) => {
+      const id = nonceOfPreviousDir(path);
+      return id === null ? [] : [{ id, bytes }];
+    }),
+  };
 }

@@ -12,6 +12,11 @@ export function previousDirPrefix(dataDir: string): string {
   return `${dataDir}.before-`;
 }
 
+/** Returns the nonce of the restore that has set this directory aside, or null for anything else, such as `member.before-…`. */
+export function nonceOfPreviousDir(path: string): string | null {
+  return /(?<!\/member)\.before-([^/]+)$/.exec(path)?.[1] ?? null;
+}
+
 /** Deletes the work directories of all restores, and resolves with their paths. Previous data that were moved aside stay. */
 export async function deleteWorkDirs(dataDir: string): Promise<string[]> {
   const prefix = workDirPrefix(resolve(dataDir));

@@ -1,7 +1,9 @@
 /** The operator's client for members, against real member processes. */
 import assert from "node:assert/strict";
-import { statfsSync } from "node:fs";
+import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import type { AdminAccess } from "../../../../../operator/members/port.ts";
 import { MemberAdminPool } from "../../../../../operator/members/client.ts";
 import { Client } from "../../../../../src/client/client.ts";
@@ -166,6 +168,31 @@ describe("the client for members", () => {
         const free = (await admin.freeBytes("m0")) ?? 0;
         const { blocks, bsize } = statfsSync(cluster.member(0).dataDir);
         assert.ok(free > 2 ** 20 && free < blocks * bsize, `${free} bytes`);
+      } finally {
+        admins.close();
+      }
+    });
+  });
+
+  it("tells which data restores have set aside, until it is deleted", async () => {
+    await BootCluster.with(1, async (cluster) => {
+      await cluster.bootstrap();
+      const { dataDir } = cluster.member(0);
+      const previous = `${dataDir}.before-seed-1`;
+      for (const folder of [previous, join(dataDir, "member.before-abc")]) {
+        mkdirSync(folder);
+        writeFileSync(join(folder, "file"), "seven b");
+      }
+      const admins = new MemberAdminPool();
+      try {
+        const admin = admins.connect("kv", accessTo(cluster, 0));
+        const reports = (expected: readonly object[]): Promise<unknown> =>
+          until(`the member reports ${JSON.stringify(expected)}`, 10_000, async () =>
+            isDeepStrictEqual((await admin.disk("m0")).setAside, expected),
+          );
+        await reports([{ id: "seed-1", bytes: 7 }]);
+        rmSync(previous, { recursive: true });
+        await reports([]);
       } finally {
         admins.close();
       }
