@@ -1,5 +1,5 @@
 /**
- * The checksum of a message between members. Without TLS, only TCP's weak checksum would keep a changed bit out of a member's data.
+ * The checksum of a message between members. Without TLS, only TCP's weak checksum would keep a changed bit out of the data.
  *
  * ```
  * message = tag of the field 2047, 2 bytes | CRC-32 of the rest, 4 bytes LE | the other fields

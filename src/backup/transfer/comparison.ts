@@ -35,8 +35,8 @@ const ROUNDS_MAX = 3;
 const RETRY_MS = 250;
 
 /**
- * Decides which member to copy. That is `preferred`, unless it is in a smaller group of equal hashes, or gave no hash while others
- * confirmed each other. `hashes` are in the order of preference, and `voters` is the size of the cluster. Pure.
+ * Decides which member to copy. That is `preferred`, unless it is in a smaller group of equal hashes, or gave no hash while
+ * others confirmed each other. `hashes` are in the order of preference, and `voters` is the size of the cluster. Pure.
  */
 export function vote<Id>(
   preferred: Id,

@@ -148,7 +148,7 @@ export async function openSource(options: SourceOptions): Promise<Source> {
 }
 
 /**
- * Chooses the member to copy, for every kind of copy. The hashes are compared first, so that a copy never confirms its own source.
+ * Chooses the member to copy, for every kind of copy. Hashes are compared first, so that a copy never confirms its own source.
  * The comparison can change the member, even against the policy, but it never prevents the copy.
  */
 export async function chooseSource(client: Client, purpose: Purpose): Promise<Choice> {
@@ -196,8 +196,8 @@ export async function findCurrent(
 }
 
 /**
- * Prefers the member with the highest revision, and a follower if several have it. Rejects if no member answers, if one belongs to
- * another cluster, or if the alarm CORRUPT is raised. A freeze does not matter, although it is such an alarm too.
+ * Prefers the member with the highest revision, and a follower if several have it. Rejects if no member answers, if one belongs
+ * to another cluster, or if the alarm CORRUPT is raised. A freeze does not matter, although it is such an alarm too.
  */
 async function findNewest(
   client: Client,
