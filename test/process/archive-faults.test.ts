@@ -5,6 +5,7 @@ import { readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseHistoryName } from "../../src/backup/archiver/layout.ts";
 import { QUIET_MS } from "../../src/backup/archiver/place.ts";
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { openSource } from "../../src/backup/transfer/source.ts";
@@ -218,7 +219,7 @@ describe("an archiver", { concurrency: 3 }, () => {
       for (const path of filesOf(archiver, "")) utimesSync(path, hourAgo, hourAgo);
       const { status } = await archiver.open();
       await until("the new log is archived", WITHIN_MS, () => status().gaps.length === 1);
-      assert.equal(readdirSync(join(archiver.root, "kv")).length, 2);
+      assert.equal(readdirSync(join(archiver.root, "kv")).filter(parseHistoryName).length, 2);
     });
   });
 
