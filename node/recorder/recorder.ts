@@ -155,7 +155,7 @@ export class Recorder {
     this.#space.tick();
   }
 
-  vitals(setAside: SetAside[]): MemberVitals {
+  vitals(setAside: SetAside[] | null): MemberVitals {
     const { config, loop, machine, watch } = this.#context;
     const tls = this.#serving?.tls;
     const certificates = (tls === undefined ? [] : [tls.client, tls.peer])
@@ -174,7 +174,8 @@ export class Recorder {
       release: QUORATE_VERSION,
       ignoredPeers: ignoredPeers(config, machine.members).length,
       keepsAllHistory: config.autoCompaction.mode === "off",
-      setAside,
+      setAside: setAside ?? [],
+      knowsSetAside: setAside !== null,
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),
       disk: { ...this.#delays.vitals(), ...this.#space.vitals() },

@@ -58,19 +58,29 @@ function kindsOf(dataDir: DataDir): readonly Kind[] {
   ];
 }
 
+interface Search {
+  found: SetAside[] | null;
+  running: Promise<void> | null;
+}
+
 /** A member must answer `doctor` even if its disk hangs. */
 const WAIT_MS = 200;
 /** For each directory, the last result, and the search in progress. So a disk that hangs blocks only one thread of the pool. */
-const searches = new WeakMap<DataDir, { found: SetAside[]; running: Promise<void> | null }>();
+const searches = new WeakMap<DataDir, Search>();
 
-/** Returns what is set aside, or the previous result if the disk is slow. What cannot be read is left out. */
-export async function findSetAside(dataDir: DataDir): Promise<SetAside[]> {
-  const search = searches.get(dataDir) ?? { found: [], running: null };
+/**
+ * Returns what is set aside, or the previous result if the disk is slow or fails. Returns null if there is none, because the
+ * operator takes an empty list as permission to delete the volume.
+ */
+export async function findSetAside(dataDir: DataDir): Promise<SetAside[] | null> {
+  const search = searches.get(dataDir) ?? { found: null, running: null };
   searches.set(dataDir, search);
-  search.running ??= listSetAside(dataDir).then((found) => {
-    search.found = found;
-    search.running = null;
-  });
+  search.running ??= listSetAside(dataDir)
+    .catch(() => search.found)
+    .then((found) => {
+      search.found = found;
+      search.running = null;
+    });
   await Promise.race([search.running, sleep(WAIT_MS)]);
   return search.found;
 }
@@ -78,7 +88,7 @@ export async function findSetAside(dataDir: DataDir): Promise<SetAside[]> {
 async function listSetAside(dataDir: DataDir): Promise<SetAside[]> {
   const found: SetAside[] = [];
   for (const { folder, prefix, what, source } of kindsOf(dataDir)) {
-    for (const name of (await readdir(folder).catch((): string[] => [])).toSorted()) {
+    for (const name of (await readdir(folder).catch(emptyIfForeign)).toSorted()) {
       // A draft is incomplete.
       if (!name.startsWith(prefix) || name.endsWith(".new")) continue;
       const path = join(folder, name);
@@ -92,6 +102,12 @@ async function listSetAside(dataDir: DataDir): Promise<SetAside[]> {
     }
   }
   return found;
+}
+
+/** A folder that is missing, or that the member may not read, has none of its data. Rethrows other errors. */
+function emptyIfForeign(error: NodeJS.ErrnoException): string[] {
+  if (error.code === "ENOENT" || error.code === "EACCES") return [];
+  throw error;
 }
 
 /** Adds up the sizes of the files. Those that share their blocks with other files count in full. */

@@ -183,7 +183,7 @@ export class MemberAdmin implements Admin {
     // Asks for no events. With `vitalsOnly`, the member would not look for what is set aside.
     const request = eventsRequest({ sinceUnixMs: Number.MAX_SAFE_INTEGER, limit: 1 });
     const endpoint = this.#endpoint(member);
-    const { vitals, isRedacted } = await this.#call((client) =>
+    const { vitals } = await this.#call((client) =>
       client.call(Events.list, request, "local", { endpoint }),
     );
     // A size of 0 means that the member has not reported that size.
@@ -192,7 +192,7 @@ export class MemberAdmin implements Admin {
       isFull,
       size: totalBytes === 0 ? null : { freeBytes, totalBytes },
       quotaUsedBytes: quotaUsedBytes === 0 ? null : quotaUsedBytes,
-      ...(vitals === null || isRedacted ? {} : previousDataOf(vitals)),
+      ...(vitals?.knowsSetAside === true ? previousDataOf(vitals) : {}),
     };
   }
 
@@ -397,9 +397,8 @@ async function enableAuth(auth: Client["auth"], password: string): Promise<void>
   if (!enabled) await auth.enable();
 }
 
-/** Picks the previous data of restores from what a member has set aside. Only members since 0.5.0 report that. */
-function previousDataOf({ release, setAside }: MemberVitals): Pick<DiskState, "setAside"> {
-  if (release === "" || release.startsWith("0.4.")) return {};
+/** Picks the previous data of restores from what a member has set aside. */
+function previousDataOf({ setAside }: MemberVitals): Pick<DiskState, "setAside"> {
   return {
     setAside: setAside.flatMap(({ path, bytes }) => {
       const id = nonceOfPreviousDir(path);

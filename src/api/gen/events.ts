@@ -500,16 +500,20 @@ export interface MemberVitals {
   ignoredPeers: number;
   /** Automatic compaction is off. */
   keepsAllHistory: boolean;
-  /** Since 0.5.0, only for root, and not with `vitals_only`. */
   setAside: readonly SetAside[];
+  /** Whether `set_aside` is filled in: since 0.5.0, only for root, not with `vitals_only`, and once the disk has answered. */
+  knowsSetAside: boolean;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [] };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.knowsSetAside) {
+    w.bool(192, m.knowsSetAside);
+  }
   for (let at = m.setAside.length - 1; at >= 0; at--) {
     const before = w.size;
     appendSetAside(w, m.setAside[at] as SetAside);
@@ -605,7 +609,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -722,6 +726,10 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
         const outer = r.enter();
         m.setAside = setAsideList = appended(setAsideList, m.setAside, mergeSetAside(r, setAside()));
         r.leave(outer);
+        break;
+      }
+      case 192: {
+        m.knowsSetAside = r.bool();
         break;
       }
       default:

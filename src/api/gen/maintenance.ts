@@ -844,7 +844,7 @@ export interface SnapshotResponse {
   /** Only Quorate sets these, and only in the first message: the last log entry that the snapshot contains, and its term. */
   logIndex: number;
   logTerm: number;
-  /** Also only in the first message. A member without a leader says here how old its data is. */
+  /** Also only in the first message. It says that the alarm CORRUPT is raised, or how old the data is without a leader. */
   warning: string;
 }
 

@@ -69,7 +69,7 @@ async function answer(
 ): Promise<void> {
   const { events, recorder } = context;
   await events.load();
-  const setAside = vitalsOnly || isRedacted ? [] : await findSetAside(context.dataDir);
+  const setAside = vitalsOnly || isRedacted ? null : await findSetAside(context.dataDir);
   // Include what the recorder would otherwise record only at its next tick.
   recorder.flush();
   const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
