@@ -5,6 +5,7 @@
  * An entry is a part of a message, which first describes the problem. So words such as "it" and "that member" refer to that
  * description, and an entry has a capital letter only if it begins a sentence there.
  */
+import { shellWord } from "../../../src/base/shell-word.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import { CONTAINER } from "./names.ts";
 
@@ -62,7 +63,7 @@ export const REMEDIES = {
   releaseHold: (cluster: string, namespace: string, annotation: string): string =>
     REMEDIES.dismiss(cluster, namespace, annotation),
   deleteSetAside: (pod: string, namespace: string, path: string): string =>
-    `kubectl exec ${pod} -n ${namespace} -c ${CONTAINER} -- rm -rf ${path}`,
+    `kubectl exec ${pod} -n ${namespace} -c ${CONTAINER} -- rm -rf ${shellWord(path)}`,
   createWithoutClaims: (): string =>
     "Delete this cluster and its volume claims, and create it again",
   createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",
