@@ -1,7 +1,7 @@
 /** Fetches a snapshot from a peer, to rebuild a damaged member. The snapshot goes into a new store beside the one in use. */
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { encodeRebuildRequest, rebuildRequest } from "../../src/api/gen/peer.ts";
-import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
+import type { RebuildRequest, SnapshotHeader } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import { openStore } from "../../src/backend/open-store.ts";
@@ -11,6 +11,7 @@ import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { discardStore } from "../storage/discard-store.ts";
+import { requestFor } from "../peer/dialer.ts";
 import { grpcJs } from "../peer/grpc-js.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
 import { SnapshotReceiver, type SnapshotTarget } from "../peer/snapshot-receiver.ts";
@@ -46,10 +47,12 @@ export async function fetchSnapshot(
     new (grpcJs().Metadata)(),
   );
   // This member has opened the call, so the snapshot arrives in its responses, and the receiver's replies go out as requests.
+  const send = (fields: Partial<RebuildRequest>): void =>
+    void stream.write(requestFor(client, encodeRebuildRequest(rebuildRequest(fields))));
   const receiver = new SnapshotReceiver(
     {
       reply: (reply) => {
-        stream.write(Buffer.from(encodeRebuildRequest(rebuildRequest({ reply }))));
+        send({ reply });
         if (reply.refusal !== "") target.fail(new QuorateError("unavailable", reply.refusal));
       },
       end: () => stream.end(),
@@ -65,7 +68,7 @@ export async function fetchSnapshot(
   stream.on("close", () => onEnd(new Error("the peer ended the stream")));
   const handshake = makeHandshake(parts.identity, request.from);
   const { isLogLost: fence, least } = request;
-  stream.write(Buffer.from(encodeRebuildRequest(rebuildRequest({ handshake, fence, least }))));
+  send({ handshake, fence, least });
   try {
     return await target.done.promise;
   } catch (error) {
