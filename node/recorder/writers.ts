@@ -125,6 +125,8 @@ export class Writers {
     if (nowMs - this.#current.beganMs < PERIOD_MS) return;
     this.#previous = this.#current;
     this.#current = new Period(nowMs);
+    // Otherwise the addresses of closed connections would stay.
+    this.#callers.clear();
   }
 
   /** Returns the intent of a write. Pass it to `onApplied` or `onNoSpace` later. */

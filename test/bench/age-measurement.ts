@@ -31,6 +31,8 @@ export async function measure(
 ): Promise<Measurement> {
   const effort = isBrief ? BRIEF : THOROUGH;
   const rested = sleep(effort.seconds * 1000, null, { ref: false });
+  // Prometheus scrapes a real member from its start. The first scrape loads the code for metrics, which would look like a leak.
+  for (const member of cluster.members) await metricsOf(member, setup);
   await clients.order("lead", 0);
   await clients.order("tidy");
   const { pids } = targetOf(cluster);
@@ -90,13 +92,17 @@ async function sample(member: Member): Promise<MemberFigures> {
 }
 
 /** Keeps what can explain a growth: the spaces of the heap, the open files, the files on disk, and the metrics. */
-async function saveDetails(member: Member, { tls, output }: Setup, minute: number): Promise<void> {
+async function saveDetails(member: Member, setup: Setup, minute: number): Promise<void> {
   const heap = readFileSync(`${member.dataDir}.heap`, "utf8");
   // Files may vanish while they are listed.
   const files = await run(["ls", "-lRs", `/proc/${member.pid}/fd`, member.dataDir]);
-  const metrics = await tls.get(`${member.httpUrl}/metrics`);
+  const metrics = await metricsOf(member, setup);
   writeFileSync(
-    join(output, `${member.name}-minute-${minute}.txt`),
-    [heap, files.stdout, metrics.body].join("\n"),
+    join(setup.output, `${member.name}-minute-${minute}.txt`),
+    [heap, files.stdout, metrics].join("\n"),
   );
+}
+
+async function metricsOf(member: Member, { tls }: Setup): Promise<string> {
+  return (await tls.get(`${member.httpUrl}/metrics`)).body;
 }

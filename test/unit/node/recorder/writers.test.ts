@@ -35,6 +35,15 @@ class Counted {
 const hostOf = (at: number): string => `10.1.${at >> 8}.${at & 255}:1`;
 
 describe("the count of writers", () => {
+  it("remembers the caller at an address only for one period", () => {
+    const { writers } = new Counted();
+    const callerNow = () => writers.intentOf(callFrom(hostOf(1)), "", putOf("a", 0))?.caller;
+    const first = callerNow();
+    assert.equal(callerNow(), first);
+    writers.tick(30_000);
+    assert.notEqual(callerNow(), first);
+  });
+
   it("groups by resource or first segment, and names the next segment only if it dominates", () => {
     const counted = new Counted();
     for (let at = 0; at < 100; at++) {
