@@ -17,7 +17,7 @@ import { Archiver } from "../support/archiver.ts";
 import { type Cluster, type Member, commandOf } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
 import { clientOf } from "../support/following.ts";
-import { run } from "../support/tools.ts";
+import { run, until } from "../support/tools.ts";
 import { captured } from "../support/transfer-commands.ts";
 import { withMembers } from "./support.ts";
 
@@ -136,6 +136,40 @@ describe("a copy of a cluster", { timeout: 300_000 }, () => {
       cluster.member(1).signal("SIGSTOP");
       const limits = { revisionMin: revision, msMax: 3_000 };
       assert.equal((await collectHashes(client, voters, limits, signal)).length, 2);
+    });
+  });
+
+  it("is proved after a compaction at the newest revision, and confirmed after a restart", async () => {
+    await withMembers(2, [], async (cluster) => {
+      await using client = clientOf(cluster);
+      const { members } = cluster;
+      const archiver = new Archiver(cluster);
+      try {
+        await client.kv.put("account", WRONG);
+        const { revision } = await client.kv.put("account", RIGHT);
+        await client.kv.compact(revision);
+        // Until it restarts, a member answers for this revision with its hash from before the compaction.
+        for (const { clientUrl: endpoint } of members)
+          await until("the compaction has ended", 30_000, async () => {
+            const remembered = await client.maintenance.hashKv({ endpoint, revision });
+            const newest = await client.maintenance.hashKv({ endpoint });
+            return remembered.compactRevision < newest.compactRevision;
+          });
+        await archiver.open();
+        await archiver.untilRestorable();
+        const proof = await archiver.tryResult(
+          "prove",
+          endpointsOf(members),
+          `--dir=${cluster.folder}`,
+        );
+        assert.equal(proof["kind"], "archiveProve", JSON.stringify(proof));
+      } finally {
+        await archiver.stop();
+      }
+      await cluster.member(0).stop("SIGTERM");
+      cluster.restart(cluster.member(0));
+      await cluster.awaitHealthy();
+      assert.equal((await backUp(cluster, members)).confirmed, true);
     });
   });
 

@@ -150,5 +150,14 @@ async function hashOfArchive(
   // The hash must use the member's compact revision, because the cluster may have compacted after `revision`.
   const compacted = compactRevision > 0 ? [`--compact-revision=${compactRevision}`] : [];
   const hashArgs = ["hashkv", dataDirFlag, `--rev=${revision}`, ...compacted, "--write-out=json"];
-  return (JSON.parse(await runQuorate(quorate, hashArgs, signal)) as { hash: number }).hash;
+  const found = JSON.parse(await runQuorate(quorate, hashArgs, signal)) as Pick<
+    HashedState,
+    "hash" | "compactRevision"
+  >;
+  if (found.compactRevision > Math.max(compactRevision, 0))
+    throw new TransferError(
+      "Failed",
+      `the hashes cannot be compared, because the cluster was just compacted at revision ${found.compactRevision}: run the command again`,
+    );
+  return found.hash;
 }

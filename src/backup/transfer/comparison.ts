@@ -9,6 +9,8 @@ import { type Client, ClientError } from "../../client/client.ts";
 export interface Voter {
   readonly id: bigint;
   readonly endpoint: string;
+  /** The revision in its status, if that is known. */
+  readonly revision?: number;
 }
 
 /** The answer of the member `id` to HashKV. Hashes can be compared only if both revisions are equal. */
@@ -72,7 +74,11 @@ export async function collectHashes<T extends Voter>(
 ): Promise<readonly MemberHash<T>[]> {
   const timeout = AbortSignal.timeout(Math.ceil(msMax));
   const limited = AbortSignal.any([signal, timeout]);
-  let revision = revisionMin;
+  // Asked for the revision of a compaction, a member answers with a hash that it remembers from before it, as etcd does. That is
+  // not of its present data, and a restarted member has none. An idle cluster stays at such a revision, so none is named there.
+  const [highest, second] = voters.map((voter) => voter.revision ?? 0).toSorted((a, b) => b - a);
+  const isIdle = highest === revisionMin && second === revisionMin;
+  let revision = isIdle ? NEWEST_REVISION : revisionMin;
   let most: readonly MemberHash<T>[] = [];
   for (let round = 1; round <= ROUNDS_MAX && !timeout.aborted; round++) {
     if (round > 1) await sleep(RETRY_MS);
@@ -81,15 +87,19 @@ export async function collectHashes<T extends Voter>(
     );
     signal.throwIfAborted();
     const hashes = asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
-    const groups = [...Map.groupBy(hashes, ({ compactRevision }) => compactRevision).values()];
-    for (const group of groups) if (group.length > most.length) most = group;
+    const groups = Map.groupBy(hashes, (each) => `${each.compactRevision}-${each.revision}`);
+    for (const group of groups.values())
+      if (group.length > most.length && group.every((each) => each.revision >= revisionMin))
+        most = group;
     const isSpoiled =
-      groups.length > 1 ||
+      groups.size > 1 ||
       asked.some((each) => each.status === "rejected" && isOutOfRange(each.reason));
     if (!isSpoiled) break;
     // A compaction may have removed the revision, but not the newest one.
     const newest = client.maintenance.status({ endpoint: voters[0]?.endpoint, signal: limited });
-    revision = Math.max(revision, (await newest.catch(() => null))?.header?.revision ?? 0);
+    const reached = (await newest.catch(() => null))?.header?.revision ?? 0;
+    // While the cluster stays idle, the next round again names no revision.
+    if (!isIdle || reached !== revisionMin) revision = Math.max(revision, revisionMin, reached);
   }
   return most;
 }
@@ -106,7 +116,9 @@ export async function hashOf<T extends Voter>(
   if (found.header?.memberId !== voter.id)
     throw new ClientError("unavailable", `${endpoint} now leads to another member`);
   const { hash, compactRevision, witness: isWitness } = found;
-  return { id: voter, hash, isWitness, revision: revision || found.hashRevision, compactRevision };
+  // Before 3.6, etcd has the newest revision only in the header.
+  const hashed = revision || found.hashRevision || found.header.revision;
+  return { id: voter, hash, isWitness, revision: hashed, compactRevision };
 }
 
 /** Whether the member has compacted the revision, or has not reached it. */
