@@ -169,8 +169,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (refused !== "") return refused;
     if (!this.#context.admission.accepts(header.handshake)) return SENDER_NOT_ACCEPTED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
+    // A transfer that resumes has already taken a part of its room.
     if (header.mark.index > machine.appliedIndex)
-      return lackOfRoom(this.#context.dataDir, machine.buffer.liveBytes);
+      return header.resumes ? "" : lackOfRoom(this.#context.dataDir, machine.buffer.liveBytes);
     // This member does not need the data, but the leader must learn that. So the position is offered anyway, and Raft replies
     // with this member's progress (unless the position shows that the two logs have diverged). Without that reply, a leader of
     // release 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers.

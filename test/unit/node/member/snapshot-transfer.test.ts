@@ -1,5 +1,8 @@
 /** What the log keeps for a member that gets a snapshot, and which snapshot that member installs. */
 import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotTransfer } from "../../../../node/member/snapshot-transfer.ts";
@@ -82,4 +85,25 @@ it("Raft answers a leader whose snapshot is rejected because the member has rebu
   assert.partialDeepStrictEqual(receive.mock.calls[1]?.arguments, [
     { position: { index: 80, term: 2 } },
   ]);
+});
+
+it("a transfer that has taken most of the free space continues beside a store that is set aside", (test) => {
+  const member = mkdtempSync(join(tmpdir(), "member-"));
+  test.after(() => rmSync(member, { recursive: true }));
+  mkdirSync(join(member, "kept-store.1"));
+  const identity = { clusterId: 1n, memberId: 1n, idSeed: 1n } as Identity;
+  const transfer = new SnapshotTransfer({
+    identity,
+    admission: { accepts: () => true },
+    dataDir: { member, space: { size: { free: 900 } } },
+    machine: { appliedIndex: 1, buffer: { liveBytes: 1_000 }, members: { isRemoved: () => false } },
+    loop: { softState: { term: 3 } },
+  } as unknown as SnapshotTransferContext);
+  const header = snapshotHeader({
+    handshake: makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId),
+    term: 3,
+    mark: { index: 9, term: 3, membership: null },
+  });
+  assert.match(transfer.refusal(header), /rm -r .*kept-store\.1/);
+  assert.equal(transfer.refusal({ ...header, resumes: true }), "");
 });
