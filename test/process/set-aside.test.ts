@@ -199,6 +199,9 @@ describe("quorate ctl doctor", () => {
       member.start(cluster.initialCluster, "new", ["--force-new-cluster"]);
       await member.awaitHealthy();
       assert.equal(await isWitness(member), true);
+      // The last writes of the store in use are only in the log.
+      const inUse = await run([...QUORATE, "snapshot", "extract", storeOf(member.dataDir)]);
+      assert.match(inUse.stderr, /may lack the last writes: name its data directory/);
       const forced = readdirSync(member.dataDir).filter((name) => name.includes("before"));
       for (const name of [...forced, `${member.name}.before-a`])
         assert.match(await restoreAndDelete(member, name), new RegExp(RIGHT));

@@ -4,13 +4,14 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
+import { QuorateError } from "../../../src/base/errors.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
 import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine } from "../../boot/open-member.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 import type { Config } from "../../config/config.ts";
-import type { StoreFormat } from "../../storage/data-dir.ts";
+import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
 import type { MemberSource } from "./build-member.ts";
 import { requireSingleMember } from "./directory-source.ts";
 import type { OldCluster } from "./new-cluster.ts";
@@ -18,6 +19,16 @@ import type { OldCluster } from "./new-cluster.ts";
 /** Whether the directory has LevelDB's files. */
 export function isStore(path: string): boolean {
   return existsSync(join(path, "CURRENT"));
+}
+
+function refuseStoreInUse(path: string): void {
+  const owner = new DataDir(dirname(dirname(path)), null);
+  if (!basename(path).startsWith("store.") || !owner.hasMember || owner.storePath() !== path)
+    return;
+  throw new QuorateError(
+    "configuration",
+    `${path} is the store of a member, and without the log it may lack the last writes: name its data directory ${owner.root}, or a copy of the store if the log is lost`,
+  );
 }
 
 export class StoreSource implements MemberSource {
@@ -29,6 +40,7 @@ export class StoreSource implements MemberSource {
   /** `config` is the configuration of the new member. */
   constructor(path: string, config: Config) {
     requireSingleMember(config);
+    refuseStoreInUse(resolve(path));
     this.#path = path;
     this.#config = config;
     const names = readdirSync(path).toSorted();
