@@ -60,12 +60,14 @@ export const COMMAND = command({
 
 async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
   const end = prefixEnd(prefix) ?? OPEN_END;
-  for (let from: Key = prefix, more = true; more;) {
+  // The empty key is no user's. A restore stores it to raise the revision.
+  const first = prefix === "" ? ("\0" as Key) : prefix;
+  for (let from: Key = first, more = true; more;) {
     io.signal.throwIfAborted();
     // Revision 0 means the newest revision, which is always readable.
     const found = await store.range(plainQuery(from, end, 0, ROWS_PER_READ));
     if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
-    if (from === prefix && found.rows.length === 0) io.stderr.write("no keys found\n");
+    if (from === first && found.rows.length === 0) io.stderr.write("no keys found\n");
     const lines = found.rows.map((row) =>
       toKeyLine(Buffer.from(keyOf(row), "latin1"), valueOf(row)),
     );

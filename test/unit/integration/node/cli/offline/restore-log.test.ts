@@ -250,5 +250,12 @@ describe("a restore with the archived log", () => {
     const all = (await extract()).stdout.trim().split("\n");
     assert.equal(all.length, exampleKeys);
     assert.equal(new Set(all).size, exampleKeys);
+    // A raised revision is stored with an empty key, which `ctl load` would reject.
+    const raised = join(folder.path, "raised");
+    await command(["snapshot", "restore", file, `--data-dir=${raised}`, "--min-revision=now"]);
+    assert.deepEqual(
+      (await command(["snapshot", "extract", raised])).stdout.trim().split("\n"),
+      all,
+    );
   });
 });
