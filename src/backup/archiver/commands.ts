@@ -4,6 +4,7 @@ import { accessSync, constants, statSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
+import { shellWord } from "../../base/shell-word.ts";
 import { columnsOf } from "../../base/terminal-text.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { FlagValues } from "../../process/flag.ts";
@@ -182,7 +183,7 @@ const fetch = command(
         misconfigured(`--key names a backup, which has only one state: remove ${archiveFlag}`);
       const dir = required(options, "dir");
       const snapshot = await timed(io, () => fetchSnapshot(store, key, sha256, dir, io));
-      io.log(`next: quorate snapshot restore ${snapshot.base} ${nextFlags}`);
+      io.log(`next: quorate snapshot restore ${shellWord(snapshot.base)} ${nextFlags}`);
       return { kind: "archiveFetch", ...snapshot };
     }
     const archive = archiveIn(store, options);
@@ -191,12 +192,9 @@ const fetch = command(
       fetchArchive(fetchOptionsOf(options, archive, io), folder),
     );
     const { base, log, bytes, seconds } = fetched;
-    // The value of --to-time may contain spaces, so it is quoted for the shell. It cannot contain quotes itself.
-    const flags = targetFlags(options).map((flag) =>
-      flag.includes(" ") ? ` '${flag}'` : ` ${flag}`,
-    );
+    const flags = targetFlags(options).map((flag) => ` ${shellWord(flag)}`);
     io.log(
-      `next: quorate snapshot restore ${fetched.base} --log=${fetched.log}${flags.join("")} ${nextFlags}`,
+      `next: quorate snapshot restore ${shellWord(base)} --log=${shellWord(log)}${flags.join("")} ${nextFlags}`,
     );
     return { kind: "archiveFetch", base, log, bytes, seconds };
   },

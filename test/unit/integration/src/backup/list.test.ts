@@ -114,6 +114,14 @@ describe("quorate archive list", () => {
     }
   });
 
+  it("is followed by a fetch that quotes the paths in its command", async () => {
+    for (const flags of [["--path=data", "--cluster=kv", "--cluster-id=6"], [`--key=${keys[0]}`]]) {
+      using work = scratch();
+      const { log } = await archive("fetch", ...flags, `--dir=${work.path}/my files`);
+      assert.match(log, /restore '[^']+my files\/base\.db' (--log='[^']+' )?--min-revision/);
+    }
+  });
+
   it("prints flags that kubectl quorate restore takes", async () => {
     const [newest, , backup] = (await archive("list")).result.sources;
     const sourceOf = ({ flags }, place) =>
