@@ -249,7 +249,7 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
     data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
     await data.machine.buffer.drain();
     await data.machine.buffer.flush();
-    markOriginal(dataDir.storePath(), identity);
+    markOriginal(dataDir.storePath(), identity, Date.now());
   }
   const hardState = await alignLogWithStore(data.wal, data.hardState, data.machine);
   savePeers(dataDir, members ?? peers, identity.memberId);

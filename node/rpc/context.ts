@@ -87,6 +87,7 @@ export interface LogContext extends CallContext {
   readonly authors: Authors;
   readonly logReaders: LogReaders;
   readonly logTimes: LogTimes;
+  readonly origin: Origin;
   readonly wal: Wal;
 }
 

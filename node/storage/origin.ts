@@ -21,6 +21,8 @@ interface Mark {
   readonly revision: number;
   /** The member's last run. Releases before 0.5.0 count their runs too, but do not update this. */
   readonly run: number;
+  /** When the cluster began empty with this store, in milliseconds since 1970. Absent in a copy, and in a restored store. */
+  readonly emptyAtMs?: number;
 }
 
 /** A store and the revision that it has reached. */
@@ -54,6 +56,11 @@ export class Origin {
     return BigInt(`0x${this.#mark.copyId}`);
   }
 
+  /** See `Mark.emptyAtMs`; 0 if that is absent. */
+  get emptyAtMs(): number {
+    return this.#mark.emptyAtMs ?? 0;
+  }
+
   /** Called when a snapshot of a peer has replaced the store. */
   onReplaced({ path, revision }: StoreAt): void {
     this.#path = path;
@@ -82,8 +89,9 @@ export class Origin {
 }
 
 /** Marks a store with which a cluster begins, empty or restored. No member has copied it from another, so each is a witness. */
-export function markOriginal(path: string, identity: Identity): void {
-  writeMark(path, { ...newMark(0, ownerOf(identity), 0), isWitness: true });
+export function markOriginal(path: string, identity: Identity, emptyAtMs?: number): void {
+  const mark = { ...newMark(0, ownerOf(identity), 0), isWitness: true };
+  writeMark(path, emptyAtMs === undefined ? mark : { ...mark, emptyAtMs });
 }
 
 function newMark(revision: number, owner: string, run: number): Mark {
@@ -106,7 +114,7 @@ function readMark(path: string, identity: Identity): Mark | null {
       mark.owner === ownerOf(identity) &&
       /^[0-9a-f]{1,16}$/.test(mark.copyId) &&
       typeof mark.isWitness === "boolean" &&
-      [mark.revision, mark.run].every(Number.isSafeInteger);
+      [mark.revision, mark.run, mark.emptyAtMs ?? 0].every(Number.isSafeInteger);
     return isValid ? mark : null;
   } catch {
     return null;

@@ -178,6 +178,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   #firstIndex = 0;
   #appliedIndex = 0;
   #beganEmpty = false;
+  #emptyAtUnixMs = 0;
 
   /** Rejects if the member does not begin to send its log. Use `client.log.read`, which tries again where that may help. */
   static async open(calls: Calls, options: LogReadOptions): Promise<LogReader> {
@@ -242,6 +243,11 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   /** Whether the cluster started without data, rather than from a restore or a recovery. False if the member does not know. */
   get beganEmpty(): boolean {
     return this.#beganEmpty;
+  }
+
+  /** When the member started that empty cluster, by its clock. 0 if it has joined later, or does not know. */
+  get emptyAtUnixMs(): number {
+    return this.#emptyAtUnixMs;
   }
 
   /** The revision of the cluster's store at the last ping; 0 before the first. */
@@ -320,6 +326,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
         this.#firstIndex = firstIndex;
         this.#appliedIndex = appliedIndex;
         this.#beganEmpty = beganEmpty;
+        this.#emptyAtUnixMs = kind.value.emptyAtUnixMs;
         this.#begun.resolve();
         break;
       }

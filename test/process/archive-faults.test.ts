@@ -201,27 +201,37 @@ describe("an archiver", { concurrency: 3 }, () => {
     });
   });
 
-  it("does not continue a log with that of a cluster which has the same id and terms", async () => {
-    await withArchiver([], async (archiver, client, cluster) => {
-      const first = await archiver.open();
-      await awaitRestorable(first.status);
-      const before = await putMany(client, "a", 5);
-      await until("it is archived", WITHIN_MS, () => first.status().revision >= before);
-      await first.kill();
-      const member = cluster.member(0);
-      await member.stop("SIGKILL");
-      rmSync(member.dataDir, { recursive: true });
-      cluster.restart(member);
-      await member.awaitHealthy();
-      await putMany(client, "b", 20);
-      // The archive is as old as if the cluster had been away for long.
-      const hourAgo = new Date(Date.now() - 3_600_000);
-      for (const path of filesOf(archiver, "")) utimesSync(path, hourAgo, hourAgo);
-      const { status } = await archiver.open();
-      await until("the new log is archived", WITHIN_MS, () => status().gaps.length === 1);
-      assert.equal(readdirSync(join(archiver.root, "kv")).filter(parseHistoryName).length, 2);
+  for (const hasGap of [false, true]) {
+    const when = hasGap ? ", and has released its log" : " and terms";
+    it(`does not continue a log with that of a cluster which has the same id${when}`, async () => {
+      const flags = ["--snapshot-catchup-entries=10", "--wal-segment-bytes=4194304"];
+      await withArchiver(hasGap ? flags : [], async (archiver, client, cluster) => {
+        const first = await archiver.open();
+        await awaitRestorable(first.status);
+        const before = await putMany(client, "a", 5);
+        await until("it is archived", WITHIN_MS, () => first.status().revision >= before);
+        await first.kill();
+        const member = cluster.member(0);
+        await member.stop("SIGKILL");
+        rmSync(member.dataDir, { recursive: true });
+        cluster.restart(member);
+        await member.awaitHealthy();
+        await putMany(client, "b", 20);
+        await until("the log is released", WITHIN_MS, async () => {
+          if (!hasGap) return true;
+          await putMany(client, "big", 50, 64 * 1024);
+          await using reader = await client.log.read();
+          return reader.firstIndex > first.status().index + 1;
+        });
+        // The archive is as old as if the cluster had been away for long.
+        const hourAgo = new Date(Date.now() - 3_600_000);
+        for (const path of filesOf(archiver, "")) utimesSync(path, hourAgo, hourAgo);
+        const { status } = await archiver.open();
+        await until("the new log is archived", WITHIN_MS, () => status().gaps.length === 1);
+        assert.equal(readdirSync(join(archiver.root, "kv")).filter(parseHistoryName).length, 2);
+      });
     });
-  });
+  }
 
   it("goes on after a restore in place, although a copy of the cluster is archived in its folder", async () => {
     await withArchiver([], async (archiver) => {

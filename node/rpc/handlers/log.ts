@@ -182,6 +182,7 @@ class LogCall implements StreamReceiver, LogStream {
         version,
         appliedIndex: machine.appliedIndex,
         beganEmpty: identity.idSeed === FIRST_ID_SEED,
+        emptyAtUnixMs: this.#context.origin.emptyAtMs,
       },
     });
     // A reader with `keepOnly` wants no entries from this member (see `#tryRegister`).

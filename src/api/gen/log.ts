@@ -361,14 +361,19 @@ export interface LogBegin {
   appliedIndex: number;
   /** Whether the cluster started without data, rather than from a restore, a recovery, or etcd's files. False before 0.5.0. */
   beganEmpty: boolean;
+  /** When this member started that empty cluster. 0 if the member has joined later, or has received a snapshot since. */
+  emptyAtUnixMs: number;
 }
 
 export function logBegin(init: Partial<LogBegin> | null = null): LogBegin {
-  const m: LogBegin = { clusterId: 0n, firstIndex: 0, version: "", appliedIndex: 0, beganEmpty: false };
+  const m: LogBegin = { clusterId: 0n, firstIndex: 0, version: "", appliedIndex: 0, beganEmpty: false, emptyAtUnixMs: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendLogBegin(w: Writer, m: LogBegin): void {
+  if (m.emptyAtUnixMs !== 0) {
+    w.int(48, m.emptyAtUnixMs);
+  }
   if (m.beganEmpty) {
     w.bool(40, m.beganEmpty);
   }
@@ -392,7 +397,7 @@ export function encodeLogBegin(m: LogBegin): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_LogBegin: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
+const KNOWN_LogBegin: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6]);
 
 export function mergeLogBegin(r: Reader, m: LogBegin): LogBegin {
   while (r.at < r.end) {
@@ -416,6 +421,10 @@ export function mergeLogBegin(r: Reader, m: LogBegin): LogBegin {
       }
       case 40: {
         m.beganEmpty = r.bool();
+        break;
+      }
+      case 48: {
+        m.emptyAtUnixMs = r.uint64();
         break;
       }
       default:

@@ -893,6 +893,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"version","property":"version","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"applied_index","property":"appliedIndex","number":4,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"began_empty","property":"beganEmpty","number":5,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"empty_at_unix_ms","property":"emptyAtUnixMs","number":6,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   LogEntries: defineMessage("quorate.LogEntries", logEntries, encodeLogEntries, decodeLogEntries, [
     {"name":"first_index","property":"firstIndex","number":1,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},

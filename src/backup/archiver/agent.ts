@@ -32,7 +32,7 @@ import {
   openClient,
   toTransferError,
 } from "../transfer/source.ts";
-import type { ArchiveStore } from "./archive-store.ts";
+import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { Clocks } from "./clocks.ts";
 import { stretchesOf } from "./inventory.ts";
 import { originKey } from "./layout.ts";
@@ -264,7 +264,8 @@ export class ArchiveAgent {
         continue;
       }
       if (next.done === true) return "ended";
-      if (writer.contradicts(next.value)) throw otherHistoryError(writer.nextIndex - 1);
+      if (writer.contradicts(next.value))
+        throw otherHistoryError(`its entry ${writer.nextIndex - 1} is not the archived one`);
       this.#hasReadLog = true;
       const { mark } = next.value;
       const isNewMark = mark !== null && mark.index >= writer.unmarkedIndex;
@@ -373,8 +374,13 @@ export class ArchiveAgent {
   /** Begins a history, or continues it after a gap. */
   async #beginHistory(archived: Archived, reader: LogReader): Promise<LogWriter> {
     const { archive, cluster, time, signal, upkeep, logger } = this.#options;
-    const { firstIndex, version, beganEmpty } = reader;
+    const { firstIndex, version, beganEmpty, emptyAtUnixMs } = reader;
     const { clusterId, folder } = archived;
+    // Across a gap, no entry can show that an empty cluster has taken the place of one with the same ID.
+    const origin = await archive.json(originKey(folder), signal).catch(nullIfDamaged);
+    const isYounger = emptyAtUnixMs > Date.parse(String(origin?.["created"]));
+    if (isYounger && emptyAtUnixMs !== origin?.["emptyAtUnixMs"])
+      throw otherHistoryError("its cluster began empty after this archive did");
     await archive.createJson(
       originKey(folder),
       {
@@ -384,6 +390,7 @@ export class ArchiveAgent {
         version,
         firstIndex,
         beganEmpty,
+        emptyAtUnixMs,
         created: new Date(time.wall()).toISOString(),
       },
       signal,
@@ -500,10 +507,7 @@ function noContactError(endpoint: string): ClientError {
   return new ClientError("unavailable", `${endpoint} has lost contact with its cluster`);
 }
 
-/** Returns an error that `isOtherHistory` recognizes, for a log whose entry at `index` differs from the archived one. */
-function otherHistoryError(index: number): ClientError {
-  return new ClientError(
-    "failedPrecondition",
-    `the log has ${OTHER_HISTORY_MARKER}: its entry ${index} is not the archived one`,
-  );
+/** Returns an error that `isOtherHistory` recognizes. */
+function otherHistoryError(evidence: string): ClientError {
+  return new ClientError("failedPrecondition", `the log has ${OTHER_HISTORY_MARKER}: ${evidence}`);
 }
