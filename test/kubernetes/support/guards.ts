@@ -39,6 +39,7 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   ForeignObject: ["guards", "take no object of another owner"],
   JournalUnreadable: ["guards", "stop at a journal that they cannot read"],
   MixedClusters: ["wrong-data", "adopts no disks of two clusters"],
+  NoRoomToSeed: ["seed-again", "waits for room"],
   NoSpace: ["storage", "frees space by itself"],
   "NoSpace: live data": ["storage", "the keys that fill the quota were deleted"],
   "NotRepeated: a task with its cluster": ["guards", "in one file with its cluster"],
@@ -53,6 +54,7 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "RollFailed: no start": ["upgrades/helm", "an upgrade whose first member does not start"],
   "RollFailed: another protocol": ["upgrades/versions", "that its peers reject"],
   SeedLost: ["guards", "is lost during the bootstrap"],
+  SeedWouldDelete: ["upgrades/seed-again", "which would delete its data"],
   SnapshotDamaged: ["backup", "is not restored from a damaged file"],
   // There is no CSI driver: the test writes the status of the VolumeSnapshots.
   "SnapshotExists, SourceReplaced": ["wrong-data", "accepts no VolumeSnapshot"],
