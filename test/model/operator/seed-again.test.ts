@@ -124,6 +124,19 @@ describe("a new seed", () => {
     await standby(act, { jobTemplate: EARLIER_JOBS });
   });
 
+  it("begins without a pause once the cause of its refusal is gone", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(EARLIER_IMAGE, "deleting");
+      sandbox.world.source.restore(1);
+      const isRefused = (): boolean => sandbox.journal?.refusedSeed !== undefined;
+      await sandbox.time.until("the seed is refused", 90 * MINUTE, isRefused);
+      sandbox.edit({ jobTemplate: { spec: { containers: [] } } });
+      await sandbox.time.until("the next seed begins", 2 * MINUTE, () => !isRefused());
+      await followsAgain(sandbox);
+    };
+    await standby(act, { jobTemplate: EARLIER_JOBS });
+  });
+
   it("waits for a first member that lacks the newest writes", async () => {
     await standby(async (sandbox) => {
       const { time, world } = sandbox;

@@ -56,7 +56,8 @@ export function planSeedAgain(view: ClusterView): Action | null {
     .filter((age) => age < DAY_MS);
   const delayMs = backoffMs(SEED_BACKOFF, recentRestoreAgesMs.length);
   const isTooSoon = recentRestoreAgesMs.some((age) => age < delayMs);
-  if (isTooSoon) return null;
+  // After a refusal, `seedObstacle` has decided when to try again.
+  if (isTooSoon && journal.refusedSeed === undefined) return null;
   const clusterId = valueOf(observed.following ?? undefined)?.clusterId ?? null;
   // Seeding is a restore in place, which stops all members.
   return begin(view, restoreInPlace(view, { followed: { clusterId } }), { refusedSeed: undefined });
