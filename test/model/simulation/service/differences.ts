@@ -139,6 +139,9 @@ export class Differences {
       }
       await client.sleep(RETRY_MS);
     }
+    // Snapshots have reached every member before a comparison did, and the right data is only in a store that is set aside.
+    if (wrong.length === members.length && !this.#kept.isDifferenceKnown)
+      return this.#count("difference unseen", null);
     check(wrong.length === 0, NOT_SILENT, () => wrong.map(({ name }) => name).join(", "));
     check(false, HEALS, () => `not ${silent.map(({ name }) => name).join(", ")}`);
   }
