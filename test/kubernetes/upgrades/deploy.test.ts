@@ -1,6 +1,8 @@
 /** docs/upgrade.md from 0.4.0 and back, for an installation from `npm run deploy`, whose cluster has no `spec.version`. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import type { Journal } from "../../../operator/cluster/model/journal.ts";
+import { until } from "../../support/tools.ts";
 import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
 import { type ImageName, NO_REGISTRY, parseImage } from "../support/image.ts";
 import { PAGE, STEP_MS_MAX, Upgrade } from "../support/upgrade.ts";
@@ -20,7 +22,9 @@ describe("0.4.0, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTR
   after(() => upgrade.stop());
 
   it("upgrades its operator, which restarts no member, and then its members", async () => {
-    const pinned = await cluster.sibling("pinned", { replicas: 1, version: oldImage.tag });
+    await upgrade.type("kubectl create secret generic root --from-literal=password=of-the-test");
+    const auth = { rootSecretRef: { name: "root" } };
+    const pinned = await cluster.sibling("pinned", { replicas: 3, version: oldImage.tag, auth });
     await pinned.ready(STEP_MS_MAX);
     const lives = await pinned.lives();
     await upgrade.changeOperator(newImage, async () => {
@@ -30,6 +34,11 @@ describe("0.4.0, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTR
     // Only a new generation shows that the new operator has found nothing left to do.
     await pinned.patch({ clientService: { annotations: { operator: newImage.tag } } });
     await pinned.ready(STEP_MS_MAX);
+    const haveAllAgreed = async (): Promise<boolean> => {
+      const text = await upgrade.type("kubectl get cm pinned-journal -o jsonpath={.data.journal}");
+      return Object.keys((JSON.parse(text) as Journal).comparison?.witnesses ?? {}).length === 3;
+    };
+    await until("the operator has compared the pinned members", STEP_MS_MAX, haveAllAgreed, 1_000);
     assert.deepEqual(await pinned.lives(), lives);
     await pinned.unmake();
     await upgrade.type(PAGE.members);
