@@ -323,6 +323,8 @@ function buildPeerServer(options: ServeOptions, member: Member, clientRouter: Ro
       messageBytesMax: PEER_MESSAGE_BYTES_MAX,
       handshakeTimeoutMs: HANDSHAKE_MS_MAX,
       keepaliveMinTimeMs: 0,
+      // A peer sends PING until it has read the end of a call, which can be long after this member has sent it.
+      keepaliveIdleMinTimeMs: 0,
       keepaliveIntervalMs: PEER_PING_MS,
     },
     observer: null,

@@ -43,13 +43,12 @@ export class AbuseMeter {
 
 /** PINGs that a client may send too early; one more closes the connection, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
-/** How often a client without calls may send PING, as in grpc-go. */
-const IDLE_PING_MS = 7_200_000;
 
 /** Finds clients that send PING too often (gRPC proposal A8). */
 export class PingPolicy {
-  /** The shortest time between two PINGs that is allowed for a client with calls. */
+  /** The shortest times between two PINGs that are allowed for a client with calls, and for one without. */
   readonly #minTimeMs: number;
+  readonly #idleMinTimeMs: number;
   #strikes = 0;
   #lastPingMs = Number.NEGATIVE_INFINITY;
   /**
@@ -58,8 +57,9 @@ export class PingPolicy {
    */
   #hasSentSincePing = true;
 
-  constructor(minTimeMs: number) {
+  constructor(minTimeMs: number, idleMinTimeMs: number) {
     this.#minTimeMs = minTimeMs;
+    this.#idleMinTimeMs = idleMinTimeMs;
   }
 
   /** Called when HEADERS or DATA are sent. */
@@ -76,7 +76,7 @@ export class PingPolicy {
       this.#strikes = 0;
       return false;
     }
-    const allowedAt = last + (hasCalls ? this.#minTimeMs : IDLE_PING_MS);
+    const allowedAt = last + (hasCalls ? this.#minTimeMs : this.#idleMinTimeMs);
     if (nowMs < allowedAt) this.#strikes++;
     return this.#strikes > PING_STRIKES_MAX;
   }

@@ -96,7 +96,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#socket = socket;
     this.#onClosed = onClosed;
     this.remoteAddress = addressOf(socket);
-    this.#pings = new PingPolicy(limits.keepaliveMinTimeMs);
+    this.#pings = new PingPolicy(limits.keepaliveMinTimeMs, limits.keepaliveIdleMinTimeMs);
     this.#abuse = new AbuseMeter(limits.abusiveFramesPerSecondMax);
     this.#writer = new ConnectionWriter(engine, socket, this, this.#pings);
     this.#streams = new StreamTable(this, engine, this.#writer, this.#abuse);

@@ -23,6 +23,7 @@ export const defaultLimits: Limits = {
   connectionsMax: 16_384,
   crowdedIdleMs: 10_000,
   keepaliveMinTimeMs: 5_000,
+  keepaliveIdleMinTimeMs: 7_200_000,
   keepaliveIntervalMs: 7_200_000,
   keepaliveTimeoutMs: 20_000,
 };

@@ -254,6 +254,8 @@ export interface Limits {
   readonly crowdedIdleMs: number;
   /** A client that sends PING more often is disconnected with too_many_pings (gRPC proposal A8). */
   readonly keepaliveMinTimeMs: number;
+  /** The same for a client without calls. */
+  readonly keepaliveIdleMinTimeMs: number;
   /** How long a connection may be silent before the server sends a PING, and how long the server waits for the answer. */
   readonly keepaliveIntervalMs: number;
   readonly keepaliveTimeoutMs: number;

@@ -31,7 +31,7 @@ function open(
     onError: assert.fail,
   });
   const owner = { remoteAddress: "127.0.0.1:1", onFinished, onSlowReader: assert.fail };
-  const pings = new PingPolicy(0);
+  const pings = new PingPolicy(0, 0);
   const writer = new ConnectionWriter(engine, socket as unknown as Socket, owner, pings);
   writer.sendWindow = 2 ** 30;
   return new Stream(writer, 1, 2 ** 30, true);
@@ -87,7 +87,7 @@ describe("a large reply", () => {
         engine,
         socket as unknown as Socket,
         owner,
-        new PingPolicy(0),
+        new PingPolicy(0, 0),
       );
       writer.sendWindow = 0;
       new Stream(writer, 1, 2 ** 30, true).writeUnaryParts([Buffer.alloc(PART_BYTES)]);
