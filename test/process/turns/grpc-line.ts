@@ -29,6 +29,7 @@ const END_STREAM = 1;
 const ACK = 1;
 const END_HEADERS = 4;
 const INITIAL_WINDOW_SIZE = 4;
+const NO_ERROR = 0;
 const CANCEL = 8;
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 /** From gRPC's specification of HTTP/2. Any other reset is INTERNAL. */
@@ -71,6 +72,7 @@ export class GrpcLine implements Line {
   #output: Buffer[] = [];
   #halt: Halt | null = null;
   #goaway = "";
+  #hasLeft = false;
 
   constructor({ host, port }: Route, receiveWindow: number) {
     this.#receiveWindow = receiveWindow;
@@ -100,8 +102,8 @@ export class GrpcLine implements Line {
     };
     this.#nextId += 2;
     this.#streams.set(stream.id, stream);
-    this.#write(frame(FrameType.headers, END_HEADERS, stream.id, requestBlock(method.path)));
-    if (this.isLost) this.#end(stream, this.#lose());
+    if (this.isLost) this.#end(stream, this.#hasLeft ? LEFT : this.#lose());
+    else this.#write(frame(FrameType.headers, END_HEADERS, stream.id, requestBlock(method.path)));
     return {
       ended,
       send: (request, isLast) =>
@@ -215,8 +217,7 @@ export class GrpcLine implements Line {
     else if (type === FrameType.headers) this.#onHeaders(stream, flags, payload);
     else if (type === FrameType.settings && flags !== ACK) this.#onSettings(payload);
     else if (type === FrameType.ping && flags !== ACK) this.#write(frame(type, ACK, 0, payload));
-    else if (type === FrameType.goaway)
-      this.#goaway = ` after GOAWAY ${payload.readUInt32BE(4)} ${payload.toString("utf8", 8)}`;
+    else if (type === FrameType.goaway) this.#onGoaway(payload);
     else if (type === FrameType.windowUpdate && id === 0) this.#window += payload.readUInt32BE(0);
     else if (type === FrameType.windowUpdate && stream !== undefined) {
       stream.window += payload.readUInt32BE(0);
@@ -226,6 +227,15 @@ export class GrpcLine implements Line {
       const code = STATUS_OF_RESET[reset] ?? status.INTERNAL;
       this.#end(stream, { code, text: `RST_STREAM ${reset}` });
     }
+  }
+
+  /** A member whose links seem slow asks its clients to leave. A library would repeat the unprocessed calls elsewhere. */
+  #onGoaway(payload: Buffer): void {
+    const [lastId, code] = [payload.readUInt32BE(0), payload.readUInt32BE(4)];
+    this.#goaway = ` after GOAWAY ${code} ${payload.toString("utf8", 8)}`;
+    if (code !== NO_ERROR) return;
+    this.#hasLeft = this.isLost = true;
+    for (const stream of this.#streams.values()) if (stream.id > lastId) this.#end(stream, LEFT);
   }
 
   #onSettings(payload: Buffer): void {

@@ -35,6 +35,8 @@ export class JsonLine implements Line {
     const request = post({ ...target, method: "POST", agent: this.#agent });
     const call: Call = { request, onEnd, response: null, withheld: null };
     this.#calls.add(call);
+    // Otherwise the agent would connect again, and a frozen client would never read the response.
+    if (this.isLost) this.#cancel(call);
     request.on("error", ({ message }) => this.#end(call, lost(message)));
     request.on("response", (response) => {
       call.response = response;
