@@ -168,7 +168,8 @@ function buildReconciling(
     waiting?.reason === "Paused" ||
     waiting?.reason === "Frozen" ||
     (waiting?.reason === "AwaitWindow" && operation === null);
-  const reconciling = action.kind !== "settled" && !isPutOff && !isStalled;
+  const isAtRest = action.kind === "settled" || (view !== null && onlyRecords(view, action));
+  const reconciling = !isAtRest && !isPutOff && !isStalled;
   return reconciling
     ? condition(
         "Reconciling",
@@ -182,6 +183,17 @@ function buildReconciling(
         waiting?.reason ?? "Settled",
         waiting?.message ?? "no changes are in progress",
       );
+}
+
+/** Whether a cluster that was at rest only gets a note in its journal, as after the daily comparison of its members. */
+function onlyRecords({ journal, observed: { cluster } }: ClusterView, action: Action): boolean {
+  const before = findCondition(cluster.status?.conditions, "Reconciling");
+  return (
+    action.kind === "journal" &&
+    (journal.operation ?? action.document.operation) === null &&
+    before?.reason === "Settled" &&
+    before.observedGeneration === cluster.metadata.generation
+  );
 }
 
 /** Returns the condition Stalled, which is True if a problem ends only when a person acts. */
