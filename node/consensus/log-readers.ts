@@ -7,6 +7,8 @@
 
 /** A named reader is forgotten after it has sent nothing for this long. */
 const FORGET_AFTER_MS = 600_000;
+/** A reader makes progress for this long after it has acknowledged further entries. It tells other members twice a minute. */
+const PROGRESS_MS = 60_000;
 /** After the member starts, its readers have this long to reconnect. */
 const RECONNECT_GRACE_MS = 60_000;
 const NAMED_READERS_MAX = 16;
@@ -42,7 +44,9 @@ export interface LogStream {
 interface NamedReader {
   /** The reader has all entries up to this index. */
   acknowledged: number;
-  heardAtMs: number;
+  forgetAtMs: number;
+  /** Until then, the reader counts as making progress. */
+  progressUntilMs: number;
 }
 
 export class LogReaders {
@@ -97,14 +101,18 @@ export class LogReaders {
 
   /**
    * Registers a named reader that needs the entries after `acknowledged`, even if it has acknowledged later ones before. Returns
-   * false if there are too many named readers.
+   * false if there are too many named readers. With `copyMs`, the reader is busy with a snapshot, and is forgotten after that time.
    */
-  begin(name: string, acknowledged: number, nowMs: number): boolean {
+  begin(name: string, acknowledged: number, nowMs: number, copyMs: number = 0): boolean {
     if (!this.#named.has(name) && this.#named.size >= NAMED_READERS_MAX) {
       this.#forgetSilent(nowMs);
       if (this.#named.size >= NAMED_READERS_MAX) return false;
     }
-    this.#named.set(name, { acknowledged, heardAtMs: nowMs });
+    const reader = this.#named.get(name) ?? { acknowledged, forgetAtMs: 0, progressUntilMs: 0 };
+    this.#named.set(name, reader);
+    this.acknowledge(name, acknowledged, nowMs);
+    reader.acknowledged = acknowledged;
+    if (copyMs > 0) reader.forgetAtMs = reader.progressUntilMs = nowMs + copyMs;
     return true;
   }
 
@@ -114,8 +122,10 @@ export class LogReaders {
       this.begin(name, index, nowMs);
       return;
     }
-    reader.acknowledged = Math.max(reader.acknowledged, index);
-    reader.heardAtMs = nowMs;
+    reader.forgetAtMs = nowMs + FORGET_AFTER_MS;
+    if (index <= reader.acknowledged) return;
+    reader.acknowledged = index;
+    reader.progressUntilMs = nowMs + PROGRESS_MS;
   }
 
   /**
@@ -130,8 +140,16 @@ export class LogReaders {
     return first;
   }
 
+  /** Like `firstNeeded`, but only for the readers that are making progress. */
+  firstInProgress(nowMs: number): number {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { acknowledged, progressUntilMs } of this.#named.values())
+      if (nowMs < progressUntilMs) first = Math.min(first, acknowledged + 1);
+    return first;
+  }
+
   #forgetSilent(nowMs: number): void {
-    for (const [name, { heardAtMs }] of this.#named)
-      if (nowMs - heardAtMs > FORGET_AFTER_MS) this.#named.delete(name);
+    for (const [name, { forgetAtMs }] of this.#named)
+      if (nowMs > forgetAtMs) this.#named.delete(name);
   }
 }

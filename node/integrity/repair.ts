@@ -203,7 +203,8 @@ async function findSources(
     ({ described }) => !request.avoid.includes(described.memberId as MemberId),
   );
   const chosen = preferred.length > 0 ? preferred : found;
-  return chosen.toSorted((a, b) => Number(isLeader(a)) - Number(isLeader(b)));
+  // The leader comes first, because it keeps the log that follows its own snapshot. After another, it might have to send a second.
+  return chosen.toSorted((a, b) => Number(isLeader(b)) - Number(isLeader(a)));
 }
 
 /** Whether the source is another member of this member's cluster. */

@@ -3,7 +3,8 @@
  * is flushed to disk. Followers may need them for longer, and so may readers: clients, such as standbys, that read the log under
  * a name.
  *
- * The log keeps less when space is short:
+ * The log has a size limit, except for a peer or a reader that is making progress. It keeps less when space is short:
+ * - Without much room on the disks (`disk.hasRoomForCopies`), the size limit applies to everyone.
  * - If the log's disk is low on space (`disk.isLogDiskLow`), it keeps no extra entries for readers.
  * - If the store's disk is full (`disk.isFull`), or there is no space for the next WAL file (`wal.full`), it keeps none for
  *   followers either. `#isOutOfSpace` stands for either of these two.
@@ -17,6 +18,7 @@ import type { Index } from "../../src/raft/types.ts";
 import type { LogReaders } from "../consensus/log-readers.ts";
 import type { DiskSpace } from "../storage/disk-space.ts";
 import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
+import type { CatchUps } from "./catch-ups.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
 /**
@@ -29,11 +31,14 @@ const RETRY_MS = 1_000;
 
 export interface RetentionOptions {
   readonly wal: Wal;
-  readonly readers: Pick<LogReaders, "firstNeeded">;
+  readonly readers: Pick<LogReaders, "firstNeeded" | "firstInProgress">;
+  readonly catchUps: Pick<CatchUps, "firstNeeded">;
+  /** Called with the first entry that is left, after each release. */
+  readonly onReleased?: (firstIndex: number) => void;
   /** Called at each use, since a received snapshot replaces the state machine. */
   readonly machine: () => StateMachine;
   readonly storePath: () => string;
-  readonly disk: Pick<DiskSpace, "isFull" | "isLogDiskLow">;
+  readonly disk: Pick<DiskSpace, "isFull" | "isLogDiskLow" | "hasRoomForCopies">;
   /** How many applied entries the log keeps for followers that are behind. */
   readonly catchUpEntries: number;
   /** The size up to which the log's files keep entries for followers and readers. Default 512 MiB. */
@@ -47,7 +52,9 @@ export interface RetentionOptions {
 export class LogRetention {
   readonly #wal: Wal;
   readonly #machine: () => StateMachine;
-  readonly #readers: Pick<LogReaders, "firstNeeded">;
+  readonly #readers: RetentionOptions["readers"];
+  readonly #catchUps: RetentionOptions["catchUps"];
+  readonly #onReleased: RetentionOptions["onReleased"];
   readonly #disk: RetentionOptions["disk"];
   readonly #catchUpEntries: number;
   readonly #bytesMax: number;
@@ -62,6 +69,8 @@ export class LogRetention {
   constructor(options: RetentionOptions) {
     this.#wal = options.wal;
     this.#readers = options.readers;
+    this.#catchUps = options.catchUps;
+    this.#onReleased = options.onReleased;
     this.#disk = options.disk;
     this.#machine = options.machine;
     this.#catchUpEntries = options.catchUpEntries;
@@ -128,21 +137,21 @@ export class LogRetention {
     const { durableIndex, appliedIndex } = this.#machine().buffer;
     // First, release the entries that nothing needs, however small the log is.
     const firstForFollowers = appliedIndex - this.#catchUpEntries;
-    const firstForReaders = this.#firstForReaders(durableIndex);
-    const firstNeeded = Math.min(durableIndex, firstForFollowers, firstForReaders);
+    const firstForCatchUps = this.#catchUps.firstNeeded(this.#nowMs);
+    // Readers and catch-ups must never block writes.
+    const firstForOthers = this.#disk.isLogDiskLow()
+      ? Number.POSITIVE_INFINITY
+      : Math.min(firstForCatchUps, this.#readers.firstNeeded(this.#nowMs));
+    const firstNeeded = Math.min(durableIndex, firstForFollowers, firstForOthers);
     if (firstNeeded > this.#wal.firstIndex()) this.#wal.release(firstNeeded as Index);
     // Second, release entries that only followers and readers need, but never beyond `durableIndex`. With a size limit,
     // `release` stops as soon as the log fits.
+    const firstInProgress =
+      this.#isOutOfSpace || !this.#disk.hasRoomForCopies()
+        ? Number.POSITIVE_INFINITY
+        : Math.min(firstForCatchUps, this.#readers.firstInProgress(this.#nowMs));
     const sizeLimit = this.#isOutOfSpace ? 0 : this.#bytesMax;
-    this.#wal.release(durableIndex as Index, sizeLimit);
-  }
-
-  /**
-   * Returns the first entry that the log keeps for its readers. If the disk is low on space, it keeps none before
-   * `durableIndex` for them, so that readers never block writes.
-   */
-  #firstForReaders(durableIndex: number): number {
-    const first = this.#readers.firstNeeded(this.#nowMs);
-    return first < durableIndex && this.#disk.isLogDiskLow() ? durableIndex : first;
+    this.#wal.release(Math.min(durableIndex, firstInProgress) as Index, sizeLimit);
+    this.#onReleased?.(this.#wal.firstIndex());
   }
 }

@@ -60,6 +60,7 @@ import { PathChecks } from "../peer/path-checks.ts";
 import { AttributesPublisher } from "./publish-attributes.ts";
 import { MemberRaftStorage, REPLICATION_LIMITS } from "../consensus/raft-storage.ts";
 import type { RequestIds } from "../consensus/request-ids.ts";
+import { CatchUps } from "./catch-ups.ts";
 import { LogRetention } from "./log-retention.ts";
 import { standbyReaderName, LogReaders } from "../consensus/log-readers.ts";
 import { authorOf } from "../recorder/change-author.ts";
@@ -138,6 +139,7 @@ export class Member implements Replica {
   readonly wal: Wal;
   /** Tracks the archives, standbys, and read replicas that read the log. */
   readonly logReaders: LogReaders;
+  readonly catchUps: CatchUps = new CatchUps(this);
   /** Records when entries were applied, for a restore to a point in time. */
   readonly logTimes: LogTimes;
   /** Records who made each version of a key. */
@@ -242,11 +244,11 @@ export class Member implements Replica {
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs, systemTime);
     this.holders = new LeaseHolders(this);
-    const firstNeeded = (nowMs: number): number =>
-      Math.min(this.logReaders.firstNeeded(nowMs), this.snapshots.firstNeeded());
     this.retention = new LogRetention({
       wal: this.wal,
-      readers: { firstNeeded },
+      readers: this.logReaders,
+      catchUps: this.catchUps,
+      onReleased: (firstIndex) => this.snapshots.onLogReleased(firstIndex),
       machine: () => this.#machine,
       storePath: () => this.#storePath,
       disk: this.dataDir.space,

@@ -26,16 +26,17 @@ import type { Admission } from "../admission/admission.ts";
 import type { MemberStats } from "../stats/stats.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
-import type { Links } from "../peer/links.ts";
-import { NO_PROGRESS_SECONDS } from "../peer/progress-deadline.ts";
 import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
 import { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/snapshot-sender.ts";
 import type { OnTransferEnd, TransferOutcome } from "../stats/transfer-stats.ts";
+import type { CatchUps } from "./catch-ups.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
+const NO_ROOM_FOR_LOG =
+  "gave up a snapshot, because the disk has no room for the writes that arrive during the transfer: enlarge the disk, or write less";
 const SENDER_NOT_ACCEPTED = "this member does not follow the sender";
 
 export interface SnapshotTransferContext {
@@ -49,7 +50,7 @@ export interface SnapshotTransferContext {
   readonly loop: RaftLoop;
   readonly machine: StateMachine;
   readonly peers: PeerCalls;
-  readonly links: Links;
+  readonly catchUps: CatchUps;
   readonly admission: Pick<Admission, "accepts" | "isApart">;
   readonly storeFormat: Pick<FormatKeeper, "hasChosenFormat2" | "onLeaderChoseFormat2">;
   openMachine(backend: Backend): Promise<StateMachine>;
@@ -62,16 +63,10 @@ export interface Candidate {
   readonly machine: StateMachine;
 }
 
-/** A peer that is receiving a snapshot, or the entries after the snapshot. */
-interface CatchingUp {
-  /** The entry at which Raft continues after the transfer. The snapshot may end with a later one. */
-  readonly index: number;
-  /** When the peer was last seen connected. */
-  heardAtMs: number;
-}
-
 interface Sending {
   readonly term: Term;
+  /** The last entry in the snapshot. Infinity until that is known. */
+  index: number;
   readonly abort: AbortController;
 }
 
@@ -79,7 +74,6 @@ export class SnapshotTransfer implements SnapshotTarget {
   readonly inbox: SnapshotInbox;
   readonly #context: SnapshotTransferContext;
   readonly #sending = new Map<MemberId, Sending>();
-  readonly #catchingUp = new Map<MemberId, CatchingUp>();
   /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
   #onReceiveEnd: OnTransferEnd | null = null;
   /** The snapshot that was offered to Raft, until it is installed or discarded. */
@@ -99,9 +93,9 @@ export class SnapshotTransfer implements SnapshotTarget {
       if (inProgress.term < message.term) inProgress.abort.abort();
       return;
     }
-    const abort = new AbortController();
-    this.#sending.set(message.to, { term: message.term, abort });
-    void this.#send(message, abort.signal).finally(() => this.#sending.delete(message.to));
+    const sending = { term: message.term, index: Infinity, abort: new AbortController() };
+    this.#sending.set(message.to, sending);
+    void this.#send(message, sending).finally(() => this.#sending.delete(message.to));
   }
 
   close(): void {
@@ -110,24 +104,13 @@ export class SnapshotTransfer implements SnapshotTarget {
     for (const { abort } of this.#sending.values()) abort.abort();
   }
 
-  /**
-   * Returns the index from which the log must keep its entries for the peers that are catching up after a snapshot, or infinity
-   * if there are none. Without those entries, a peer would need one snapshot after another, for as long as clients write.
-   */
-  firstNeeded(): number {
-    let first = Number.POSITIVE_INFINITY;
-    if (this.#catchingUp.size === 0) return first;
-    const { progress, commit } = this.#context.raftStatus();
-    const nowMs = performance.now();
-    for (const [id, catchingUp] of this.#catchingUp) {
-      const peer = progress.find((each) => each.id === id);
-      if (this.#context.links.activeSinceMs(id) !== null) catchingUp.heardAtMs = nowMs;
-      const isAway = nowMs - catchingUp.heardAtMs > NO_PROGRESS_SECONDS * 1_000;
-      // Stop keeping entries for a peer that Raft no longer tracks, that has been away for too long, or that has caught up.
-      if (peer === undefined || isAway || peer.match >= commit) this.#catchingUp.delete(id);
-      else first = Math.min(first, Math.max(catchingUp.index, peer.match));
+  /** Gives up the transfers after which the peer would need another snapshot, because the log begins only with `firstIndex`. */
+  onLogReleased(firstIndex: number): void {
+    for (const [peer, { index, abort }] of this.#sending) {
+      if (index + 1 >= firstIndex || abort.signal.aborted) continue;
+      this.#context.logger.warn({ peer, index }, NO_ROOM_FOR_LOG);
+      abort.abort();
     }
-    return first;
   }
 
   /** Makes the snapshot that was received for `position` the store on disk, and returns it. The caller owns it from then on. */
@@ -282,15 +265,16 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#onReceiveEnd = null;
   }
 
-  async #send(message: SnapshotMessage, signal: AbortSignal): Promise<void> {
-    const { identity, logger, loop, machine, peers, stats } = this.#context;
+  async #send(message: SnapshotMessage, sending: Sending): Promise<void> {
+    const { signal } = sending.abort;
+    const { catchUps, identity, logger, loop, machine, peers, stats } = this.#context;
     const { to } = message;
     const began = performance.now();
     const onEnd = stats.snapshotsSent.begin(to, began);
-    this.#catchingUp.set(to, { index: message.position.index, heardAtMs: began });
     try {
       // A view of the store that ends with a whole entry.
       const sealed = await machine.buffer.sealedView();
+      sending.index = sealed.appliedIndex;
       let disconnect = (): void => {};
       // A broken transfer resumes on a new client, and the previous client is closed.
       const connect = (): ReturnType<PeerCalls["dialForSnapshot"]> => {
@@ -305,11 +289,14 @@ export class SnapshotTransfer implements SnapshotTarget {
           term: message.term,
           mark: { index: sealed.appliedIndex, term: sealed.term, membership: null },
           format: SNAPSHOT_FORMAT,
+          size: machine.buffer.liveBytes,
           streamId: randomBytes(8).readBigUInt64BE(),
           isFormatSettled: this.#context.storeFormat.hasChosenFormat2,
         });
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
-        const size = await sendSnapshot(connect, header, sealed.view, signal);
+        const size = await catchUps.during(to, sealed.appliedIndex, () =>
+          sendSnapshot(connect, header, sealed.view, signal),
+        );
         logger.info({ peer: to, index: sealed.appliedIndex, size }, "sent snapshot to peer");
         stats.snapshots.observe((performance.now() - began) / 1000);
         onEnd(performance.now(), "succeeded", size);
@@ -321,7 +308,6 @@ export class SnapshotTransfer implements SnapshotTarget {
       const { code, message: reason } = QuorateError.from(error);
       // Damaged data is more than a failed transfer. Nothing catches this error, so it reaches the process's fatal handler.
       if (code === "corruption") throw error;
-      this.#catchingUp.delete(to);
       onEnd(performance.now(), "failed", 0);
       if (!signal.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");
     }

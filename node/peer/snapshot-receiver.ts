@@ -11,6 +11,7 @@ import { equalBytes } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { ByteProgress } from "../../src/base/progress.ts";
 import { decodeSnapshotChunk, snapshotReply } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { Backend, BackendOperation } from "../../src/backend/backend.ts";
@@ -61,6 +62,7 @@ export class SnapshotReceiver {
    * known only when all chunks of the previous stream are handled.
    */
   #streamAwaitingOffset: SnapshotAnswers | null = null;
+  readonly #progress = new ByteProgress(0, performance.now());
   #isComplete = false;
   #ended = false;
 
@@ -159,6 +161,7 @@ export class SnapshotReceiver {
         : `the snapshot has format ${header.format}, this release reads format ${SNAPSHOT_FORMAT}`;
     if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
     this.#header = header;
+    this.#progress.totalBytes = header.size;
     this.#store = await this.#target.open(header);
     this.#logger.info({ index: header.mark?.index ?? 0 }, "receiving snapshot from peer");
   }
@@ -180,6 +183,9 @@ export class SnapshotReceiver {
     for (const row of rows)
       if (row.type === "put" && isLarge(row.key, row.value)) checkRecord(row.key, row.value);
     if (rows.length > 0) await store.backend.commit(rows);
+    const nowMs = performance.now();
+    if (this.#progress.add(chunk.data.length, nowMs))
+      this.#logger.info({ progress: this.#progress.text(nowMs) }, "still receiving snapshot");
     if (this.#offset - this.#acknowledgedOffset >= ACKNOWLEDGE_BYTES) this.#acknowledge("received");
   }
 

@@ -33,7 +33,7 @@ const CHUNK_BYTES = 255 * 1024;
 /** The most bytes that may be sent, but not yet acknowledged by the peer. */
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 /** How long to wait for the last reply. The peer first installs the snapshot, for which it reads all keys. */
-const INSTALL_SECONDS_MAX = 600;
+export const INSTALL_SECONDS_MAX = 600;
 const RESUME_AFTER_MS = 200;
 
 /** Writes a chunk to a stream that this member opened, or to one that the peer opened. `chunk` is valid until the peer has it. */

@@ -13,6 +13,8 @@ import { isAboutCertificate } from "../tls/certificate-checks.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 import { type EventRecord, type NewEvent, REASON_LENGTH_MAX } from "./event-record.ts";
+import type { RaftStatus } from "../../src/raft/status.ts";
+import { LagTrend } from "./lag-trend.ts";
 import { Recent } from "./recent.ts";
 
 const SLOW_ROUND_TRIP_MS = 20;
@@ -30,6 +32,9 @@ const FIRST_PROBES = 5;
 /** This many failed probes in a row without a reason get an episode of their own. See `#recordUnreachable`. */
 const REASON_PROBES = 10;
 
+const PEER_FALLS_BEHIND =
+  "a peer takes entries more slowly than the cluster writes them, so it cannot catch up: check its network and disk, or write less";
+
 export class PeerEvents {
   readonly #context: RecorderContext;
   readonly #peers = new Map<Link, Peer>();
@@ -42,7 +47,13 @@ export class PeerEvents {
   tick(): void {
     const links = this.#links();
     const { members } = this.#context.machine;
-    for (const link of links) this.#peerOf(link).tick(members.get(link.peer)?.peerUrls ?? []);
+    const { lastIndex, progress } = this.#context.raftStatus();
+    for (const link of links) {
+      const peer = this.#peerOf(link);
+      peer.tick(members.get(link.peer)?.peerUrls ?? []);
+      if (peer.lag.tick(matchOf(progress, link) ?? lastIndex, lastIndex))
+        this.#context.logger.warn({ peer: link.peer }, PEER_FALLS_BEHIND);
+    }
     for (const [link, peer] of this.#peers) {
       if (links.includes(link)) continue;
       peer.unreachable.end();
@@ -53,8 +64,7 @@ export class PeerEvents {
   vitals(): PeerVitals[] {
     const { lastIndex, progress } = this.#context.raftStatus();
     return this.#links().map((link) => {
-      // Only the leader has `progress`, so the other members report no lag.
-      const match = progress.find(({ id }) => id === link.peer)?.match ?? lastIndex;
+      const match = matchOf(progress, link) ?? lastIndex;
       return { ...this.#peerOf(link).vitals(), lagEntries: lastIndex - match };
     });
   }
@@ -72,8 +82,14 @@ export class PeerEvents {
   }
 }
 
+/** Only the leader has `progress`, so the other members see no lag. */
+function matchOf(progress: RaftStatus["progress"], { peer }: Link): number | undefined {
+  return progress.find(({ id }) => id === peer)?.match;
+}
+
 class Peer {
   readonly unreachable: Condition;
+  readonly lag = new LagTrend();
   readonly #link: Link;
   readonly #record: EventRecord;
   /** The round-trip times of the last seconds, in milliseconds. `at` returns a quantile, so `at(0.5)` is the median. */
@@ -109,6 +125,7 @@ class Peer {
       isConnected: activeSinceMs !== null,
       stateMs: Math.round(performance.now() - (activeSinceMs ?? this.#lastAnswerMs)),
       isRejecting: refusal !== "",
+      isFallingBehind: this.lag.isFallingBehind,
       roundTripMicros: Math.round(1000 * this.#roundTrips.at(0.5)),
       roundTripLeastMicros: Math.round(1000 * this.#roundTrips.at(0)),
     };

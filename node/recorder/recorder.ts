@@ -14,6 +14,7 @@ import { CallEvents, type Listeners } from "./call-events.ts";
 import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
 import type { RecorderContext } from "./context.ts";
 import { DelayEvents } from "./delay-events.ts";
+import { LagTrend } from "./lag-trend.ts";
 import { LeaderEvents } from "./leader-events.ts";
 import { PeerEvents } from "./peer-events.ts";
 import { endOf } from "./event-record.ts";
@@ -49,6 +50,9 @@ const REST_CPU_SHARE = 1 / 20;
 /** A heartbeat is on time if it is late by at most this much. */
 const REST_LATE_MS = 10;
 
+const FALLS_BEHIND =
+  "this member applies entries more slowly than the cluster writes them, so it cannot catch up: check its disk and CPU, or write less";
+
 export class Recorder {
   readonly #context: RecorderContext;
   readonly #startedUnixMs = Date.now();
@@ -60,6 +64,7 @@ export class Recorder {
   /** Records states that need an administrator if they last, such as a backlog or an invalid certificate. */
   readonly #standing: StandingEvents;
   readonly #turns: TurnEvents;
+  readonly #lag = new LagTrend();
   /** Both are null until `attach`. */
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
@@ -108,6 +113,8 @@ export class Recorder {
     if (readsCgroup) this.#secondsUntilCgroupRead = REST_SECONDS;
     this.#delays.tick(readsCgroup);
     this.#peers.tick();
+    if (this.#lag.tick(this.#context.loop.applied, this.#context.raftStatus().commit))
+      this.#context.logger.warn({}, FALLS_BEHIND);
     this.#process.tick(readsCgroup);
     this.#space.tick();
     this.#standing.tick(this.#serving);
@@ -175,6 +182,7 @@ export class Recorder {
       ignoredPeers: ignoredPeers(config, machine.members).length,
       keepsAllHistory: config.autoCompaction.mode === "off",
       setAside: setAside ?? [],
+      isFallingBehind: this.#lag.isFallingBehind,
       knowsSetAside: setAside !== null,
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),

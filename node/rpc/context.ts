@@ -17,6 +17,7 @@ import type { PeerCalls } from "../peer/calls.ts";
 import type { Links } from "../peer/links.ts";
 import type { EventRecord } from "../recorder/event-record.ts";
 import type { LeaseHolders } from "../recorder/lease-holders.ts";
+import type { CatchUps } from "../member/catch-ups.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
@@ -67,6 +68,7 @@ export interface LeaseContext extends CallContext, Quota {
 
 /** For membership and versions, which depend on the state of the peers. */
 export interface ClusterContext extends CallContext {
+  readonly catchUps: CatchUps;
   readonly admission: Admission;
   readonly links: Links;
   readonly peers: PeerCalls;

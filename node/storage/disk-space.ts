@@ -38,8 +38,10 @@ const RELEASE_RESERVE_BELOW = 0.875;
 const LOG_LEAVES_FREE = 0.625;
 /** A commit or a flush of the store waits while less than this many times the work space is free. */
 const STEP_WAITS_BELOW = { commit: 0.5, flush: 0.25 } as const;
-/** If a smaller share of the log's disk is free, the log no longer keeps old entries for readers that are behind. */
+/** With a smaller share of the log's disk free, and less than plenty, the log keeps no old entries for readers that are behind. */
 const LOG_FREE_SHARE_MIN = 0.1;
+/** Far enough above a full disk that the next files of the log, and the reserve, still fit. */
+const COPIES_LEAVE_BYTES = 512 * MIB;
 /**
  * The reserve is given back only after the free space has been steady this long. A program that is still filling the disk would
  * take that space too.
@@ -164,7 +166,14 @@ export class DiskSpace {
   /** Whether the log should keep no entries for readers that are behind. */
   isLogDiskLow(): boolean {
     const { free, total } = this.#logSize;
-    return free < total * LOG_FREE_SHARE_MIN;
+    return free < Math.min(total * LOG_FREE_SHARE_MIN, PLENTY_BYTES);
+  }
+
+  /** Whether the log may grow beyond its size limit. A snapshot that is being sent also keeps deleted files of the store. */
+  hasRoomForCopies(): boolean {
+    return (
+      !this.isLogDiskLow() && Math.min(this.#size.free, this.#logSize.free) > COPIES_LEAVE_BYTES
+    );
   }
 
   /**

@@ -38,7 +38,7 @@ export interface LogReadOptions {
   /**
    * A name for the reader: at most 64 letters, digits, `-`, `_` and `.`. All members among the client's endpoints keep the
    * entries that a named reader has not acknowledged. They keep them until the reader has been silent for ten minutes, or until
-   * the log is too large.
+   * the log is too large. While the reader acknowledges further entries, only the free disk space limits the log.
    */
   readonly reader?: string | undefined;
   /** The id of the cluster that must answer. The default is any. */
@@ -53,6 +53,13 @@ export interface LogReadOptions {
   readonly endpoint?: string | undefined;
   /** Closes the reader. The iteration ends with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
+}
+
+export interface LogKeepOptions {
+  /** As in `LogReadOptions`. A later call with the same name replaces this one. */
+  readonly reader: string;
+  readonly fromIndex: number;
+  readonly forMs: number;
 }
 
 export interface LogBatch {
@@ -86,6 +93,12 @@ const LOG_READ_OPTIONS = object<LogReadOptions>({
   maxDelayMs: nullable(MILLISECONDS),
   endpoint: optional(STRING),
   signal: optional(SIGNAL),
+});
+
+const LOG_KEEP_OPTIONS = object<LogKeepOptions>({
+  reader: STRING,
+  fromIndex: INTEGER,
+  forMs: MILLISECONDS,
 });
 
 /** Numbers of unread batches at which the stream is paused and resumed. A batch has 1 MiB, or one larger entry. */
@@ -127,6 +140,18 @@ export class Log {
         await deadline.wait(retryPauseMs(round));
       }
     }
+  }
+
+  /**
+   * Asks the members among the client's endpoints to keep their entries from `fromIndex` on, as long as their disks have room. Use
+   * it while you copy a snapshot. Members that do not answer are skipped, and those before 0.5.0 keep at most 512 MiB.
+   */
+  async keep(options: LogKeepOptions): Promise<void> {
+    check("options", options, LOG_KEEP_OPTIONS);
+    const { reader, fromIndex, forMs } = options;
+    const request = logOpen({ reader, fromIndex, keepOnly: true, copyMs: Math.ceil(forMs) });
+    const calls = this.#calls;
+    await Promise.all(calls.endpoints.names.map((endpoint) => askToKeep(calls, endpoint, request)));
   }
 
   /**

@@ -2,6 +2,7 @@
  * The output of the commands that work on files, such as `quorate snapshot status`: results on standard output in one of three
  * formats, and progress on standard error.
  */
+import { ByteProgress, PROGRESS_LEAD } from "../../../src/base/progress.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { CLEAR_LINE, type CommandIo } from "../base/command-io.ts";
@@ -45,43 +46,40 @@ export function printResult(io: CommandIo, format: Format, { header, rows, json 
 }
 
 /**
- * Shows the progress of a long operation, if standard error is a terminal. Declare it with `using`, which clears the line at the
- * end.
+ * Shows the progress of a long operation on standard error: in one line of a terminal, or else in a new line now and then. Declare
+ * it with `using`, which clears the terminal's line at the end.
  */
 export class Progress implements Disposable {
   readonly #io: CommandIo;
   readonly #label: string;
-  #totalBytes: number;
-  #doneBytes = 0;
-  #shownAtMs = -Infinity;
+  readonly #progress: ByteProgress;
   #isLineShown = false;
 
   /** `total` in bytes. */
   constructor(io: CommandIo, label: string, total: number) {
     this.#io = io;
     this.#label = label;
-    this.#totalBytes = total;
+    const everyMs = io.isTerminal ? SHOWN_EVERY_MS : undefined;
+    this.#progress = new ByteProgress(total, performance.now(), everyMs);
   }
 
   /** Sets the total bytes, for an operation that learns its size after it has begun. */
   expect(total: number): void {
-    this.#totalBytes = total;
+    this.#progress.totalBytes = total;
   }
 
   /** Adds processed bytes. Throws if the command was aborted. */
   add(bytes: number): void {
-    this.#io.signal.throwIfAborted();
-    this.#doneBytes += bytes;
-    const now = performance.now();
-    if (!this.#io.isTerminal || now - this.#shownAtMs < SHOWN_EVERY_MS) return;
-    this.#shownAtMs = now;
+    const { signal, isTerminal, stderr } = this.#io;
+    signal.throwIfAborted();
+    const nowMs = performance.now();
+    const isDue = this.#progress.add(bytes, nowMs) || (isTerminal && !this.#isLineShown);
+    if (!isDue) return;
+    const text = `${this.#label}: ${this.#progress.text(nowMs, sizeText)}`;
+    if (!isTerminal) return void stderr.write(`${PROGRESS_LEAD}${text}\n`);
     this.#isLineShown = true;
-    const doneShare = this.#doneBytes / Math.max(1, this.#totalBytes);
-    const percent = Math.min(100, Math.floor(doneShare * 100));
-    const text = `${this.#label}: ${sizeText(this.#doneBytes)} of ${sizeText(this.#totalBytes)}, ${percent} %`;
     // The text is cut to the terminal's width. If it wrapped, only its last line could be cleared.
-    const columns = columnsOf(this.#io.stderr) ?? Number.POSITIVE_INFINITY;
-    this.#io.stderr.write(CLEAR_LINE + text.slice(0, columns - 1));
+    stderr.write(CLEAR_LINE + text.slice(0, (columnsOf(stderr) ?? Number.POSITIVE_INFINITY) - 1));
   }
 
   [Symbol.dispose](): void {

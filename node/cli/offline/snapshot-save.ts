@@ -1,5 +1,6 @@
 /** `quorate snapshot save FILE`: saves a snapshot of a running member. */
 import { dirname } from "node:path";
+import { LogKeeper } from "../../../src/backup/transfer/log-keeper.ts";
 import { TransferError } from "../../../src/backup/transfer/result.ts";
 import { codeOf, QuorateError } from "../../../src/base/errors.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
@@ -42,7 +43,15 @@ export const COMMAND = command({
   usage: "FILE",
   about:
     "Saves a snapshot of one member to FILE, with a checksum. FILE appears only when the snapshot is complete. The command also\nreads the environment variables of quorate ctl, such as ETCDCTL_ENDPOINTS.",
-  flags: { ...REMOTE_FLAGS, ...FORMAT_FLAGS },
+  flags: {
+    ...REMOTE_FLAGS,
+    "keep-log": flag.duration(
+      null,
+      "for a standby: how long the member keeps the log after the snapshot, while its disk has room",
+      { sign: "positive" },
+    ),
+    ...FORMAT_FLAGS,
+  },
   variables: Object.keys(REMOTE_FLAGS),
   async run(flags, io, [path], isOnCommandLine) {
     const remote = resolveFlagConflicts(flags, isOnCommandLine);
@@ -61,7 +70,7 @@ export const COMMAND = command({
       (one) => clientOf({ ...remote, endpoints: one }),
       io,
     );
-    const { bytes, version } = await save({ ...remote, endpoints }, path, io);
+    const { bytes, version } = await save({ ...remote, endpoints }, path, flags["keep-log"], io);
     printResult(io, formatOf(flags), {
       header: ["file", "size", "version"],
       rows: [[path, sizeText(bytes), version]],
@@ -101,15 +110,24 @@ function clientOf(flags: RemoteFlags): Client {
   return new Client({ ...connectionOf(flags), user: userOf(flags), ...TIMEOUTS });
 }
 
-async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<SavedSnapshot> {
+async function save(
+  flags: RemoteFlags,
+  path: string,
+  keepLogMs: number | null,
+  io: CommandIo,
+): Promise<SavedSnapshot> {
   const member = describeEndpoint(flags.endpoints);
   try {
     await using client = clientOf(flags);
     using progress = new Progress(io, "receiving", 0);
-    return await saveSnapshot(client, path, io, (piece, receivedBytes) => {
+    using keeper = new LogKeeper(client);
+    const saved = await saveSnapshot(client, path, io, (piece, receivedBytes) => {
+      if (keepLogMs !== null) keeper.onPiece(piece);
       progress.expect(receivedBytes + piece.remainingBytes);
       progress.add(piece.bytes.length);
     });
+    if (keepLogMs !== null) await keeper.handOver(keepLogMs);
+    return saved;
   } catch (error) {
     if (error instanceof TransferError)
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");

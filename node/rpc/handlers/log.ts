@@ -194,9 +194,9 @@ class LogCall implements StreamReceiver, LogStream {
    * Registers the reader's name, if it has one, so that the log keeps the entries from `#nextIndex` on. Then registers the
    * stream. Returns false if there are too many names or streams.
    */
-  #tryRegister({ reader, keepOnly }: LogOpen): boolean {
+  #tryRegister({ reader, keepOnly, copyMs }: LogOpen): boolean {
     const { logReaders } = this.#context;
-    if (reader !== "" && !logReaders.begin(reader, this.#nextIndex - 1, performance.now()))
+    if (reader !== "" && !logReaders.begin(reader, this.#nextIndex - 1, performance.now(), copyMs))
       return false;
     // With `keepOnly`, the reader reads from another member, and only asks this one to keep the entries. It needs no stream.
     if (keepOnly) return true;

@@ -16,7 +16,7 @@ import { failWith } from "../../consensus/fail.ts";
 import { linearize } from "../../consensus/propose.ts";
 import { makeHandshake } from "../../peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../../peer/snapshot-format.ts";
-import { SnapshotSender } from "../../peer/snapshot-sender.ts";
+import { INSTALL_SECONDS_MAX, SnapshotSender } from "../../peer/snapshot-sender.ts";
 import type { ClusterContext } from "../context.ts";
 import { assertSameHistory } from "./refuse-peer.ts";
 
@@ -90,7 +90,10 @@ export class RebuildStream implements StreamReceiver {
           { peer, index: sealed.appliedIndex },
           "sending a snapshot to a peer that is being rebuilt",
         );
-        const size = await this.#send(peer, sealed);
+        const send = (): Promise<number> => this.#send(peer, sealed);
+        // The peer reads all keys of its new store before it returns.
+        const startMs = INSTALL_SECONDS_MAX * 1000;
+        const size = await this.#context.catchUps.during(peer, sealed.appliedIndex, send, startMs);
         logger.info(
           { peer, index: sealed.appliedIndex, size },
           "sent a snapshot to a peer that is being rebuilt",
@@ -138,6 +141,7 @@ export class RebuildStream implements StreamReceiver {
       term: sealed.term,
       mark: { index: sealed.appliedIndex, term: sealed.term, membership: null },
       format: SNAPSHOT_FORMAT,
+      size: this.#context.machine.buffer.liveBytes,
       streamId: randomBytes(8).readBigUInt64BE(),
     });
     if (this.#isClosed) throw new Error("the peer ended the stream");

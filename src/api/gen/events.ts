@@ -503,14 +503,19 @@ export interface MemberVitals {
   setAside: readonly SetAside[];
   /** Whether `set_aside` is filled in: since 0.5.0, only for root, not with `vitals_only`, and once the disk has answered. */
   knowsSetAside: boolean;
+  /** The member applies entries more slowly than they are committed. */
+  isFallingBehind: boolean;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false, isFallingBehind: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.isFallingBehind) {
+    w.bool(200, m.isFallingBehind);
+  }
   if (m.knowsSetAside) {
     w.bool(192, m.knowsSetAside);
   }
@@ -609,7 +614,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -730,6 +735,10 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
       }
       case 192: {
         m.knowsSetAside = r.bool();
+        break;
+      }
+      case 200: {
+        m.isFallingBehind = r.bool();
         break;
       }
       default:
@@ -951,14 +960,19 @@ export interface PeerVitals {
   roundTripLeastMicros: number;
   /** Only on the leader: entries that the peer has not acknowledged. */
   lagEntries: number;
+  /** Only on the leader: the peer acknowledges entries more slowly than the cluster writes them. */
+  isFallingBehind: boolean;
 }
 
 export function peerVitals(init: Partial<PeerVitals> | null = null): PeerVitals {
-  const m: PeerVitals = { id: 0n, isConnected: false, stateMs: 0, isRejecting: false, roundTripMicros: 0, roundTripLeastMicros: 0, lagEntries: 0 };
+  const m: PeerVitals = { id: 0n, isConnected: false, stateMs: 0, isRejecting: false, roundTripMicros: 0, roundTripLeastMicros: 0, lagEntries: 0, isFallingBehind: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendPeerVitals(w: Writer, m: PeerVitals): void {
+  if (m.isFallingBehind) {
+    w.bool(64, m.isFallingBehind);
+  }
   if (m.lagEntries !== 0) {
     w.int(56, m.lagEntries);
   }
@@ -988,7 +1002,7 @@ export function encodePeerVitals(m: PeerVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_PeerVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
+const KNOWN_PeerVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
 
 export function mergePeerVitals(r: Reader, m: PeerVitals): PeerVitals {
   while (r.at < r.end) {
@@ -1020,6 +1034,10 @@ export function mergePeerVitals(r: Reader, m: PeerVitals): PeerVitals {
       }
       case 56: {
         m.lagEntries = r.int64();
+        break;
+      }
+      case 64: {
+        m.isFallingBehind = r.bool();
         break;
       }
       default:

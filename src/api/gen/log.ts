@@ -103,14 +103,19 @@ export interface LogOpen {
   keepOnly: boolean;
   /** New entries may wait for others for so long, which costs the member less; 0 for the default of 10 ms. At most a second. */
   maxDelayMs: number;
+  /** Since 0.5.0. The reader is busy with a snapshot. For exactly this long, the log keeps its entries while the disk has room. */
+  copyMs: number;
 }
 
 export function logOpen(init: Partial<LogOpen> | null = null): LogOpen {
-  const m: LogOpen = { reader: "", clusterId: 0n, fromIndex: 0, previousTerm: 0, keepOnly: false, maxDelayMs: 0 };
+  const m: LogOpen = { reader: "", clusterId: 0n, fromIndex: 0, previousTerm: 0, keepOnly: false, maxDelayMs: 0, copyMs: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendLogOpen(w: Writer, m: LogOpen): void {
+  if (m.copyMs !== 0) {
+    w.int(56, m.copyMs);
+  }
   if (m.maxDelayMs !== 0) {
     w.int(48, m.maxDelayMs);
   }
@@ -137,7 +142,7 @@ export function encodeLogOpen(m: LogOpen): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_LogOpen: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6]);
+const KNOWN_LogOpen: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
 
 export function mergeLogOpen(r: Reader, m: LogOpen): LogOpen {
   while (r.at < r.end) {
@@ -165,6 +170,10 @@ export function mergeLogOpen(r: Reader, m: LogOpen): LogOpen {
       }
       case 48: {
         m.maxDelayMs = r.int64();
+        break;
+      }
+      case 56: {
+        m.copyMs = r.int64();
         break;
       }
       default:

@@ -1905,7 +1905,7 @@ export interface SnapshotHeader {
   mark: RaftSnapshotMark | null;
   /** The format of the stream's content, which is independent of the protocol version. */
   format: number;
-  /** Size of the whole stream in bytes; 0 if unknown. */
+  /** About the size of the whole stream in bytes; 0 if unknown. */
   size: number;
   /** A random number for each transfer. */
   streamId: bigint;

@@ -470,6 +470,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"keeps_all_history","property":"keepsAllHistory","number":22,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"set_aside","property":"setAside","number":23,"type":"message","typeName":"SetAside","repeated":true,"id":false,"oneof":null},
     {"name":"knows_set_aside","property":"knowsSetAside","number":24,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_falling_behind","property":"isFallingBehind","number":25,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   SetAside: defineMessage("quorate.SetAside", setAside, encodeSetAside, decodeSetAside, [
     {"name":"path","property":"path","number":1,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
@@ -496,6 +497,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"round_trip_micros","property":"roundTripMicros","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"round_trip_least_micros","property":"roundTripLeastMicros","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"lag_entries","property":"lagEntries","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_falling_behind","property":"isFallingBehind","number":8,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   DiskVitals: defineMessage("quorate.DiskVitals", diskVitals, encodeDiskVitals, decodeDiskVitals, [
     {"name":"writes","property":"writes","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
@@ -874,6 +876,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"previous_term","property":"previousTerm","number":4,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"keep_only","property":"keepOnly","number":5,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"max_delay_ms","property":"maxDelayMs","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"copy_ms","property":"copyMs","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   LogAck: defineMessage("quorate.LogAck", logAck, encodeLogAck, decodeLogAck, [
     {"name":"index","property":"index","number":1,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},

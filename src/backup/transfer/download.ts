@@ -1,11 +1,13 @@
 /** Writes a stored snapshot to a file. */
 import { createWriteStream } from "node:fs";
-import { Readable } from "node:stream";
 import { finished, pipeline } from "node:stream/promises";
 import { codeOf } from "../../base/errors.ts";
 import type { ObjectStore } from "../store.ts";
 import { TransferError } from "./result.ts";
 import { type ExpectedHashes, readSnapshot } from "./verify.ts";
+
+/** The download goes on while this much waits for the disk. */
+const QUEUED_BYTES = 4 * 1024 * 1024;
 
 /** Resolves with the size of the uncompressed snapshot after it was verified and written to disk. */
 export async function downloadSnapshot(
@@ -14,6 +16,7 @@ export async function downloadSnapshot(
   expected: ExpectedHashes,
   path: string,
   signal: AbortSignal,
+  onBytes: (count: number) => void = () => {},
 ): Promise<number> {
   let sizeBytes = 0;
   const snapshot = readSnapshot(
@@ -23,9 +26,15 @@ export async function downloadSnapshot(
     signal,
     (read) => (sizeBytes = read.sizeBytes),
   );
-  const file = createWriteStream(path, { mode: 0o600, flush: true });
+  const file = createWriteStream(path, { mode: 0o600, flush: true, highWaterMark: QUEUED_BYTES });
+  async function* counted(): AsyncGenerator<Uint8Array> {
+    for await (const bytes of snapshot) {
+      onBytes(bytes.length);
+      yield bytes;
+    }
+  }
   await withVolumeFullError(path, async () => {
-    await pipeline(Readable.from(snapshot, { objectMode: false }), file);
+    await pipeline(counted(), file);
     await finished(file);
   });
   return sizeBytes;

@@ -4,6 +4,8 @@
  * executable, followed by any arguments that come before the subcommand.
  */
 import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import { PROGRESS_LEAD } from "../../base/progress.ts";
 import { TransferError } from "./result.ts";
 
 /** The restored member, as its own flags will describe it. */
@@ -42,7 +44,7 @@ export async function restoreMember(
   file: string,
   dataDir: string,
   member: RestoredMember,
-  signal: AbortSignal,
+  { signal, log }: { readonly signal: AbortSignal; readonly log: (line: string) => void },
   extraFlags: readonly string[] = [],
 ): Promise<BuiltMember> {
   const bump = bumpOf(member);
@@ -61,7 +63,7 @@ export async function restoreMember(
     ...(bump > 0 ? [`--bump-revision=${bump}`, "--mark-compacted"] : []),
     ...extraFlags,
   ];
-  return parseBuiltMember(await runQuorate(quorate, args, signal));
+  return parseBuiltMember(await runQuorate(quorate, args, signal, log));
 }
 
 /**
@@ -72,9 +74,15 @@ export async function runQuorate(
   quorate: readonly string[],
   args: readonly string[],
   signal: AbortSignal,
+  onProgress: (line: string) => void = () => {},
 ): Promise<string> {
   const [program = "", ...leadingArgs] = quorate;
-  const { code, endedBy, stdout, stderr } = await run(program, [...leadingArgs, ...args], signal);
+  const { code, endedBy, stdout, stderr } = await run(
+    program,
+    [...leadingArgs, ...args],
+    signal,
+    onProgress,
+  );
   if (code === 0) return stdout;
   const text = stderr.trim().slice(-ERROR_CHARACTERS);
   // The message names only the subcommand, such as `snapshot restore`, without flags and paths.
@@ -109,6 +117,7 @@ async function run(
   program: string,
   args: readonly string[],
   signal: AbortSignal,
+  onProgress: (line: string) => void,
 ): Promise<Finished> {
   signal.throwIfAborted();
   const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
@@ -116,7 +125,10 @@ async function run(
   signal.addEventListener("abort", stop, { once: true });
   let [stdout, stderr] = ["", ""];
   child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
-  child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
+  createInterface({ input: child.stderr }).on("line", (line) => {
+    if (line.startsWith(PROGRESS_LEAD)) onProgress(line.slice(PROGRESS_LEAD.length));
+    else stderr += `${line}\n`;
+  });
   try {
     const code = await new Promise<number | null>((resolve, reject) => {
       child.on("close", resolve);

@@ -19,6 +19,7 @@ import { dirname, join } from "node:path";
 import { deleteWorkDirs, previousDirPrefix, workDirPrefix } from "../../process/restore-dir.ts";
 import { blockBytesOf } from "../../process/block-size.ts";
 import { type Copy, type StoredCopy, reasonToKeep } from "../../base/copies.ts";
+import { ByteProgress } from "../../base/progress.ts";
 import { codeOf } from "../../base/errors.ts";
 import { replaceFile } from "../../process/replace-file.ts";
 import type { ObjectStore } from "../store.ts";
@@ -266,7 +267,14 @@ async function buildMember(
 ): Promise<BuiltMember> {
   const buildWith = (bumpRevision: number, ...more: readonly string[]): Promise<BuiltMember> => {
     const flags = [...source.flags, ...more];
-    return restoreMember(quorate, source.path, path, { ...member, bumpRevision }, signal, flags);
+    return restoreMember(
+      quorate,
+      source.path,
+      path,
+      { ...member, bumpRevision },
+      { signal, log },
+      flags,
+    );
   };
   const bump = bumpOf(member);
   if (bump === 0) return await buildWith(bump);
@@ -328,7 +336,11 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
   await mkdir(folder, { mode: 0o700 });
   const file = join(folder, "snapshot.db");
   const { store, key } = snapshot;
-  const bytes = await downloadSnapshot(store, key, info.expected, file, signal);
+  const progress = new ByteProgress(info.sizeBytes ?? 0, options.now());
+  const bytes = await downloadSnapshot(store, key, info.expected, file, signal, (count) => {
+    const nowMs = options.now();
+    if (progress.add(count, nowMs)) log(`fetching: ${progress.text(nowMs)}`);
+  });
   log(`fetched ${bytes} bytes`);
   return { path: file, flags: [], folder, bytes, clusterId: info.clusterId };
 }

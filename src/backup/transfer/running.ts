@@ -9,10 +9,12 @@ import { openWithPasswordFile } from "../../client/passwords.ts";
 import type { TransferIo } from "../program.ts";
 import type { ObjectStore } from "../store.ts";
 import type { FOLLOW } from "../flags.ts";
+import { LogKeeper } from "./log-keeper.ts";
 import { required } from "./options.ts";
 import { type DetailedCandidate, chooseSource, snapshotPieces, toTransferError } from "./source.ts";
 
 const SOURCE_CALL_TIMEOUT_MS = 20_000;
+const START_MS_MAX = 600_000;
 
 type FollowOptions = FlagValues<typeof FOLLOW>;
 
@@ -21,6 +23,7 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
   /** The ID that the cluster must have, in hexadecimal. Null if any cluster is accepted. */
   readonly #clusterId: string | null;
   readonly #client: Client;
+  readonly #keeper: LogKeeper;
   readonly #log: (line: string) => void;
   /** The member that `size` has chosen. Only the next `get` uses it, so a second attempt chooses again. */
   #chosen: DetailedCandidate | null = null;
@@ -46,6 +49,7 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
     this.#endpoints = required(options, "endpoints").split(",");
     this.#clusterId = options["cluster-id"];
     this.#client = client;
+    this.#keeper = new LogKeeper(client);
     this.#log = log;
   }
 
@@ -63,13 +67,22 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
     const member = this.#chosen ?? (await this.#chooseMember(signal));
     this.#chosen = null;
     try {
-      for await (const { bytes } of snapshotPieces(this.#client, member, signal)) yield bytes;
+      for await (const piece of snapshotPieces(this.#client, member, signal)) {
+        this.#keeper.onPiece(piece);
+        yield piece.bytes;
+      }
     } catch (thrown) {
       throw toTransferError(thrown);
     }
   }
 
+  /** Has the cluster keep the log after the snapshot until the standby can have started. */
+  async handOver(): Promise<void> {
+    await this.#keeper.handOver(START_MS_MAX);
+  }
+
   close(): void {
+    this.#keeper[Symbol.dispose]();
     this.#client.close();
   }
 

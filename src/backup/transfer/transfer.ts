@@ -363,12 +363,14 @@ async function copyRunning(
   };
   const destination = destinationOf(options, io);
   try {
-    return await runRestore({
+    const result = await runRestore({
       ...destination,
       // `running` poses as an object store whose only object is a fresh snapshot, so it needs no key.
       snapshot: { store: running, key: "", describe },
       member: { ...destination.member, follow },
     });
+    await running.handOver();
+    return result;
   } finally {
     running.close();
   }

@@ -285,12 +285,18 @@ function lagFaults(
   const unacknowledged = Math.max(0, ...asSeenByPeers.map(({ lagEntries }) => lagEntries));
   const unapplied = newestApplied - status.appliedIndex;
   const isFar = unapplied >= BEHIND_ENTRIES || unacknowledged >= UNACKNOWLEDGED_ENTRIES;
-  if (!isFar && ownVitals?.state !== ("behind" satisfies MemberState)) return [];
   const entries = Math.max(unapplied, unacknowledged).toLocaleString("en-US");
+  const fault = { ...ongoingPeriod(evidence), kind: "behind", member: name } as const;
+  if ([ownVitals, ...asSeenByPeers].some((each) => each?.isFallingBehind === true)) {
+    const cause = `${name} is ${entries} entries behind the others, and cannot catch up, because the cluster writes faster than ${name} can follow.`;
+    const remedy = "Give it a faster disk, more CPU, or a better network, or write less.";
+    return [{ ...fault, severity: "problem", cause, remedy }];
+  }
+  if (!isFar && ownVitals?.state !== ("behind" satisfies MemberState)) return [];
   const cause = isFar
     ? `${name} is ${entries} entries behind the others.`
     : `${name} ${MEMBER_STATES.behind.means}.`;
-  return [{ ...ongoingPeriod(evidence), kind: "behind", member: name, severity: "warning", cause }];
+  return [{ ...fault, severity: "warning", cause }];
 }
 
 /** Reports a member that runs but serves no data, because its disk has lost data or has another history than the majority. */

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { describe, it } from "node:test";
 
 import { LogReaders } from "../../../../node/consensus/log-readers.ts";
+import { CatchUps } from "../../../../node/member/catch-ups.ts";
 import { LogRetention } from "../../../../node/member/log-retention.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
@@ -13,6 +14,7 @@ import { append, entry, openOn, SMALL_SEGMENT } from "../../src/wal/harness.ts";
 
 const VALUE = Buffer.alloc(1_000, 7);
 const SEGMENTS_MAX = 8;
+const PEER = 2n;
 
 /** A log and a store with the same entries, of which the store has flushed all. */
 async function withEntries(count: number, readers: LogReaders, disk: LogDisk = new LogDisk()) {
@@ -30,13 +32,16 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
     if (isFlushed) await fixture.machine.buffer.flush();
   };
   await write(count);
-  const space = { isLow: false };
+  const space = { isLow: false, hasRoom: true };
+  const raft = { progress: [{ id: PEER, match: 0 }], commit: Infinity };
+  const catchUps = new CatchUps({ raftStatus: () => raft });
   const retention = new LogRetention({
     wal,
     readers,
+    catchUps,
     machine: () => fixture.machine,
     storePath: () => tmpdir(),
-    disk: { isFull: false, isLogDiskLow: () => space.isLow },
+    disk: { isFull: false, isLogDiskLow: () => space.isLow, hasRoomForCopies: () => space.hasRoom },
     catchUpEntries: 10,
     bytesMax: SEGMENTS_MAX * SMALL_SEGMENT,
     logger: silentLogger,
@@ -44,7 +49,7 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
       throw error;
     },
   });
-  return { wal, retention, write, space };
+  return { wal, retention, write, space, catchUps, raft };
 }
 
 describe("LogRetention", () => {
@@ -84,6 +89,64 @@ describe("LogRetention", () => {
     assert.ok(wal.bytesOnDisk <= SEGMENTS_MAX * SMALL_SEGMENT, `${wal.bytesOnDisk} bytes`);
     const kept = wal.lastIndex() - wal.firstIndex();
     assert.ok(kept > 20 && kept < 200, `${kept} entries are kept`);
+    await retention.settle();
+  });
+
+  it("exceeds its size for a peer during its copy, and then until the peer stalls", async () => {
+    const { wal, retention, write, catchUps, raft } = await withEntries(
+      20,
+      new LogReaders(false, 0),
+    );
+    const inAnHour = performance.now() + 3_600_000;
+    await catchUps.during(PEER, 20, async () => {
+      await write(300);
+      retention.tick(inAnHour);
+      assert.ok(wal.firstIndex() <= 21, `the log begins with ${wal.firstIndex()}`);
+    });
+    raft.progress[0].match = 100;
+    const nowMs = performance.now() + 20_000;
+    for (const atMs of [nowMs, nowMs + 20_000]) retention.tick(atMs);
+    const first = wal.firstIndex();
+    assert.ok(first > 21 && first <= 101, `the log begins with ${first}`);
+    retention.tick(nowMs + 40_000);
+    assert.ok(wal.firstIndex() > 280, `the log begins with ${wal.firstIndex()}`);
+    await retention.settle();
+  });
+
+  it("keeps nothing for a copy that has failed, and only its size without room", async () => {
+    const { wal, retention, write, catchUps, space } = await withEntries(
+      20,
+      new LogReaders(false, 0),
+    );
+    const failing = catchUps.during(PEER, 20, async () => {
+      await write(300);
+      space.hasRoom = false;
+      retention.tick(0);
+      assert.ok(wal.bytesOnDisk <= SEGMENTS_MAX * SMALL_SEGMENT, `${wal.bytesOnDisk} bytes`);
+      assert.ok(wal.firstIndex() < 280, `the log begins with ${wal.firstIndex()}`);
+      throw new Error("cut off");
+    });
+    await assert.rejects(failing, /cut off/);
+    retention.tick(0);
+    assert.ok(wal.firstIndex() > 280, `the log begins with ${wal.firstIndex()}`);
+    await retention.settle();
+  });
+
+  it("exceeds its size for a seed until its time is over, and for a reader while it advances", async () => {
+    const readers = new LogReaders(false, 0);
+    readers.begin("seed", 20, 0, 100_000);
+    const { wal, retention } = await withEntries(400, readers);
+    retention.tick(99_000);
+    assert.ok(wal.firstIndex() <= 21, `the log begins with ${wal.firstIndex()}`);
+    readers.begin("standby", 20, 99_000);
+    readers.acknowledge("standby", 100, 100_000);
+    retention.tick(150_000);
+    const first = wal.firstIndex();
+    assert.ok(first > 21 && first <= 101, `the log begins with ${first}`);
+    assert.deepEqual(readers.named, [["standby", 100]]);
+    readers.acknowledge("standby", 100, 160_000);
+    retention.tick(170_000);
+    assert.ok(wal.bytesOnDisk <= SEGMENTS_MAX * SMALL_SEGMENT, `${wal.bytesOnDisk} bytes`);
     await retention.settle();
   });
 
