@@ -197,31 +197,26 @@ async function copyDatabase(
   path: string,
 ): Promise<{ readonly idSeed: bigint; readonly clusterVersion: string }> {
   const { database, members, appliedIndex, pending } = etcd;
-  const backend = await openStore(path);
-  try {
-    const store = new StoreWriter(backend);
-    const hash = createHash("sha256").update(`${appliedIndex + pending.length}`);
-    const reading = await database.read();
-    for await (const records of reading.records()) {
-      for (const { recordKey, payload } of records) {
-        store.add(recordKey, payload);
-        hash.update(recordKey).update(payload);
-      }
-      await store.writeBatchIfFull();
+  await using store = new StoreWriter(await openStore(path));
+  const hash = createHash("sha256").update(`${appliedIndex + pending.length}`);
+  const reading = await database.read();
+  for await (const records of reading.records()) {
+    for (const { recordKey, payload } of records) {
+      store.add(recordKey, payload);
+      hash.update(recordKey).update(payload);
     }
-    const removed = Array.from(members.removed, (id) => storedMember({ id, removed: true }));
-    for (const member of [...members.list(), ...removed]) {
-      const key = Buffer.alloc(8);
-      key.writeBigUInt64BE(member.id);
-      store.add(toRecordKey(Bucket.members, key), encodeStoredMember(member));
-    }
-    await store.finish(appliedIndex, startingTerm(etcd));
-    const { clusterVersion } = reading.facts();
-    // With `| 2n`, the result cannot be 1, which is the seed of a cluster that was not restored.
-    return { idSeed: hash.digest().readBigUInt64BE() | 2n, clusterVersion };
-  } finally {
-    await backend.close();
+    if (store.isBatchFull) await store.writeBatch();
   }
+  const removed = Array.from(members.removed, (id) => storedMember({ id, removed: true }));
+  for (const member of [...members.list(), ...removed]) {
+    const key = Buffer.alloc(8);
+    key.writeBigUInt64BE(member.id);
+    store.add(toRecordKey(Bucket.members, key), encodeStoredMember(member));
+  }
+  await store.finish(appliedIndex, startingTerm(etcd));
+  const { clusterVersion } = reading.facts();
+  // With `| 2n`, the result cannot be 1, which is the seed of a cluster that was not restored.
+  return { idSeed: hash.digest().readBigUInt64BE() | 2n, clusterVersion };
 }
 
 /**

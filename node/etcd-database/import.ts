@@ -21,7 +21,7 @@ import { readU64 } from "../../src/base/big-endian.ts";
 import { readRevisionKey } from "../../src/mvcc/revision.ts";
 import { ClusterKey, ETCD_BUCKETS, EtcdBucket, fromEtcdRevision, MetaKey } from "./layout.ts";
 
-/** The key with the bucket's prefix, and the payload without CRC. Both are views of memory that does not change. */
+/** The key with the bucket's prefix, and the payload without CRC. */
 export interface ImportedRecord {
   readonly recordKey: Uint8Array;
   readonly payload: Uint8Array;
@@ -77,9 +77,12 @@ export class EtcdFile {
     return all;
   }
 
-  /** Starts to read the whole database. Rejects with "corruption" if it is not an etcd database. */
-  async read(visit: RowVisitor | null = null): Promise<EtcdReading> {
-    const scan = await this.#file.scan();
+  /**
+   * Starts to read the whole database. Rejects with "corruption" if it is not an etcd database. With
+   * `lendsRecords`, records are valid only until the next ones are read.
+   */
+  async read(visit: RowVisitor | null = null, lendsRecords: boolean = false): Promise<EtcdReading> {
+    const scan = await this.#file.scan(lendsRecords);
     const unknown = scan.buckets.find((bucket) => !KNOWN_BUCKETS.has(bucket));
     if (unknown !== undefined || !scan.buckets.includes(EtcdBucket.key)) {
       const found = unknown === undefined ? "no bucket 'key'" : `the bucket '${unknown}'`;
@@ -126,6 +129,11 @@ export class EtcdReading {
       }
     }
     await this.#scan.finish();
+  }
+
+  /** The size of the pages that were read so far. */
+  get bytesRead(): number {
+    return this.#scan.bytesRead;
   }
 
   /** Valid after the last record. */

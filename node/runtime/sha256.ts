@@ -1,6 +1,6 @@
 /**
- * Computes the SHA-256 of a snapshot that the member streams to a client (Maintenance.Snapshot). A long stream is hashed on a
- * separate thread, because a processor without SHA instructions takes longer to hash a snapshot than to read and send it.
+ * Computes the SHA-256 of a snapshot that is sent to a client or restored. A long stream is hashed on a separate thread, because a
+ * processor without SHA instructions takes longer to hash a snapshot than to read and send it.
  */
 import { createHash } from "node:crypto";
 import { Worker } from "node:worker_threads";

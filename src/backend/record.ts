@@ -31,10 +31,13 @@ export function toRecordKey(bucket: Bucket, key: Uint8Array): Buffer {
   return recordKey;
 }
 
-export function toRecordValue(recordKey: Uint8Array, payload: Uint8Array): Buffer {
-  const value = Buffer.allocUnsafe(payload.length + CRC_BYTES);
+export function toRecordValue(
+  recordKey: Uint8Array,
+  payload: Uint8Array,
+  value: Buffer = Buffer.allocUnsafe(payload.length + CRC_BYTES),
+): Buffer {
   value.set(payload);
-  value.writeUInt32LE(crc32(payload, crc32(recordKey)), payload.length);
+  value.writeUInt32LE(crc32(payload, crcOfKey(recordKey)), payload.length);
   return value;
 }
 

@@ -38,6 +38,8 @@ export interface ValueOptions {
   /** See `Values.usesValueFiles`. False by default. */
   readonly usesValueFiles?: boolean;
   readonly valueFileBytes?: number;
+  /** Whether the store is new, and is discarded after a crash before its first flush. Until then, no write waits for a sync. */
+  readonly isDraft?: boolean;
 }
 
 export class ValueBackend implements Backend, Values {
@@ -58,7 +60,7 @@ export class ValueBackend implements Backend, Values {
   static async open(
     directory: string,
     records: Records,
-    { usesValueFiles = false, valueFileBytes = FILE_BYTES }: ValueOptions = {},
+    { usesValueFiles = false, valueFileBytes = FILE_BYTES, isDraft = false }: ValueOptions = {},
   ): Promise<ValueBackend> {
     try {
       return await withStorageErrors(`open the value files in ${directory}`, async () => {
@@ -67,6 +69,7 @@ export class ValueBackend implements Backend, Values {
         const hasSeparatedFile = (await readdir(directory)).includes(SEPARATED);
         const isEmpty = (await newestRevision(records)).main < 0;
         const files = await recoverFiles(directory, records, valueFileBytes);
+        files.isDraft = isDraft;
         const writer = new ValueWriter(files, records, usesValueFiles);
         const parts = { files, records, writer, reader: new ValueReader(files, records) };
         return new ValueBackend(parts, new Tidier(parts, { hasSeparatedFile, isEmpty }));

@@ -16,8 +16,8 @@ import {
 
 export interface ByteSource {
   readonly size: number;
-  /** Reads exactly `length` bytes from `offset`, both within the size. */
-  read(offset: number, length: number): Promise<Buffer>;
+  /** Reads exactly `length` bytes from `offset`, both within the size. The result may be `spare`, which has that length. */
+  read(offset: number, length: number, spare?: Buffer): Promise<Buffer>;
 }
 
 export interface LeafElement {
@@ -44,8 +44,14 @@ export class PageReader {
   readonly #meta: Meta;
   /** By offset, the least recently used first. */
   readonly #blocks = new Map<number, Buffer>();
+  readonly #lendsPages: boolean;
+  /** If pages are lent: the memory of the last dropped block, and of the last page that crossed the end of a block. */
+  #spareBlock: Buffer | null = null;
+  #sparePage: Buffer | null = null;
 
-  constructor(source: ByteSource, meta: Meta) {
+  /** With `lendsPages`, a page is valid only until the next read. New memory costs more than reading the file into it. */
+  constructor(source: ByteSource, meta: Meta, lendsPages: boolean = false) {
+    this.#lendsPages = lendsPages;
     this.#source = source;
     this.#meta = meta;
   }
@@ -79,7 +85,10 @@ export class PageReader {
       const block = await this.#block(blockAt);
       return block.subarray(offset - blockAt, offset - blockAt + length);
     }
-    return await this.#source.read(offset, length);
+    if (!this.#lendsPages) return await this.#source.read(offset, length);
+    if (this.#sparePage === null || this.#sparePage.length < length)
+      this.#sparePage = Buffer.allocUnsafeSlow(2 * length);
+    return await this.#source.read(offset, length, this.#sparePage.subarray(0, length));
   }
 
   async #block(blockAt: number): Promise<Buffer> {
@@ -87,15 +96,22 @@ export class PageReader {
     // Deleting and setting the block moves it to the end of the map.
     this.#blocks.delete(blockAt);
     const end = Math.min(blockAt + BLOCK_BYTES, this.#meta.pageCount * this.#meta.pageBytes);
-    const block = cached ?? (await this.#source.read(blockAt, end - blockAt));
+    const block = cached ?? (await this.#readBlock(blockAt, end - blockAt));
     this.#blocks.set(blockAt, block);
     if (this.#blocks.size > BLOCKS_MAX) {
-      for (const oldest of this.#blocks.keys()) {
-        this.#blocks.delete(oldest);
+      for (const [oldestAt, oldest] of this.#blocks) {
+        this.#blocks.delete(oldestAt);
+        if (this.#lendsPages) this.#spareBlock = oldest;
         break;
       }
     }
     return block;
+  }
+
+  #readBlock(offset: number, length: number): Promise<Buffer> {
+    const spare = this.#spareBlock?.length === length ? this.#spareBlock : undefined;
+    this.#spareBlock = null;
+    return this.#source.read(offset, length, spare);
   }
 }
 

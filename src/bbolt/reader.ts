@@ -29,7 +29,7 @@ const META_READ_BYTES = 80;
 /** Deeper than the tree of any file that fits on a disk. */
 const DEPTH_MAX = 64;
 
-/** A key with its value. Later reads do not overwrite these bytes, so the caller may keep them. */
+/** A key with its value. The caller may keep these bytes, unless the scan lends its rows. */
 export type BoltRow = readonly [key: Buffer, value: Buffer];
 
 interface BucketRoot {
@@ -71,9 +71,9 @@ export class BoltFile {
     this.meta = meta;
   }
 
-  /** Starts to read the whole file. Rejects with "corruption". */
-  async scan(): Promise<BoltScan> {
-    return await BoltScan.begin(new PageReader(this.#source, this.meta), this.meta);
+  /** Starts to read the whole file. Rejects with "corruption". With `lendsRows`, rows are valid only until the next ones are read. */
+  async scan(lendsRows: boolean = false): Promise<BoltScan> {
+    return await BoltScan.begin(new PageReader(this.#source, this.meta, lendsRows), this.meta);
   }
 }
 
@@ -85,6 +85,8 @@ export class BoltScan {
   readonly #reached: Uint8Array;
   readonly #buckets = new Map<string, BucketRoot>();
   readonly #unread: Set<string>;
+  /** The size of the pages that were reached so far. */
+  bytesRead = 0;
 
   static async begin(reader: PageReader, meta: Meta): Promise<BoltScan> {
     const scan = new BoltScan(reader, meta);
@@ -92,7 +94,7 @@ export class BoltScan {
       for (const { isBucket, key, value } of elements) {
         if (!isBucket)
           throw damaged(`its root contains '${key.toString()}', which is not a bucket`);
-        scan.#buckets.set(key.toString("latin1"), rootOf(key, value));
+        scan.#buckets.set(key.toString("latin1"), rootOf(key, Buffer.from(value)));
         scan.#unread.add(key.toString("latin1"));
       }
     }
@@ -162,7 +164,8 @@ export class BoltScan {
         continue;
       }
       if (visit.depth >= DEPTH_MAX) throw damaged("its tree is too deep");
-      const elements = branchElements(head, bytes);
+      // The keys stay on the stack while other pages are read.
+      const elements = branchElements(head, Buffer.from(bytes));
       checkOrder(visit, elements);
       // Pushes the last child first, so that the children are visited in key order.
       for (let place = elements.length - 1; place >= 0; place--) {
@@ -176,6 +179,7 @@ export class BoltScan {
 
   /** Records that a page and its overflow pages are accounted for. Throws if one of them was reached before. */
   #markReached(page: number, overflow: number): void {
+    this.bytesRead += (1 + overflow) * this.#meta.pageBytes;
     for (let at = page; at <= page + overflow; at++) {
       if (this.#isReached(at)) throw damaged(`page ${at} is in use twice`);
       this.#reached[at >> 3] = (this.#reached[at >> 3] ?? 0) | (1 << (at & 7));

@@ -21,11 +21,8 @@ import type { Raise } from "./restore-revision.ts";
 export interface MemberSource {
   /** The IDs of the new cluster and its members are derived from this. Sources with different data have different digests. */
   readonly digest: Buffer;
-  /**
-   * The format of the store, if `fill` copies an existing store. Format 1 keeps all records in LevelDB, and format 2 also has
-   * value files. Without this field, the store gets format 1, which older releases can open too.
-   */
-  readonly storeFormat?: StoreFormat;
+  /** The format in which `fill` writes the store. Format 1 keeps all records in LevelDB, and format 2 also has value files. */
+  readonly storeFormat: StoreFormat;
   /** Fills the empty store in `path` with the old cluster's data. */
   fill(path: string): Promise<OldCluster>;
   close(): Promise<void>;
@@ -59,7 +56,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
     try {
       if (interruptedWalDir !== null) dataDir.dropUnfinished();
       beginRestore(dataDir);
-      dataDir.writeStoreFormat(source.storeFormat ?? 1);
+      dataDir.writeStoreFormat(source.storeFormat);
       const old = await source.fill(dataDir.storePath());
       const cluster = { members: bootstrap.members ?? [], raise };
       // `failed` rejects if the disk fails in the background.

@@ -1,8 +1,15 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { openStore } from "../../../src/backend/open-store.ts";
+import type { Config } from "../../config/config.ts";
+import type { StoreFormat } from "../../storage/data-dir.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
 import { recordsForFollowing } from "../../etcd-database/following.ts";
-import type { EtcdFacts, EtcdReading, ImportedRecord } from "../../etcd-database/import.ts";
+import type {
+  EtcdFacts,
+  EtcdFile,
+  EtcdReading,
+  ImportedRecord,
+} from "../../etcd-database/import.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
@@ -16,6 +23,15 @@ export interface CheckedFile {
   readonly digest: Buffer;
   /** What the snapshot says about itself, such as its revision and its last log index. */
   readonly facts: EtcdFacts;
+}
+
+export interface FileSourceOptions {
+  readonly io: CommandIo;
+  /** Of the new member. */
+  readonly config: Config;
+  readonly skipHashCheck: boolean;
+  /** If the new cluster is to follow the one that the snapshot comes from, the kind of that cluster (a FollowSource). */
+  readonly follow: number | null;
 }
 
 /** Opens a snapshot and reads all of it, so that damage is reported before anything is written. The caller closes the file. */
@@ -34,53 +50,45 @@ export async function openChecked(
   }
 }
 
+/** Reads the file once, and checks it meanwhile. If it is damaged, the caller deletes what was written. */
 export class FileSource implements MemberSource {
   readonly digest: Buffer;
+  readonly storeFormat: StoreFormat;
   readonly #file: SnapshotFile;
-  readonly #revision: number;
-  readonly #io: CommandIo;
-  readonly #followSource: number | null;
+  readonly #options: FileSourceOptions;
 
-  /**
-   * Opens and checks the snapshot. If the new cluster is to follow the cluster that the snapshot comes from, `follow` is the kind
-   * of that cluster (a FollowSource). Otherwise `follow` is null.
-   */
-  static async open(
-    path: string,
-    io: CommandIo,
-    skipHashCheck: boolean,
-    follow: number | null = null,
-  ): Promise<FileSource> {
-    return new FileSource(await openChecked(path, io, skipHashCheck), io, follow);
+  static async open(path: string, options: FileSourceOptions): Promise<FileSource> {
+    const file = await SnapshotFile.open(path);
+    try {
+      const { io, skipHashCheck } = options;
+      const digest = await (skipHashCheck ? file.checkDigest(io, "ignored") : file.storedDigest());
+      return new FileSource(file, digest, options);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
   }
 
-  private constructor({ file, digest, facts }: CheckedFile, io: CommandIo, follow: number | null) {
+  private constructor(file: SnapshotFile, digest: Buffer, options: FileSourceOptions) {
     this.#file = file;
-    this.#revision = facts.revision;
-    this.#followSource = follow;
-    this.#io = io;
+    this.#options = options;
     this.digest = digest;
+    this.storeFormat = formatOfNewStore(options.config);
   }
 
   async fill(path: string): Promise<OldCluster> {
-    const follow = this.#followSource;
+    const { config, follow, io, skipHashCheck } = this.#options;
     // The store ends just before a new cluster's first entry, so that the log begins as it does without a restore.
     const [index, term] = [BOOTSTRAP_INDEX - 1, BOOTSTRAP_TERM - 1];
-    const backend = await openStore(path);
-    try {
-      const store = new StoreWriter(backend);
-      await copyRecords(this.#file, store, this.#io, (reading) =>
+    await using store = await openNewStore(path, config);
+    const copy = (database: EtcdFile): Promise<EtcdFacts> =>
+      copyRecords(database, store, io, (reading) =>
         follow === null ? reading.records() : recordsForFollowing(reading, follow),
       );
-      await store.finish(index, term);
-    } finally {
-      await backend.close();
-    }
-    return {
-      revision: this.#revision,
-      term,
-      keeps: follow === null ? "memberAlarms" : "following",
-    };
+    const file = this.#file;
+    const { revision } = await (skipHashCheck ? file.use(copy) : file.useChecking(copy, io.signal));
+    await store.finish(index, term);
+    return { revision, term, keeps: follow === null ? "memberAlarms" : "following" };
   }
 
   async close(): Promise<void> {
@@ -88,30 +96,40 @@ export class FileSource implements MemberSource {
   }
 }
 
+/** A restore begins a new cluster, which has format 2 from the start, like one that begins empty. */
+export function formatOfNewStore({ storeFormat }: Config): StoreFormat {
+  return storeFormat === "1" ? 1 : 2;
+}
+
+export async function openNewStore(path: string, config: Config): Promise<StoreWriter> {
+  const usesValueFiles = formatOfNewStore(config) === 2;
+  return new StoreWriter(await openStore(path, { usesValueFiles, isDraft: true }));
+}
+
 /** Copies the records that `prepare` returns into the store. By default, those are all records except the snapshot's members. */
 export async function copyRecords(
-  file: SnapshotFile,
+  database: EtcdFile,
   store: StoreWriter,
   io: CommandIo,
   prepare: (reading: EtcdReading) => AsyncIterable<readonly ImportedRecord[]> = (reading) =>
     reading.records(),
-): Promise<void> {
-  using progress = new Progress(io, "writing", file.database.bytes);
-  await file.use(async (database) => {
-    for await (const records of prepare(await database.read())) {
-      for (const { recordKey, payload } of records) {
-        store.add(recordKey, payload);
-        progress.add(payload.length);
-      }
-      await store.writeBatchIfFull();
-    }
-  });
+): Promise<EtcdFacts> {
+  using progress = new Progress(io, "writing", database.bytes);
+  const reading = await database.read(null, /* lendsRecords */ true);
+  let doneBytes = 0;
+  for await (const records of prepare(reading)) {
+    for (const { recordKey, payload } of records) store.add(recordKey, payload);
+    if (store.isBatchFull) await store.writeBatch();
+    progress.add(reading.bytesRead - doneBytes);
+    doneBytes = reading.bytesRead;
+  }
+  return reading.facts();
 }
 
 async function verify(file: SnapshotFile, io: CommandIo): Promise<EtcdFacts> {
   return await file.use(async (database) => {
     using progress = new Progress(io, "checking", database.bytes);
-    const reading = await database.read();
+    const reading = await database.read(null, /* lendsRecords */ true);
     for await (const records of reading.records()) {
       progress.add(records.reduce((sum, { payload }) => sum + payload.length, 0));
     }

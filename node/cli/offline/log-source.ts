@@ -10,7 +10,6 @@ import type { ArchivedEntry, Continuation } from "../../../src/archive/chain.ts"
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import type { Mark } from "../../../src/archive/segment.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
-import { openStore } from "../../../src/backend/open-store.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
@@ -26,9 +25,15 @@ import { usageError } from "./command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
-import { type CheckedFile, copyRecords, openChecked } from "./file-source.ts";
+import {
+  type CheckedFile,
+  copyRecords,
+  formatOfNewStore,
+  openChecked,
+  openNewStore,
+} from "./file-source.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
-import { StoreWriter } from "../../storage/store-writer.ts";
+import type { StoreFormat } from "../../storage/data-dir.ts";
 
 export interface LogSourceOptions {
   /** The folder with the archived log. */
@@ -52,6 +57,7 @@ export interface ReplayObserver {
 export class LogSource implements MemberSource {
   /** Identifies the restored data. The IDs of the new cluster and its members are derived from it. */
   readonly digest: Buffer;
+  readonly storeFormat: StoreFormat;
   readonly #base: CheckedFile;
   readonly #log: ArchivedLog;
   readonly #options: LogSourceOptions;
@@ -81,6 +87,7 @@ export class LogSource implements MemberSource {
   private constructor(base: CheckedFile, log: ArchivedLog, options: LogSourceOptions) {
     this.#base = base;
     this.#log = log;
+    this.storeFormat = formatOfNewStore(options.config);
     this.#options = options;
     this.digest = createHash("sha256").update(base.digest).update(log.digest).digest();
   }
@@ -105,19 +112,14 @@ export class LogSource implements MemberSource {
   /** Writes the snapshot to the store unchanged, so that the log has the same effects here as on the original member. */
   async #writeBase(path: string): Promise<void> {
     const { file, facts } = this.#base;
-    const backend = await openStore(path);
-    try {
-      const store = new StoreWriter(backend);
-      await copyRecords(file, store, this.#options.io);
-      if (facts.clusterVersion !== "")
-        store.add(
-          toRecordKey(Bucket.meta, Buffer.from(ClusterKey.version)),
-          Buffer.from(facts.clusterVersion),
-        );
-      await store.finish(facts.index, facts.term);
-    } finally {
-      await backend.close();
-    }
+    await using store = await openNewStore(path, this.#options.config);
+    await file.use((database) => copyRecords(database, store, this.#options.io));
+    if (facts.clusterVersion !== "")
+      store.add(
+        toRecordKey(Bucket.meta, Buffer.from(ClusterKey.version)),
+        Buffer.from(facts.clusterVersion),
+      );
+    await store.finish(facts.index, facts.term);
   }
 
   /** Applies the log up to the target. Rejects if the target turns out not to be restorable. */

@@ -2,19 +2,18 @@
  * Opens a snapshot file for the commands that work without a cluster, such as `quorate snapshot status`. The file is an etcd
  * database, followed by its SHA-256 checksum. A database that was copied from etcd's data directory has no checksum.
  */
-import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { QuorateError, codeOf } from "../../../src/base/errors.ts";
 import { isPipe } from "../../../src/base/user-file.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { readAt, sourceOf } from "../../etcd-database/file-bytes.ts";
 import { EtcdFile } from "../../etcd-database/import.ts";
+import { HashedSource } from "./hashed-source.ts";
 import { Progress } from "./output.ts";
 
 const DIGEST_BYTES = 32;
 /** The size of a database is a multiple of this. So a file whose size is a multiple plus `DIGEST_BYTES` ends with a checksum. */
 const SECTOR_BYTES = 512;
-const READ_BYTES = 1024 * 1024;
 
 export class SnapshotFile {
   readonly path: string;
@@ -61,22 +60,41 @@ export class SnapshotFile {
    * "corruption" if that checksum differs and is not `ignored`, and with "configuration" if it is missing but `required`.
    */
   async checkDigest(io: CommandIo, policy: "required" | "ifPresent" | "ignored"): Promise<Buffer> {
-    if (!this.#hasDigest && policy === "required") {
-      throw new QuorateError(
-        "configuration",
-        `${this.path} has no checksum at its end: it is truncated, or was copied from a data directory, in which case add --skip-hash-check`,
-      );
-    }
-    const hash = createHash("sha256");
+    const isCompared = policy === "required" || (policy === "ifPresent" && this.#hasDigest);
+    const expected = isCompared ? await this.storedDigest() : null;
     using progress = new Progress(io, "comparing the checksum", this.#databaseBytes);
-    for (let at = 0; at < this.#databaseBytes; at += READ_BYTES) {
-      const length = Math.min(READ_BYTES, this.#databaseBytes - at);
-      hash.update(await readAt(this.#handle, at, length));
-      progress.add(length);
-    }
-    const digest = hash.digest();
-    if (!this.#hasDigest || policy === "ignored") return digest;
-    if (digest.equals(await readAt(this.#handle, this.#databaseBytes, DIGEST_BYTES))) return digest;
+    using source = new HashedSource(this.#handle, this.#databaseBytes);
+    return this.#compare(await source.digest((bytes) => progress.add(bytes)), expected);
+  }
+
+  /** Like `use`, but also compares the checksum, without reading the file again for that. */
+  async useChecking<T>(work: (database: EtcdFile) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const expected = await this.storedDigest();
+    using source = new HashedSource(this.#handle, this.#databaseBytes);
+    const check = async (): Promise<Buffer> =>
+      this.#compare(await source.digest(() => signal.throwIfAborted()), expected);
+    const result = await this.use(async () => work(await EtcdFile.open(source))).catch(
+      async (error: unknown) => {
+        // A wrong checksum explains any other damage.
+        if (QuorateError.from(error).code === "corruption") await check();
+        throw error;
+      },
+    );
+    await check();
+    return result;
+  }
+
+  /** Resolves with the checksum at the end of the file. Rejects with "configuration" if there is none. */
+  async storedDigest(): Promise<Buffer> {
+    if (this.#hasDigest) return await readAt(this.#handle, this.#databaseBytes, DIGEST_BYTES);
+    throw new QuorateError(
+      "configuration",
+      `${this.path} has no checksum at its end: it is truncated, or was copied from a data directory, in which case add --skip-hash-check`,
+    );
+  }
+
+  #compare(digest: Buffer, expected: Buffer | null): Buffer {
+    if (expected === null || digest.equals(expected)) return digest;
     throw new QuorateError(
       "corruption",
       `${this.path} does not match the checksum at its end: it was modified or truncated`,

@@ -88,6 +88,10 @@ export class ValueFiles {
   /** Called when the disk is full. Resolves to true if the write should be tried again. See `Backend.onDiskFull`. */
   waitForRoom: () => Promise<boolean> = async () => false;
   isClosing = false;
+  /** See `ValueOptions.isDraft`. */
+  isDraft = false;
+  /** In a draft, the sync of the last sealed file. Its failure is thrown by the next write. */
+  #draftSync: Promise<void> = Promise.resolve();
   #nextNumber: number;
   readonly #unsynced = new Set<ValueFile>();
   /** Whether the active file is being created, and is not in `all` yet because it has no record. */
@@ -143,7 +147,13 @@ export class ValueFiles {
     });
     const { active } = this;
     if ((active?.bytes ?? 0) >= this.fileBytes) await this.sealActive();
-    if (active?.isSyncDue === true) await this.sync();
+    if (!this.isDraft) {
+      if (active?.isSyncDue === true) await this.sync();
+    } else if (active?.isSealed === true) {
+      // The disk works on one file while the next is written. So little memory is dirty, and the last sync is short.
+      await this.#draftSync;
+      this.#draftSync = this.sync().catch(() => {});
+    }
   }
 
   async sealActive(): Promise<void> {

@@ -72,6 +72,7 @@ export class ValueWriter {
    * before its record, so the value files are synced first, and again before each batch that is written while `work` runs.
    */
   async flushing(work: () => Promise<void>): Promise<void> {
+    this.#files.isDraft = false;
     this.#flushesInProgress++;
     try {
       await this.#files.sync();
@@ -105,8 +106,8 @@ export class ValueWriter {
   async #write(operations: Batch): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     // If LevelDB may make this batch durable soon, the records that its summaries refer to must be durable first.
-    if (this.#flushesInProgress > 0 || this.#records.mayFlushAfter(operations))
-      await this.#files.sync();
+    const mayBeFlushed = this.#flushesInProgress > 0 || this.#records.mayFlushAfter(operations);
+    if (mayBeFlushed && !this.#files.isDraft) await this.#files.sync();
     try {
       await this.#records.commit(operations);
     } catch (error) {
