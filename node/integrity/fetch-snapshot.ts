@@ -114,7 +114,10 @@ class FetchTarget implements SnapshotTarget {
     // In store format 2, large values are kept separately, in value files.
     return {
       path,
-      backend: await openStore(path, { usesValueFiles: dataDir.readStoreFormat() === 2 }),
+      backend: await openStore(path, {
+        usesValueFiles: dataDir.readStoreFormat() === 2,
+        isDraft: true,
+      }),
     };
   }
 

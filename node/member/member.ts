@@ -226,7 +226,7 @@ export class Member implements Replica {
     this.restartGate = new RestartGate(this, opened);
     this.detours = new Detours(this);
     this.peers = this.#buildPeerCalls();
-    this.snapshots = new SnapshotTransfer(this);
+    this.snapshots = new SnapshotTransfer(this, options.connect);
     this.space = new StoreSpace(() => this.#machine, config.quotaBytes);
     this.storeFormat = new FormatKeeper(this);
     this.#selfRemoval = new SelfRemoval(this, options.onEnd);

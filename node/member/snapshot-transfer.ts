@@ -25,11 +25,12 @@ import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { MemberStats } from "../stats/stats.ts";
 import type { PeerCalls } from "../peer/calls.ts";
+import type { PeerConnector } from "../peer/dialer.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
 import { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
-import { sendSnapshot } from "../peer/snapshot-sender.ts";
+import { sendSnapshot } from "../peer/send-snapshot.ts";
 import type { OnTransferEnd, TransferOutcome } from "../stats/transfer-stats.ts";
 import type { CatchUps } from "./catch-ups.ts";
 import type { FormatKeeper } from "./store-format.ts";
@@ -49,7 +50,7 @@ export interface SnapshotTransferContext {
   readonly retention: { flushApplied(): Promise<void> };
   readonly loop: RaftLoop;
   readonly machine: StateMachine;
-  readonly peers: PeerCalls;
+  readonly peers: Pick<PeerCalls, "urlOf">;
   readonly catchUps: CatchUps;
   readonly admission: Pick<Admission, "accepts" | "isApart">;
   readonly storeFormat: Pick<FormatKeeper, "hasChosenFormat2" | "onLeaderChoseFormat2">;
@@ -73,6 +74,7 @@ interface Sending {
 export class SnapshotTransfer implements SnapshotTarget {
   readonly inbox: SnapshotInbox;
   readonly #context: SnapshotTransferContext;
+  readonly #connect: PeerConnector;
   readonly #sending = new Map<MemberId, Sending>();
   /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
   #onReceiveEnd: OnTransferEnd | null = null;
@@ -80,8 +82,9 @@ export class SnapshotTransfer implements SnapshotTarget {
   #candidate: Candidate | null = null;
   #isClosed = false;
 
-  constructor(context: SnapshotTransferContext) {
+  constructor(context: SnapshotTransferContext, connect: PeerConnector) {
     this.#context = context;
+    this.#connect = connect;
     this.inbox = new SnapshotInbox(this, context.logger);
   }
 
@@ -176,7 +179,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       if (header.isFormatSettled) storeFormat.onLeaderChoseFormat2();
       const { usesValueFiles } = machine.backend.values;
       const path = dataDir.createIncomingStore();
-      return { path, backend: await openStore(path, { ...config, usesValueFiles }) };
+      return { path, backend: await openStore(path, { ...config, usesValueFiles, isDraft: true }) };
     } catch (error) {
       // The disk may be full. The leader tries again.
       this.#recordReceive("failed", 0);
@@ -275,14 +278,6 @@ export class SnapshotTransfer implements SnapshotTarget {
       // A view of the store that ends with a whole entry.
       const sealed = await machine.buffer.sealedView();
       sending.index = sealed.appliedIndex;
-      let disconnect = (): void => {};
-      // A broken transfer resumes on a new client, and the previous client is closed.
-      const connect = (): ReturnType<PeerCalls["dialForSnapshot"]> => {
-        const client = peers.dialForSnapshot(to);
-        disconnect();
-        disconnect = () => client.close();
-        return client;
-      };
       try {
         const header = snapshotHeader({
           handshake: makeHandshake(identity, to),
@@ -294,14 +289,15 @@ export class SnapshotTransfer implements SnapshotTarget {
           isFormatSettled: this.#context.storeFormat.hasChosenFormat2,
         });
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
-        const size = await catchUps.during(to, sealed.appliedIndex, () =>
-          sendSnapshot(connect, header, sealed.view, signal),
+        const route = { url: () => peers.urlOf(to), connect: this.#connect };
+        // Raft continues at the position of its message, although the snapshot may end with a later entry.
+        const size = await catchUps.during(to, message.position.index, () =>
+          sendSnapshot(route, header, sealed.view, signal),
         );
         logger.info({ peer: to, index: sealed.appliedIndex, size }, "sent snapshot to peer");
         stats.snapshots.observe((performance.now() - began) / 1000);
         onEnd(performance.now(), "succeeded", size);
       } finally {
-        disconnect();
         await sealed.view.close();
       }
     } catch (error) {

@@ -166,7 +166,7 @@ export class PeerCalls {
    */
   clientOf(peer: MemberId, lane: Lane = "short"): Client {
     const route = this.#routeTo(peer);
-    const url = this.#urlOf(peer);
+    const url = this.urlOf(peer);
     let clients = this.#clients.get(peer);
     if (clients?.url !== url || clients.route !== route) {
       // Closing a client fails the calls that still wait for its connection. After a renewal, they are about to get one.
@@ -188,12 +188,7 @@ export class PeerCalls {
     this.#clients.delete(peer);
   }
 
-  /** Returns a new client for a snapshot, so that the snapshot does not delay other calls. The caller closes the client. */
-  dialForSnapshot(peer: MemberId): Client {
-    return this.#dial([this.#urlOf(peer)], "snapshot");
-  }
-
-  #urlOf(peer: MemberId): string {
+  urlOf(peer: MemberId): string {
     const member = this.#memberOf(peer);
     // The peer is usually the leader, which this member's list may lack. After `noLeader`, `runOnLeader` retries even a write.
     if (member === null) throw toError(API_ERRORS.noLeader);

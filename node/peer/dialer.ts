@@ -1,15 +1,16 @@
 /**
  * Connects to other members, with TLS if their URL says so. A `PeerDialer` returns a gRPC client for calls to a peer. A
- * `PeerConnector` returns a bare socket, for the link that carries Raft messages (link.ts).
+ * `PeerConnector` returns a bare socket, for Raft messages (link.ts) or a snapshot (send-snapshot.ts).
  *
  * Proxy variables are ignored, so that a proxy that is meant for downloads cannot cost a cluster its quorum.
  */
 import { connect as connectTcp, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ChannelCredentials, Client } from "@grpc/grpc-js";
-import { dialHost, hostUrl, parseHostUrl, portOf } from "../../src/base/urls.ts";
+import { dialHost, hostUrl, parseHostUrl, portOf, withoutZone } from "../../src/base/urls.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
 import { grpcTarget, LOCATE, type Locate, optionsFor } from "../../src/client/resolver.ts";
+import type { ClientTarget } from "../../src/grpc/client-stream.ts";
 import { flawOf, isSecure, toWrittenUrl } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import { HANDSHAKE_MS_MAX } from "../tls/handshake.ts";
@@ -18,7 +19,7 @@ import { grpcJs } from "./grpc-js.ts";
 
 /**
  * Creates a client for the first of a member's peer URLs. `use` decides how long the client tolerates a silent connection. With
- * "calls", the default, it drops the connection after four seconds. With "snapshot" or "bulk", it waits longer. With
+ * "calls", the default, it drops the connection after four seconds. With "bulk", it waits longer. With
  * "transfer", it never drops the connection, because such a transfer cannot be resumed and has its own deadline.
  */
 export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof USES) => Client;
@@ -68,8 +69,6 @@ const USES = {
     "grpc.keepalive_timeout_ms": 8_000,
     "grpc-node.flow_control_window": WINDOW_BYTES,
   },
-  /** A ping waits behind up to 4 MiB of the snapshot, which take eight seconds at 500 kB/s. */
-  snapshot: { "grpc.keepalive_time_ms": 2_000, "grpc.keepalive_timeout_ms": 15_000 },
   transfer: {},
 } as const;
 
@@ -123,6 +122,13 @@ export function peerConnector(tls: Credentials, locate: Locate = addressesOf): P
     const socket = await connectToAny(await locate(dialHost(url.hostname)), portOf(url));
     return isSecure(url) ? await tls.connect(url.hostname, socket, onDistrusted) : socket;
   };
+}
+
+/** Returns the target of a stream on a socket of a `PeerConnector`. */
+export function targetOf(peerUrl: string, path: string): ClientTarget {
+  const url = hostUrl(peerUrl);
+  const authority = withoutZone(`${url.hostname}:${url.port}`);
+  return { scheme: isSecure(url) ? "https" : "http", authority, path };
 }
 
 /**

@@ -21,7 +21,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { hostUrl, isSameUrl, withoutZone } from "../../src/base/urls.ts";
+import { isSameUrl } from "../../src/base/urls.ts";
 import { ClientStream } from "../../src/grpc/client-stream.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -35,6 +35,7 @@ import {
   type PeerConnector,
   RETRY_FIRST_MS,
   RETRY_MAX_MS,
+  targetOf,
 } from "./dialer.ts";
 import { exponentialBounds, Histogram } from "../stats/histogram.ts";
 import { REMOVED_REFUSAL } from "./handshake.ts";
@@ -350,17 +351,12 @@ export class Link {
   /** Makes a new stream the current one. It queues messages, after its handshake, until it gets a socket. */
   #beginStream(wasRefused: () => boolean): ClientStream {
     this.#isPlaintext = !isTls(this.#url);
-    const scheme = this.#isPlaintext ? "http" : "https";
     const checker = new StreamChecker();
-    const { hostname, port } = hostUrl(this.#url);
-    const stream: ClientStream = new ClientStream(
-      { scheme, authority: withoutZone(`${hostname}:${port}`), path: Peer.stream.path },
-      {
-        onMessage: (message) => this.#onMessage(stream, checker, message),
-        onEnd: (reason) => this.#onEnd(stream, reason, wasRefused()),
-        onGoingAway: () => void this.#renew(stream),
-      },
-    );
+    const stream: ClientStream = new ClientStream(targetOf(this.#url, Peer.stream.path), {
+      onMessage: (message) => this.#onMessage(stream, checker, message),
+      onEnd: (reason) => this.#onEnd(stream, reason, wasRefused()),
+      onGoingAway: () => void this.#renew(stream),
+    });
     this.#stream = stream;
     this.#isRenewing = false;
     this.#sendProbe(stream);

@@ -5,12 +5,12 @@
  * stream = row*
  * row    = key length, 4 bytes LE | value length, 4 bytes LE | key | value (both as stored, with bucket and CRC)
  * ```
- * The stream is cut at any byte into chunks, each with its offset and CRC-32. The last one has the SHA-256 of the whole. A
- * change needs a new `SNAPSHOT_FORMAT`.
+ * The stream is cut at any byte into chunks, each with its offset and CRC-32. The last one has the SHA-256 of the whole,
+ * unless both sides do without. A change needs a new `SNAPSHOT_FORMAT`.
  */
 import { takeBuffer } from "../../src/base/buffer-pool.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { BackendOperation, BackendRow, ValueRead } from "../../src/backend/backend.ts";
+import type { BackendRow, ValueRead } from "../../src/backend/backend.ts";
 import { checkRecord, CRC_BYTES } from "../../src/backend/record.ts";
 import { positionOf } from "../../src/backend/values/file-index.ts";
 import { summaryOf } from "../../src/backend/values/summary.ts";
@@ -41,7 +41,6 @@ export async function packRows(
   const sizes = rows.map(packedBytesOf);
   const bytes = takeBuffer(sizes.reduce((sum, size) => sum + size, 0));
   const reads: ValueRead[] = [];
-  const rowsToCheck: BackendRow[] = [];
   let end = 0;
   for (const [index, [key, value]] of rows.entries()) {
     const rowAt = end;
@@ -51,17 +50,17 @@ export async function packRows(
     bytes.writeUInt32LE(key.length, rowAt);
     bytes.writeUInt32LE(end - valueAt, rowAt + 4);
     bytes.set(key, keyAt);
-    rowsToCheck.push([key, bytes.subarray(valueAt, end)]);
     const summary = summaryOf(key, value);
-    if (summary === null) bytes.set(value, valueAt);
-    else {
-      // `readValues` later fills in the record from its value file. The CRC after the record comes from the summary.
+    if (summary === null) {
+      checkRecord(key, value);
+      bytes.set(value, valueAt);
+    } else {
+      // `readValues` later fills in the record from its value file, and checks it. The CRC after the record comes from the summary.
       reads.push({ ...positionOf(key), into: bytes, at: valueAt });
       bytes.writeUInt32LE(summary.crc, end - CRC_BYTES);
     }
   }
   if (reads.length > 0) await readValues(reads);
-  for (const [key, value] of rowsToCheck) checkRecord(key, value);
   return bytes.subarray(0, end);
 }
 
@@ -75,12 +74,12 @@ export class RowUnpacker {
   }
 
   /** Returns the rows that `chunk` completes. They may be views of `chunk`. */
-  add(chunk: Uint8Array): BackendOperation[] {
+  add(chunk: Uint8Array): BackendRow[] {
     const bytes =
       this.#unfinishedRow.length === 0
         ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
         : Buffer.concat([this.#unfinishedRow, chunk]);
-    const rows: BackendOperation[] = [];
+    const rows: BackendRow[] = [];
     let at = 0;
     while (bytes.length - at >= ROW_HEAD_BYTES) {
       const keyBytes = bytes.readUInt32LE(at);
@@ -94,11 +93,7 @@ export class RowUnpacker {
       const keyAt = at + ROW_HEAD_BYTES;
       const valueAt = keyAt + keyBytes;
       if (valueAt + valueBytes > bytes.length) break;
-      rows.push({
-        type: "put",
-        key: bytes.subarray(keyAt, valueAt),
-        value: bytes.subarray(valueAt, valueAt + valueBytes),
-      });
+      rows.push([bytes.subarray(keyAt, valueAt), bytes.subarray(valueAt, valueAt + valueBytes)]);
       at = valueAt + valueBytes;
     }
     this.#unfinishedRow = Buffer.from(bytes.subarray(at));

@@ -1,7 +1,7 @@
 /**
  * Writes a snapshot from a peer into a new store, which the member installs once it is complete and on disk. The snapshot arrives
- * as a header, chunks of data, and a last chunk with the hash of all data. The receiver acknowledges the offset that it has
- * written, so that the sender can limit its speed, and can resume on a new stream if the old one breaks.
+ * as a header, chunks of data, and a last chunk. The receiver acknowledges the offset that it has reached, so that the sender can
+ * limit its speed, and can resume on a new stream if the old one breaks.
  */
 import { createHash, type Hash } from "node:crypto";
 import { checkRecord } from "../../src/backend/record.ts";
@@ -14,7 +14,8 @@ import type { Logger } from "../../src/base/ports.ts";
 import { ByteProgress } from "../../src/base/progress.ts";
 import { decodeSnapshotChunk, snapshotReply } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
-import type { Backend, BackendOperation } from "../../src/backend/backend.ts";
+import type { Backend } from "../../src/backend/backend.ts";
+import { BatchWriter } from "../../src/backend/batch-writer.ts";
 import { checked } from "./checksum.ts";
 import { ProgressDeadline } from "./progress-deadline.ts";
 import { RowUnpacker, SNAPSHOT_FORMAT } from "./snapshot-format.ts";
@@ -37,7 +38,13 @@ export interface SnapshotAnswers {
   end(): void;
 }
 
-/** The receiver acknowledges each time that it has written this many more bytes. */
+interface NewStore {
+  readonly backend: Backend;
+  readonly path: string;
+  readonly batches: BatchWriter;
+}
+
+/** The receiver acknowledges each time that it has handled this many more bytes. */
 const ACKNOWLEDGE_BYTES = 512 * 1024;
 
 /** Receives one snapshot. Gives it up if the sender makes no progress. */
@@ -46,10 +53,14 @@ export class SnapshotReceiver {
   readonly #target: SnapshotTarget;
   readonly #logger: Logger;
   readonly #unpacker = new RowUnpacker();
-  readonly #hash: Hash = createHash("sha256");
+  /** Only for a sender before 0.5.0. */
+  #hash: Hash | null = null;
   readonly #deadline = new ProgressDeadline(({ message }) => this.abort(message));
   #header: SnapshotHeader | null = null;
-  #store: { readonly backend: Backend; readonly path: string } | null = null;
+  #store: NewStore | null = null;
+  /** The messages that hold the rows of the batch that is collected, and of the one that is written. */
+  #collectedMessages: Buffer[] = [];
+  #writtenMessages: Buffer[] = [];
   /** How many bytes of the snapshot's data have been handled. The next chunk must begin here. */
   #offset = 0;
   #acknowledgedOffset = 0;
@@ -96,9 +107,9 @@ export class SnapshotReceiver {
     bytes.set(message);
     this.#enqueue(async () => {
       const chunk = decodeSnapshotChunk(checked(bytes));
+      // The buffer returns to the pool later, unless it holds the header, which is kept.
+      if (chunk.header === null) this.#collectedMessages.push(bytes);
       await this.#handleChunk(chunk);
-      // Return the buffer to the pool, unless it holds the header, which is kept.
-      if (chunk.header === null) giveBuffer(bytes);
     });
   }
 
@@ -161,8 +172,10 @@ export class SnapshotReceiver {
         : `the snapshot has format ${header.format}, this release reads format ${SNAPSHOT_FORMAT}`;
     if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
     this.#header = header;
+    if (!header.maySkipDigest) this.#hash = createHash("sha256");
     this.#progress.totalBytes = header.size;
-    this.#store = await this.#target.open(header);
+    const { backend, path } = await this.#target.open(header);
+    this.#store = { backend, path, batches: new BatchWriter(backend) };
     this.#logger.info({ index: header.mark?.index ?? 0 }, "receiving snapshot from peer");
   }
 
@@ -176,13 +189,18 @@ export class SnapshotReceiver {
         `the snapshot from a peer is damaged at byte ${this.#offset}`,
       );
     }
-    this.#hash.update(chunk.data);
+    this.#hash?.update(chunk.data);
     this.#offset += chunk.data.length;
-    const rows: BackendOperation[] = this.#unpacker.add(chunk.data);
-    // Opening the store does not read its value files, so this is the only check of what the peer's disk has returned.
-    for (const row of rows)
-      if (row.type === "put" && isLarge(row.key, row.value)) checkRecord(row.key, row.value);
-    if (rows.length > 0) await store.backend.commit(rows);
+    for (const [key, value] of this.#unpacker.add(chunk.data)) {
+      // Opening the store does not read its value files, so this is the only check of what the peer's disk has returned.
+      if (isLarge(key, value)) checkRecord(key, value);
+      store.batches.put(key, value);
+    }
+    if (store.batches.isFull) {
+      await store.batches.write();
+      for (const message of this.#writtenMessages) giveBuffer(message);
+      [this.#writtenMessages, this.#collectedMessages] = [this.#collectedMessages, []];
+    }
     const nowMs = performance.now();
     if (this.#progress.add(chunk.data.length, nowMs))
       this.#logger.info({ progress: this.#progress.text(nowMs) }, "still receiving snapshot");
@@ -194,14 +212,15 @@ export class SnapshotReceiver {
     const header = this.#header;
     if (store === null || header === null)
       throw new QuorateError("corruption", "the snapshot from a peer has no header");
-    if (this.#unpacker.unfinishedBytes > 0 || !equalBytes(chunk.digest, this.#hash.digest())) {
+    const isWhole = chunk.offset === this.#offset && this.#unpacker.unfinishedBytes === 0;
+    if (!isWhole || (this.#hash !== null && !equalBytes(chunk.digest, this.#hash.digest()))) {
       throw new QuorateError(
         "corruption",
         "the snapshot from a peer is damaged: its checksum does not match",
       );
     }
     this.#isComplete = true;
-    await store.backend.flush();
+    await store.batches.finish();
     await this.#target.complete(header, store.path, store.backend);
     this.#store = null;
     this.#acknowledge("handedOver");
@@ -217,7 +236,10 @@ export class SnapshotReceiver {
     const isPremature = this.#streamAwaitingOffset !== null && !isHandedOver;
     if (this.#ended || isPremature) return;
     this.#acknowledgedOffset = this.#offset;
-    this.#replyStream.reply(snapshotReply({ offset: this.#offset, complete: isHandedOver }));
+    const skipsDigest = this.#header?.maySkipDigest === true;
+    this.#replyStream.reply(
+      snapshotReply({ offset: this.#offset, complete: isHandedOver, skipsDigest }),
+    );
   }
 
   #refuse(reason: string): void {

@@ -4,24 +4,22 @@
  * chunks that the peer lacks.
  *
  * A chunk is one message. Each stream begins with a chunk that has the header. Chunks with rows of the store follow, and the last
- * chunk has the digest of all rows. The peer's last reply says `complete`.
+ * chunk has the digest of all rows, if the peer needs it. The peer's last reply says `complete`.
  *
- * `SnapshotSender` implements the protocol on any stream. The leader uses it through `sendSnapshot`, which opens the streams to a
+ * `SnapshotSender` implements the protocol on any stream. The leader uses it through `send-snapshot.ts`, which opens the streams to a
  * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/peers/rebuild-service.ts`).
  */
 import { createHash, type Hash } from "node:crypto";
-import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
-import { Peer } from "../../src/api/gen/methods.ts";
-import { decodeSnapshotReply, encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
+import { encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { BackendRow, BackendView } from "../../src/backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
+import { EMPTY } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { cancelCall } from "../../src/client/cancel.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
-import { checked, withChecksum } from "./checksum.ts";
+import { withChecksum } from "./checksum.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
 import { packedBytesOf, packRows } from "./snapshot-format.ts";
 import { TransferPace } from "./transfer-pace.ts";
@@ -34,66 +32,9 @@ const CHUNK_BYTES = 255 * 1024;
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 /** How long to wait for the last reply. The peer first installs the snapshot, for which it reads all keys. */
 export const INSTALL_SECONDS_MAX = 600;
-const RESUME_AFTER_MS = 200;
 
 /** Writes a chunk to a stream that this member opened, or to one that the peer opened. `chunk` is valid until the peer has it. */
 export type SnapshotPipe = (chunk: Buffer) => void;
-
-/**
- * Sends `view`, and leaves it open. Resolves with the bytes sent, once the peer has all of it on disk. If a stream breaks, the
- * transfer continues on another one.
- */
-export async function sendSnapshot(
-  connect: () => Client,
-  header: SnapshotHeader,
-  view: BackendView,
-  signal: AbortSignal,
-): Promise<number> {
-  signal.throwIfAborted();
-  const sender = new SnapshotSender(header, INSTALL_SECONDS_MAX);
-  // The stream in use; undefined after a break. Events of earlier streams are ignored.
-  let current: ClientDuplexStream<Buffer, SnapshotReply> | undefined;
-  let retry: NodeJS.Timeout | undefined;
-  const open = (): void => {
-    const stream: ClientDuplexStream<Buffer, SnapshotReply> = connect().makeBidiStreamRequest(
-      Peer.snapshot.path,
-      (bytes: Buffer) => bytes,
-      (bytes: Buffer) => decodeSnapshotReply(checked(bytes)),
-    );
-    current = stream;
-    const onBroken = (error: Error): void => {
-      if (current !== stream) return;
-      current = undefined;
-      const canResume = sender.onBroken(error);
-      if (canResume) retry = setTimeout(reopen, RESUME_AFTER_MS);
-    };
-    stream.on("data", (reply: SnapshotReply) => {
-      if (current === stream) sender.onReply(reply);
-    });
-    stream.on("error", onBroken);
-    stream.on("end", () => onBroken(new Error("the peer ended the stream")));
-    sender.attach((chunk) => stream.write(chunk));
-  };
-  const reopen = (): void => {
-    try {
-      open();
-    } catch (error) {
-      sender.fail(QuorateError.from(error));
-    }
-  };
-  const onAbort = (): void => sender.fail(new Error("the transfer was canceled"));
-  open();
-  signal.addEventListener("abort", onAbort, { once: true });
-  try {
-    return await sender.run(view);
-  } finally {
-    signal.removeEventListener("abort", onAbort);
-    clearTimeout(retry);
-    const last = current;
-    current = undefined;
-    if (last !== undefined) cancelCall(last);
-  }
-}
 
 /** A chunk that the peer may not have. `offset` is its position in the snapshot. */
 interface Unacknowledged {
@@ -105,7 +46,8 @@ interface Unacknowledged {
 export class SnapshotSender {
   readonly #header: SnapshotHeader;
   readonly #lastReplySeconds: number;
-  readonly #hash: Hash = createHash("sha256");
+  /** Null once the peer has said that it needs no digest. */
+  #hash: Hash | null = createHash("sha256");
   readonly #deadline = new ProgressDeadline((error) => this.fail(error));
   readonly #controlGroup = new ControlGroup();
   /** Slows the transfer down by how long this thread has waited for a processor, so that clients still get their share. */
@@ -137,7 +79,7 @@ export class SnapshotSender {
   /** Begins a stream: the first one before `run`, and another one after each break. */
   attach(pipe: SnapshotPipe): void {
     this.#pipe = pipe;
-    const header = { ...this.#header, resumes: this.#isBroken };
+    const header = { ...this.#header, resumes: this.#isBroken, maySkipDigest: true };
     // Neither the chunks' CRCs nor the digest cover the header.
     pipe(Buffer.from(withChecksum(encodeSnapshotChunk(snapshotChunk({ header })))));
   }
@@ -146,19 +88,22 @@ export class SnapshotSender {
   async run(view: BackendView): Promise<number> {
     // For a record in a value file, this returns only a summary. `packRows` reads the whole record later.
     const rows = view.iterate(Buffer.alloc(0), null, { summaries: true });
+    let reading = rows.next(this.#pace.rows, READ_BYTES);
     try {
       for (;;) {
-        const slice = await rows.next(this.#pace.rows, READ_BYTES);
+        const slice = await reading;
         if (slice.length === 0) break;
+        reading = rows.next(this.#pace.rows, READ_BYTES);
+        reading.catch(() => {}); // thrown when it is awaited
         for (const chunkRows of splitForChunks(slice)) await this.#sendRows(chunkRows, view);
       }
-      this.#send(
-        snapshotChunk({ offset: this.#nextOffset, last: true, digest: this.#hash.digest() }),
-      );
+      const digest = this.#hash?.digest() ?? EMPTY;
+      this.#send(snapshotChunk({ offset: this.#nextOffset, last: true, digest }));
       this.#hasSentAll = true;
       await this.#waitUntil(() => this.#isComplete);
       return this.#nextOffset;
     } finally {
+      await Promise.allSettled([reading]);
       await rows.close();
     }
   }
@@ -173,6 +118,7 @@ export class SnapshotSender {
     this.#acknowledgedOffset = Math.max(this.#acknowledgedOffset, reply.offset);
     this.#dropChunksBefore(reply.offset);
     this.#isResumable = reply.resumable;
+    if (reply.skipsDigest) this.#hash = null;
     this.#isComplete ||= reply.complete;
     // The first reply on a new stream says where to continue, so repeat the chunks that are still unacknowledged.
     if (this.#isBroken && !this.#isComplete)
@@ -206,7 +152,7 @@ export class SnapshotSender {
 
   async #sendRows(rows: readonly BackendRow[], view: BackendView): Promise<void> {
     const data = await packRows(rows, (reads) => view.readMany(reads));
-    this.#hash.update(data);
+    this.#hash?.update(data);
     this.#send(snapshotChunk({ offset: this.#nextOffset, data, checksum: crc32(data) }));
     this.#nextOffset += data.length;
     giveBuffer(data);

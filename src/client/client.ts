@@ -61,7 +61,15 @@ export type { Kv, Listing, Page, PageOptions } from "./kv.ts";
 export type { GrantOptions, GrantedLease, KeepOptions, KeptLease, TimeToLive } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";
 export { LogGoneError } from "./log.ts";
-export type { Log, LogBatch, LogMark, LogReadOptions, LogReader, LogRecord } from "./log.ts";
+export type {
+  Log,
+  LogBatch,
+  LogKeepOptions,
+  LogMark,
+  LogReadOptions,
+  LogReader,
+  LogRecord,
+} from "./log.ts";
 export { AlarmType } from "./maintenance.ts";
 export type { AlarmMember, HashKVResponse, SnapshotPiece, StatusResponse } from "./maintenance.ts";
 export type { Mirror } from "./mirror.ts";

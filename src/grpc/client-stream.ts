@@ -1,5 +1,5 @@
 /**
- * The gRPC client for the links between members: one HTTP/2 connection with one bidirectional call. `send` queues messages, and
+ * The gRPC client for Raft messages and snapshots: one HTTP/2 connection with one bidirectional call. `send` queues messages, and
  * `flush` gives them to the socket in one write.
  *
  * The client reuses the server's classes for frames, headers, messages, and streams. Most `on…` methods are the callbacks of
@@ -162,6 +162,18 @@ export class ClientStream
   /** Queues a copy of a message. Never blocks; see `queuedBytes`. */
   send(message: Uint8Array): void {
     this.#stream.writeMessage(message);
+  }
+
+  /** Queues a message without a copy, so its parts must not change until the server has them. */
+  sendParts(parts: readonly Uint8Array[]): void {
+    this.#stream.writeMessageParts(parts);
+  }
+
+  /** Asks the server for a sign of life, which changes `lastReceivedAtMs`. */
+  ping(): void {
+    if (this.#ended) return;
+    writePing(this.output, /* ack */ false, PREFACE, 0);
+    this.flush();
   }
 
   /** Writes as much to the socket as the flow-control windows allow. */

@@ -147,7 +147,7 @@ export class RebuildStream implements StreamReceiver {
     if (this.#isClosed) throw new Error("the peer ended the stream");
     const sender = new SnapshotSender(header);
     this.#sender = sender;
-    sender.attach((chunk) => call.send(chunk));
+    sender.attach((chunk) => call.sendParts([chunk]));
     return await sender.run(sealed.view);
   }
 }

@@ -1913,14 +1913,19 @@ export interface SnapshotHeader {
   resumes: boolean;
   /** The sender has chosen store format 2 by itself, so no rollback is expected. The stream is the same for both formats. */
   isFormatSettled: boolean;
+  /** Since 0.5.0. The sender leaves out the digest if the receiver replies with `skips_digest`. */
+  maySkipDigest: boolean;
 }
 
 export function snapshotHeader(init: Partial<SnapshotHeader> | null = null): SnapshotHeader {
-  const m: SnapshotHeader = { handshake: null, term: 0, mark: null, format: 0, size: 0, streamId: 0n, resumes: false, isFormatSettled: false };
+  const m: SnapshotHeader = { handshake: null, term: 0, mark: null, format: 0, size: 0, streamId: 0n, resumes: false, isFormatSettled: false, maySkipDigest: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendSnapshotHeader(w: Writer, m: SnapshotHeader): void {
+  if (m.maySkipDigest) {
+    w.bool(72, m.maySkipDigest);
+  }
   if (m.isFormatSettled) {
     w.bool(64, m.isFormatSettled);
   }
@@ -1957,7 +1962,7 @@ export function encodeSnapshotHeader(m: SnapshotHeader): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_SnapshotHeader: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
+const KNOWN_SnapshotHeader: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
 
 export function mergeSnapshotHeader(r: Reader, m: SnapshotHeader): SnapshotHeader {
   while (r.at < r.end) {
@@ -1997,6 +2002,10 @@ export function mergeSnapshotHeader(r: Reader, m: SnapshotHeader): SnapshotHeade
       }
       case 64: {
         m.isFormatSettled = r.bool();
+        break;
+      }
+      case 72: {
+        m.maySkipDigest = r.bool();
         break;
       }
       default:
@@ -2107,14 +2116,19 @@ export interface SnapshotReply {
   refusal: string;
   /** The receiver keeps what it has if the stream breaks, and understands `resumes`. Older builds do not. */
   resumable: boolean;
+  /** The receiver relies on the offsets and checksums of the chunks, and on those of the records and of the whole store. */
+  skipsDigest: boolean;
 }
 
 export function snapshotReply(init: Partial<SnapshotReply> | null = null): SnapshotReply {
-  const m: SnapshotReply = { offset: 0, complete: false, refusal: "", resumable: false };
+  const m: SnapshotReply = { offset: 0, complete: false, refusal: "", resumable: false, skipsDigest: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendSnapshotReply(w: Writer, m: SnapshotReply): void {
+  if (m.skipsDigest) {
+    w.bool(40, m.skipsDigest);
+  }
   if (m.resumable) {
     w.bool(32, m.resumable);
   }
@@ -2135,7 +2149,7 @@ export function encodeSnapshotReply(m: SnapshotReply): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_SnapshotReply: ReadonlySet<number> = new Set([1, 2, 3, 4]);
+const KNOWN_SnapshotReply: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
 
 export function mergeSnapshotReply(r: Reader, m: SnapshotReply): SnapshotReply {
   while (r.at < r.end) {
@@ -2155,6 +2169,10 @@ export function mergeSnapshotReply(r: Reader, m: SnapshotReply): SnapshotReply {
       }
       case 32: {
         m.resumable = r.bool();
+        break;
+      }
+      case 40: {
+        m.skipsDigest = r.bool();
         break;
       }
       default:

@@ -1177,6 +1177,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"stream_id","property":"streamId","number":6,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"resumes","property":"resumes","number":7,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"is_format_settled","property":"isFormatSettled","number":8,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"may_skip_digest","property":"maySkipDigest","number":9,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   SnapshotChunk: defineMessage("quorate.SnapshotChunk", snapshotChunk, encodeSnapshotChunk, decodeSnapshotChunk, [
     {"name":"header","property":"header","number":1,"type":"message","typeName":"SnapshotHeader","repeated":false,"id":false,"oneof":null},
@@ -1191,6 +1192,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"complete","property":"complete","number":2,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"refusal","property":"refusal","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"resumable","property":"resumable","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"skips_digest","property":"skipsDigest","number":5,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   LeaseRenewRequest: defineMessage("quorate.LeaseRenewRequest", leaseRenewRequest, encodeLeaseRenewRequest, decodeLeaseRenewRequest, [
     {"name":"ids","property":"ids","number":1,"type":"int64","typeName":null,"repeated":true,"id":true,"oneof":null},

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { CatchUps } from "../../../../node/member/catch-ups.ts";
 import { SnapshotTransfer } from "../../../../node/member/snapshot-transfer.ts";
 import type { SnapshotTransferContext } from "../../../../node/member/snapshot-transfer.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";
@@ -19,22 +20,23 @@ const PEER = 2n;
 
 it("the log keeps the entry at which Raft continues after a snapshot, although the snapshot is newer", async (test) => {
   const sealed = { appliedIndex: 140, term: 1, view: new MemoryBackend().view() };
-  const silent = { on: () => {}, write: () => {}, cancel: () => {} };
-  const transfer = new SnapshotTransfer({
+  const raftStatus = () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 });
+  const catchUps = new CatchUps({ raftStatus });
+  const context = {
     identity: { clusterId: 1n, memberId: 1n, idSeed: 1n },
     logger: silentLogger,
     stats: new MemberStats(),
-    machine: { buffer: { sealedView: async () => sealed } },
-    peers: { dialForSnapshot: () => ({ makeBidiStreamRequest: () => silent, close: () => {} }) },
+    machine: { buffer: { sealedView: async () => sealed, liveBytes: 0 } },
+    peers: { urlOf: () => "http://127.0.0.1:1" },
     storeFormat: { hasChosenFormat2: false },
-    links: { activeSinceMs: () => 0 },
+    catchUps,
     loop: { onSnapshotEnded: () => {} },
-    raftStatus: () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 }),
-  } as unknown as SnapshotTransferContext);
+  } as unknown as SnapshotTransferContext;
+  const transfer = new SnapshotTransfer(context, () => new Promise(() => {}));
   test.after(() => transfer.close());
   transfer.send({ to: PEER, term: 1, position: { index: 100 } } as SnapshotMessage);
   await nextTurn();
-  assert.equal(transfer.firstNeeded(), 100);
+  assert.equal(catchUps.firstNeeded(performance.now()), 100);
 });
 
 it("Raft gets no snapshot whose sender was found to have another history during the transfer", async (test) => {

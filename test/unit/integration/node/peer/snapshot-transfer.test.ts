@@ -8,12 +8,13 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { ControlGroup } from "../../../../../node/runtime/control-group.ts";
 import { loadConfig } from "../../../../../node/config/config.ts";
-import { peerDialer } from "../../../../../node/peer/dialer.ts";
+import { peerConnector } from "../../../../../node/peer/dialer.ts";
 import { NO_PROGRESS_SECONDS } from "../../../../../node/peer/progress-deadline.ts";
 import { RowUnpacker, SNAPSHOT_FORMAT } from "../../../../../node/peer/snapshot-format.ts";
 import { SnapshotInbox } from "../../../../../node/peer/snapshot-inbox.ts";
 import type { SnapshotTarget } from "../../../../../node/peer/snapshot-receiver.ts";
-import { sendSnapshot, SnapshotSender } from "../../../../../node/peer/snapshot-sender.ts";
+import { sendSnapshot } from "../../../../../node/peer/send-snapshot.ts";
+import { SnapshotSender } from "../../../../../node/peer/snapshot-sender.ts";
 import { Credentials } from "../../../../../node/tls/credentials.ts";
 import { Peer } from "../../../../../src/api/gen/methods.ts";
 import {
@@ -90,6 +91,8 @@ class Target implements SnapshotTarget {
 interface Trouble {
   readonly kind: "breaks" | "falls silent";
   readonly bytes: number;
+  /** Whether the network stays down, so that further connections carry nothing. */
+  readonly isForGood?: boolean;
 }
 
 interface Receiver {
@@ -118,19 +121,22 @@ async function receiver(context: TestContext): Promise<Receiver> {
   const send = async (term: number, trouble?: Trouble, from: Backend = source): Promise<number> => {
     let connections = 0;
     const proxy = createServer((near) => {
-      connections++;
-      forward(near, connect(port, "127.0.0.1"), trouble, target.events);
+      if (++connections > 1 && trouble?.isForGood) near.destroy();
+      else forward(near, connect(port, "127.0.0.1"), trouble, target.events);
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-    const client = peerDialer(tls)([url], "transfer");
     const view = from.view();
     try {
-      await sendSnapshot(() => client, headerOf(term), view, context.signal);
+      await sendSnapshot(
+        { url: () => url, connect: peerConnector(tls) },
+        headerOf(term),
+        view,
+        context.signal,
+      );
       return connections;
     } finally {
       await view.close();
-      client.close();
       proxy.close();
     }
   };
@@ -220,11 +226,26 @@ describe("a snapshot transfer", () => {
   it("is given up by the receiver if its sender is silent", async (context) => {
     context.mock.timers.enable({ apis: ["setInterval"] });
     const { target, send } = await receiver(context);
-    const sent = assert.rejects(send(1, { kind: "falls silent", bytes: MIB }), /no progress/);
+    const trouble = { kind: "falls silent", bytes: MIB, isForGood: true } as const;
+    let isOver = false;
+    const sent = assert.rejects(send(1, trouble), /no progress/).then(() => (isOver = true));
     await until("the sender hangs", WAIT_MS, () => target.events.includes("silent"));
-    await secondsUntil(context, () => target.events.includes("delete 1"));
+    await secondsUntil(context, () => isOver && target.events.includes("delete 1"));
     assert.ok(target.events.includes("delete 1"));
     await sent;
+  });
+
+  it("continues on another connection if one falls silent", async (context) => {
+    context.mock.timers.enable({ apis: ["setInterval"] });
+    const { target, send } = await receiver(context);
+    let connections = 0;
+    const sent = send(1, { kind: "falls silent", bytes: 10 * MIB }).then((n) => (connections = n));
+    await until("the sender hangs", WAIT_MS, () => target.events.includes("silent"));
+    let left = NO_PROGRESS_SECONDS - 5;
+    await secondsUntil(context, () => left-- === 0);
+    await sent;
+    assert.equal(connections, 2);
+    assert.deepEqual(await rowsOf(target.installed), await rowsOf(source));
   });
 
   it("is given up by the sender if its receiver is silent, however long it made progress", async (context) => {
