@@ -32,6 +32,8 @@ const { values, positionals } = parseArgs({
     rounds: { type: "string" },
     keys: { type: "string" },
     "value-kib": { type: "string" },
+    store: { type: "string" },
+    "write-mb": { type: "string" },
     "memory-mib": { type: "string" },
     nodes: { type: "string", default: "1" },
     only: { type: "string", default: "" },

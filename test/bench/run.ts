@@ -7,8 +7,8 @@
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
  *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--jobs 1] [--b none] [--logs FOLDER] [--json FILE]
  *   npm run bench -- sick --write
- *   npm run bench -- size [--keys 600000] [--value-kib 2,10] [--memory-mib 1024] [--seconds 240] [--only REGEXP] [--b none]
- *                         [--json FILE]
+ *   npm run bench -- size [--store pods,large,small] [--keys N] [--value-kib 2,10] [--memory-mib 1024] [--write-mb 0]
+ *                         [--seconds 240] [--only REGEXP] [--b none] [--json FILE]
  *   npm run bench -- --check
  *   npm run bench -- timings|age|large|archive|heavy [OPTION…]
  *
@@ -21,7 +21,7 @@
  * measure release 0.2.0, unless `--b` is `none`.
  *
  * `size` runs by itself too, and needs root. `--seconds` is the time limit of each of its steps. `--only` chooses the steps that
- * follow the creates.
+ * follow the creates, and `--write-mb` adds writes to each second of the catch-up. Each store gets a JSON file of its own.
  *
  * The files of the same names describe the options of `timings`, `age`, `large`, `archive`, and `heavy`.
  */

@@ -15,13 +15,16 @@ import { commandOf, startCluster, targetOf } from "./comparison.ts";
 import type { Figures, Side } from "./figures.ts";
 import { MIB, runPhases } from "./kubeload.ts";
 import { MemoryLimit } from "./memory-limit.ts";
-import { diskMiB, ownMemoryMiB } from "./usage.ts";
+import { diskMiB, mainThreadSeconds, ownMemoryMiB } from "./usage.ts";
 
 export interface TrialOptions {
   readonly keys: number;
   /** The least and the greatest size of a value, as `kubeload` takes them. */
   readonly valueKiB: string;
-  readonly memoryMiB: number;
+  /** The memory limit of each product. */
+  readonly memoryMiB: (product: string) => number;
+  /** The bytes that clients write in each second of the catch-up, besides the small puts. */
+  readonly writeBytes: number;
   /** The time limit of a step. */
   readonly seconds: number;
   /** Chooses the steps after the creates by their rows. The restore also runs the backup. */
@@ -36,14 +39,19 @@ export const TIMES = {
   catchUp: "catch-up of a new member, s",
   writes: "p99 of a write meanwhile, ms",
   backup: "backup, s",
-  restore: "restore and start, s",
+  restore: "snapshot restore, s",
+  restoreAndStart: "restore and start, s",
 } as const;
+
+/** The limit for a catch-up and a restore. */
+export const PLAIN_COPY = "plain copy of the files, s";
 
 /** Updates, gets, and lists of a namespace touch this many keys. */
 const SAMPLE_KEYS = 100_000;
 /** No other step can run without the keys, so creating them may take this many time limits. */
 const CREATE_LIMITS = 3;
 const WRITES_PER_SECOND = 200;
+const BULK_BYTES = 50_000;
 const POLL_MS = 100;
 const PODS = { key: Buffer.from("/registry/pods/"), rangeEnd: Buffer.from("/registry/pods0") };
 
@@ -71,8 +79,9 @@ export class SizeTrial {
     side: Side,
     options: TrialOptions,
   ): Promise<ReadonlyMap<string, string>> {
-    using member = new MemoryLimit(options.memoryMiB * MIB);
-    using other = new MemoryLimit(options.memoryMiB * MIB);
+    const bytes = options.memoryMiB(figures.names[side]) * MIB;
+    using member = new MemoryLimit(bytes);
+    using other = new MemoryLimit(bytes);
     const setting = { members: 1, tls: options.tls, httpApart: true, quotaGiB: 64 };
     await using cluster = await startCluster(figures.names[side], {
       ...setting,
@@ -115,6 +124,7 @@ export class SizeTrial {
     const maybeStep = async (row: string, work: Work): Promise<boolean> =>
       !only.test(row) || (await this.#step(row, work));
     this.#figures.note("disk after the load, MiB", this.#side, diskMiB(this.#member.dataDir));
+    await maybeStep(PLAIN_COPY, (signal) => this.#copyFiles(signal));
     if (!(await maybeStep(TIMES.restart, (signal) => this.#timeRestart(signal)))) return;
     const caughtUp = await maybeStep(TIMES.catchUp, (signal) => this.#catchUp(signal));
     if (!caughtUp && !(await this.#recover())) return;
@@ -173,6 +183,8 @@ export class SizeTrial {
     for (const [at, phase] of left.entries()) {
       const measure = async (signal: AbortSignal): Promise<void> => {
         signal.addEventListener("abort", () => ended.abort());
+        const { pid = 0 } = this.#member;
+        const mainBefore = mainThreadSeconds(pid);
         const { value } = await this.#withSameLeader(() => phases.next());
         const { perSecond, p99Ms, serverCpuSeconds, count } = value;
         const measured = {
@@ -181,6 +193,9 @@ export class SizeTrial {
           "CPU us": (serverCpuSeconds * 1e6) / count,
         };
         this.#figures.noteWorkload(rowOf(phase), this.#side, measured);
+        if (this.#name === "etcd") return;
+        const mainUs = ((mainThreadSeconds(pid) - mainBefore) * 1e6) / count;
+        this.#figures.note(`main thread for each key, us: ${phase}`, this.#side, mainUs);
       };
       if (await this.#step(rowOf(phase), measure, phase === "create" ? CREATE_LIMITS : 1)) continue;
       await phases.return(undefined);
@@ -199,6 +214,16 @@ export class SizeTrial {
     return result;
   }
 
+  async #copyFiles(signal: AbortSignal): Promise<void> {
+    const copy = join(this.#cluster.folder, "copy");
+    // The member may delete a file meanwhile, which is no reason to fail.
+    const script = 'cp -r --reflink=never "$0" "$1"; sync -f "$1"';
+    const command = [...this.#limits.other.wrapper, "sh", "-c", script, this.#member.dataDir, copy];
+    await finish(["sync", "-f", this.#member.dataDir], signal);
+    await this.#time(PLAIN_COPY, () => finish(command, signal));
+    rmSync(copy, { recursive: true });
+  }
+
   async #timeRestart(signal: AbortSignal): Promise<void> {
     await this.#member.stop("SIGKILL");
     await this.#time(TIMES.restart, () => this.#restart(signal));
@@ -213,7 +238,7 @@ export class SizeTrial {
     await poll(this.#member, signal, () => this.#header(this.#client).then(Boolean, () => false));
   }
 
-  /** Lasts until the learner has applied a revision that the leader had a moment before. */
+  /** Lasts until the learner has applied a revision that the leader had a moment before, and the leader has promoted it. */
   async #catchUp(signal: AbortSignal): Promise<void> {
     const learner = await this.#cluster.prepareMember();
     learner.command = [...this.#limits.other.wrapper, ...commandOf(this.#name)];
@@ -232,11 +257,19 @@ export class SizeTrial {
         isLearner: true,
       });
       this.#cluster.join(learner);
+      const id = { ID: (added["member"] as Fields)["ID"] };
+      const succeeds = (method: string) => (): Promise<boolean> =>
+        this.#call(method, id).then(Boolean, () => false);
       const arrived = (): Promise<void> =>
-        this.#time(TIMES.catchUp, () => poll(learner, signal, isCurrent));
+        this.#time(TIMES.catchUp, async () => {
+          await poll(learner, signal, isCurrent);
+          await poll(learner, signal, succeeds("Cluster/MemberPromote"));
+        });
       await this.#withSameLeader(() => this.#writeDuring(arrived()));
       await this.#expectKeys(client);
-      await this.#call("Cluster/MemberRemove", { ID: (added["member"] as Fields)["ID"] });
+      const snapshots = await snapshotsOf(learner, this.#options.tls);
+      this.#figures.note("snapshots that it needed", this.#side, snapshots);
+      await poll(this.#member, signal, succeeds("Cluster/MemberRemove"));
     } finally {
       client.close();
       await learner.stop("SIGKILL");
@@ -262,10 +295,22 @@ export class SizeTrial {
         ),
       );
     };
-    const timer = setInterval(write, 1000 / WRITES_PER_SECOND);
+    const bulk = Buffer.alloc(BULK_BYTES, "x");
+    const bulkWrites: Promise<unknown>[] = [];
+    const beganMs = performance.now();
+    const timer = setInterval(() => {
+      write();
+      while (bulkWrites.length * BULK_BYTES < secondsSince(beganMs) * this.#options.writeBytes) {
+        const key = Buffer.from(`/bulk/${bulkWrites.length % 1000}`);
+        bulkWrites.push(
+          this.#call("KV/Put", { key, value: bulk }).catch((error: unknown) => error),
+        );
+      }
+    }, 1000 / WRITES_PER_SECOND);
     await work.finally(() => clearInterval(timer));
     const outcomes = await Promise.all(writes);
-    const failure = outcomes.find((outcome) => outcome instanceof Error);
+    const all = [...outcomes, ...(await Promise.all(bulkWrites))];
+    const failure = all.find((outcome) => outcome instanceof Error);
     if (failure !== undefined) throw failure;
     const latencies = (outcomes as number[]).toSorted((a, b) => a - b);
     this.#figures.note(
@@ -300,8 +345,8 @@ export class SizeTrial {
       `--initial-cluster=${this.#cluster.initialCluster}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
     ];
-    await this.#time(TIMES.restore, async () => {
-      await finish(command, signal);
+    await this.#time(TIMES.restoreAndStart, async () => {
+      await this.#time(TIMES.restore, () => finish(command, signal));
       await this.#restart(signal);
     });
     await this.#expectKeys(this.#client);
@@ -332,6 +377,12 @@ export class SizeTrial {
     if (Number(count) !== this.#options.keys)
       throw new Error(`${client.endpoint} has ${String(count)} keys`);
   }
+}
+
+async function snapshotsOf(member: Member, tls: Pki): Promise<number> {
+  const { body } = await tls.get(`${member.httpUrl}/metrics`);
+  const counts = body.matchAll(/^etcd_network_snapshot_receive_(?:success|failures)\S* (\d+)/gm);
+  return counts.reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
 async function poll(

@@ -10,10 +10,44 @@ import { LOAD, rowOf, SizeTrial, TIMES, type TrialOptions } from "./size-trial.t
 
 const RATE: Bar = { floor: 1.3, goal: 3 };
 const TIME: Bar = { floor: 1, isCost: true, isRelative: true };
+/** More than the machine has. */
+const UNLIMITED_MIB = 1024 * 1024;
+
+/** The defaults of a trial, and its bars. */
+interface Store {
+  readonly keys: number;
+  readonly valueKiB: string;
+  readonly only: string;
+  readonly isEtcdLimited: boolean;
+  readonly bars: readonly (readonly [row: string, Bar])[];
+}
+
+function copiesOf(keys: number, valueKiB: string, floor: number): Store {
+  const bar = { ...TIME, floor, goal: floor / 2 };
+  const bars = [TIMES.catchUp, TIMES.restore].map((row) => [row, bar] as const);
+  return { keys, valueKiB, only: "catch-up|restore|copy", isEtcdLimited: false, bars };
+}
+
+const STORES: Readonly<Record<string, Store>> = {
+  pods: {
+    keys: 600_000,
+    valueKiB: "2,10",
+    only: "",
+    isEtcdLimited: true,
+    bars: [
+      ...LOAD.map((phase) => [rowOf(phase), RATE] as const),
+      ...Object.values(TIMES).map((row) => [row, TIME] as const),
+    ],
+  },
+  large: copiesOf(375_000, "8,8", 1),
+  small: copiesOf(3_000_000, "0.1,0.1", 2),
+};
 
 export interface SizeOptions {
   readonly sides: Readonly<Record<Side, string>>;
+  readonly store?: string;
   readonly keys?: string;
+  readonly "write-mb"?: string;
   readonly "value-kib"?: string;
   readonly "memory-mib"?: string;
   readonly seconds?: string;
@@ -25,20 +59,29 @@ export interface SizeOptions {
 
 /** Prints the tables, and returns the complaints. A step that only the second side fails to finish is none. */
 export async function compareSize(given: SizeOptions): Promise<string[]> {
+  const complaints: string[] = [];
+  for (const name of given.store?.split(",") ?? Object.keys(STORES)) {
+    const store = STORES[name];
+    if (store === undefined) return [`--store must be among ${Object.keys(STORES).join(", ")}`];
+    complaints.push(...(await compareStore(name, store, given)));
+  }
+  return complaints;
+}
+
+async function compareStore(name: string, store: Store, given: SizeOptions): Promise<string[]> {
   const { sides, tls, interrupted } = given;
+  const limitMiB = Number(given["memory-mib"] ?? 1024);
   const options: TrialOptions = {
-    keys: Number(given.keys ?? 600_000),
-    valueKiB: given["value-kib"] ?? "2,10",
-    memoryMiB: Number(given["memory-mib"] ?? 1024),
+    keys: Number(given.keys ?? store.keys),
+    valueKiB: given["value-kib"] ?? store.valueKiB,
+    memoryMiB: (product) => (product === "etcd" && !store.isEtcdLimited ? UNLIMITED_MIB : limitMiB),
+    writeBytes: Number(given["write-mb"] ?? 0) * 1e6,
     seconds: Number(given.seconds ?? 240),
-    only: new RegExp(given.only),
+    only: new RegExp(given.only || store.only),
     tls,
     interrupted,
   };
-  const bars = new Map([
-    ...LOAD.map((phase) => [rowOf(phase), RATE] as const),
-    ...Object.values(TIMES).map((row) => [row, TIME] as const),
-  ]);
+  const bars = new Map(store.bars);
   const figures = new Figures(sides, bars);
   const failures: Record<Side, string[]> = { a: [], b: [] };
   for (const side of SIDES.filter((each) => sides[each] !== "none")) {
@@ -48,12 +91,17 @@ export async function compareSize(given: SizeOptions): Promise<string[]> {
   // Only the rows that both sides have can be compared.
   for (const row of bars.keys()) if (Number.isNaN(figures.figureOf(row))) bars.delete(row);
   const values = `${options.valueKiB.replace(",", " to ")} KiB`;
-  console.log(
-    `\n${options.keys} keys of ${values} under a memory limit of ${options.memoryMiB} MiB`,
-  );
+  const whom = store.isEtcdLimited ? "" : ", except for etcd";
+  console.log(`\n${options.keys} keys of ${values} under a memory limit of ${limitMiB} MiB${whom}`);
   console.log(`\n${figures.tables()}\n`);
   for (const failure of [...failures.a, ...failures.b]) console.log(`- ${failure}`);
   if (given.json !== undefined)
-    writeFileSync(given.json, JSON.stringify({ size: figures, failures }, null, 1));
-  return [...failures.a, ...figures.missedFloors().map((row) => `floor missed in size: ${row}`)];
+    writeFileSync(
+      given.json.replace(/(\.json)?$/, `-${name}$1`),
+      JSON.stringify({ size: figures, failures }, null, 1),
+    );
+  return [
+    ...failures.a,
+    ...figures.missedFloors().map((row) => `floor missed in size, ${name}: ${row}`),
+  ];
 }

@@ -47,6 +47,11 @@ export function processorSeconds(pids: readonly number[]): number {
   });
 }
 
+/** The processor time of a process's main thread, in seconds. */
+export function mainThreadSeconds(pid: number): number {
+  return Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e9;
+}
+
 /** Blocks on disk in MiB. */
 export function diskMiB(folder: string): number {
   const entries = readdirSync(folder, { recursive: true, encoding: "utf8" });

@@ -57,9 +57,9 @@ type resource struct {
 const indexDigits = 8
 
 func newPods(count int) *resource {
-	var least, greatest int
-	must(fmt.Sscanf(*valueKiB, "%d,%d", &least, &greatest))
-	pods := &resource{prefix: "/registry/pods/", bytesMin: least << 10, bytesMax: greatest << 10, objects: make([]object, count)}
+	var least, greatest float64
+	must(fmt.Sscanf(*valueKiB, "%g,%g", &least, &greatest))
+	pods := &resource{prefix: "/registry/pods/", bytesMin: int(least * 1024), bytesMax: int(greatest * 1024), objects: make([]object, count)}
 	for i := range pods.objects {
 		pods.objects[i].key = fmt.Sprintf("%sweb-%010x-%0*d", pods.namespace(i%namespaces), mix(uint64(i))>>24, indexDigits, i)
 	}
