@@ -22,8 +22,8 @@ export class Link {
   isCut = false;
   /** A connection hangs from its first larger packet on, as on a network with a wrong MTU. */
   packetBytesMax: number = Infinity;
-  /** Sees all that crosses the link. */
-  onBytes: (bytes: Buffer) => void = () => {};
+  /** Sees all that crosses the link, and the connection on which it has arrived. */
+  onBytes: (bytes: Buffer, source: Socket) => void = () => {};
   /** Counts what was sent while the link was late, thin or cut. */
   held = 0;
   #freeAt = 0;
@@ -115,7 +115,7 @@ function carry(source: Socket, link: Link, target: () => Socket | null): void {
   };
   source.on("data", (chunk: Buffer) => {
     const sentAt = performance.now();
-    link.onBytes(chunk);
+    link.onBytes(chunk, source);
     queuedBytes += chunk.length;
     if (queuedBytes >= WINDOW_BYTES) source.pause();
     last = last.then(() => pass(chunk, sentAt));
