@@ -211,6 +211,7 @@ async function buildMember(
   const { config, logger, onFatal } = options;
   const stats = new MemberStats();
   const { dial, connect, bootstrap, force, status, authenticator } = parts;
+  status.progressOfCopy = stats.copy;
   const opened = await openMember({
     config,
     logger,

@@ -474,7 +474,7 @@ async function rebuild(
     await replayLog(machine, wal, recovery.hardState.commit, null);
   };
   const parts = { config, logger, dataDir, dial, identity, probeLog, completeStore };
-  return await repair(parts, request);
+  return await repair({ ...parts, copy: options.stats.copy }, request);
 }
 
 /**

@@ -12,6 +12,7 @@ import type { IndexSize } from "../../src/mvcc/index-size.ts";
 import { ownCommit } from "../../src/process/commit.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { buildMemoryReport, type MemoryBudgets } from "../config/memory.ts";
+import type { CopyProgress } from "../stats/copy-progress.ts";
 import type { Identity } from "../storage/data-dir.ts";
 import { heapLimitBytes, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
@@ -56,6 +57,8 @@ const UNKNOWN_PROGRESS: Progress = { lastTerm: null, lastIndex: null, appliedInd
 export class BootStatus {
   /** The namespace from which the pod or its disk was copied; null if neither is a copy. */
   copyOf: string | null = null;
+  /** Null until the member begins to open its data. */
+  progressOfCopy: CopyProgress | null = null;
   readonly #name: string;
   readonly #commit: string = ownCommit();
   readonly #tls: TlsSides;
@@ -129,6 +132,7 @@ export class BootStatus {
     const identity = member?.identity ?? this.#identity;
     const leader = member?.leader() ?? NO_MEMBER;
     const refusal = leader === NO_MEMBER ? (member?.links.refusal() ?? "") : "";
+    const copy = this.progressOfCopy?.report(performance.now()) ?? null;
     return {
       phase: this.#phase,
       reason: this.reason,
@@ -145,6 +149,7 @@ export class BootStatus {
       ...(member?.health.impairment == null ? {} : { isImpaired: true }),
       ...(member === null ? {} : { state: member.states.own }),
       ...(this.copyOf === null ? {} : { copyOf: this.copyOf }),
+      ...(copy === null ? {} : { copy }),
       tls: { client: this.#tls.client.material.inUse, peer: this.#tls.peer.material.inUse },
       ...(member === null ? {} : { memory: memoryOf(member), needs: member.neededFormats() }),
     };

@@ -9,6 +9,7 @@ import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";
+import type { CopyProgress } from "../stats/copy-progress.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { discardStore } from "../storage/discard-store.ts";
 import { requestFor } from "../peer/dialer.ts";
@@ -28,6 +29,7 @@ export interface FetchParts {
   readonly identity: Identity;
   readonly dataDir: DataDir;
   readonly logger: Logger;
+  readonly copy: CopyProgress;
 }
 
 /**
@@ -82,10 +84,12 @@ export async function fetchSnapshot(
 /** Provides the store into which the `SnapshotReceiver` writes. `done` resolves with its directory once it is complete. */
 class FetchTarget implements SnapshotTarget {
   readonly done: Deferred<string> = deferred<string>();
+  readonly copy: CopyProgress;
   readonly #parts: FetchParts;
   readonly #request: SnapshotRequest;
 
   constructor(parts: FetchParts, request: SnapshotRequest) {
+    this.copy = parts.copy;
     this.#parts = parts;
     this.#request = request;
     // The promise may be rejected before anything awaits it, which must not count as an unhandled rejection.

@@ -27,6 +27,7 @@ import {
   REPLACE_HINT,
   writeRebuildRequest,
 } from "../storage/rebuild-request.ts";
+import type { CopyProgress } from "../stats/copy-progress.ts";
 import { mustKeepStore } from "../storage/discard-store.ts";
 import { bytesBelow, keptStores, lackOfRoom } from "../storage/set-aside.ts";
 import { readPeers } from "../storage/peers-file.ts";
@@ -37,6 +38,7 @@ export interface RepairParts {
   readonly dataDir: DataDir;
   readonly dial: PeerDialer;
   readonly identity: Identity;
+  readonly copy: CopyProgress;
   /** Opens and closes the log, and resolves with the index before its first entry. Rejects with "logCorruption". */
   readonly probeLog: () => Promise<number>;
   /** Applies the committed entries of the log to the store, and closes both. */
@@ -171,7 +173,7 @@ function removedError(): QuorateError {
 
 /**
  * Returns the peers to ask, in order. If the log is lost, that is only the leader, because only the leader is sure to have every
- * entry that this member has helped to commit. Otherwise the followers come first, to spare the leader.
+ * entry that this member has helped to commit. Otherwise the leader comes first, and then the followers.
  */
 async function findSources(
   parts: RepairParts,

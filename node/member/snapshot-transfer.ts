@@ -23,6 +23,7 @@ import { lackOfRoom } from "../storage/set-aside.ts";
 import type { Origin } from "../storage/origin.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { Admission } from "../admission/admission.ts";
+import type { CopyProgress } from "../stats/copy-progress.ts";
 import type { MemberStats } from "../stats/stats.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import type { PeerConnector } from "../peer/dialer.ts";
@@ -86,6 +87,10 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#context = context;
     this.#connect = connect;
     this.inbox = new SnapshotInbox(this, context.logger);
+  }
+
+  get copy(): CopyProgress {
+    return this.#context.stats.copy;
   }
 
   /** Streams a snapshot to a peer that needs entries which the log no longer has. */

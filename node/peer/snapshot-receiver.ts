@@ -16,12 +16,15 @@ import { decodeSnapshotChunk, snapshotReply } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import { BatchWriter } from "../../src/backend/batch-writer.ts";
+import type { CopyProgress } from "../stats/copy-progress.ts";
 import { checked } from "./checksum.ts";
 import { ProgressDeadline } from "./progress-deadline.ts";
 import { RowUnpacker, SNAPSHOT_FORMAT } from "./snapshot-format.ts";
+import { INSTALL_SECONDS_MAX } from "./snapshot-sender.ts";
 
 /** What the receiver needs from its member. */
 export interface SnapshotTarget {
+  readonly copy?: CopyProgress | undefined;
   /** Why the member rejects the snapshot; empty if it accepts it. */
   refusal(header: SnapshotHeader): string;
   /** Creates an empty store for the snapshot. */
@@ -172,6 +175,7 @@ export class SnapshotReceiver {
         : `the snapshot has format ${header.format}, this release reads format ${SNAPSHOT_FORMAT}`;
     if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
     this.#header = header;
+    this.#target.copy?.onSnapshotBegun(performance.now());
     if (!header.maySkipDigest) this.#hash = createHash("sha256");
     this.#progress.totalBytes = header.size;
     const { backend, path } = await this.#target.open(header);
@@ -202,6 +206,7 @@ export class SnapshotReceiver {
       [this.#writtenMessages, this.#collectedMessages] = [this.#collectedMessages, []];
     }
     const nowMs = performance.now();
+    this.#target.copy?.onSnapshotAdvanced(nowMs);
     if (this.#progress.add(chunk.data.length, nowMs))
       this.#logger.info({ progress: this.#progress.text(nowMs) }, "still receiving snapshot");
     if (this.#offset - this.#acknowledgedOffset >= ACKNOWLEDGE_BYTES) this.#acknowledge("received");
@@ -220,8 +225,10 @@ export class SnapshotReceiver {
       );
     }
     this.#isComplete = true;
+    this.#target.copy?.onSnapshotAdvanced(performance.now(), INSTALL_SECONDS_MAX * 1000);
     await store.batches.finish();
     await this.#target.complete(header, store.path, store.backend);
+    this.#target.copy?.onSnapshotEnded(performance.now(), true);
     this.#store = null;
     this.#acknowledge("handedOver");
     this.#ended = true;
@@ -253,6 +260,8 @@ export class SnapshotReceiver {
   async #abandon(): Promise<void> {
     const store = this.#store;
     this.#store = null;
-    if (store !== null) await this.#target.abandon(store.path, store.backend);
+    if (store === null) return;
+    this.#target.copy?.onSnapshotEnded(performance.now(), false);
+    await this.#target.abandon(store.path, store.backend);
   }
 }

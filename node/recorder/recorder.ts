@@ -115,6 +115,8 @@ export class Recorder {
     this.#peers.tick();
     if (this.#lag.tick(this.#context.loop.applied, this.#context.raftStatus().commit))
       this.#context.logger.warn({}, FALLS_BEHIND);
+    const { loop, stats } = this.#context;
+    stats.copy.onApplied(loop.applied, this.#lag.isFallingBehind, performance.now());
     this.#process.tick(readsCgroup);
     this.#space.tick();
     this.#standing.tick(this.#serving);

@@ -7,6 +7,7 @@ import { HealthStats } from "./health-stats.ts";
 import { RangeStats } from "./range-stats.ts";
 import { RequestStats } from "./request-stats.ts";
 import { SlowWrites } from "./slow-writes.ts";
+import { CopyProgress } from "./copy-progress.ts";
 import { TransferStats } from "./transfer-stats.ts";
 import { WatchStats } from "./watch-stats.ts";
 
@@ -52,6 +53,7 @@ export class MemberStats {
   /** Snapshots sent to peers, and received from them. */
   readonly snapshotsSent: TransferStats = new TransferStats();
   readonly snapshotsReceived: TransferStats = new TransferStats();
+  readonly copy: CopyProgress = new CopyProgress(performance.now());
   /** The bytes of Raft messages, and of the lease and health reports that are sent with them, by sender. */
   readonly peerBytesReceived: Map<MemberId, number> = new Map();
   /**

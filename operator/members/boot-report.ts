@@ -2,7 +2,7 @@
  * Parses the report that a member serves at `/boot`. Only the types are checked, and unknown fields and phases are accepted,
  * because a member whose report is rejected counts as down.
  */
-import type { BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
+import type { BootReport, CopyReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
 import type { Formats } from "../../src/base/releases.ts";
 import { STRING, arrayOf, nullable, object, optional, rule } from "../../src/client/check.ts";
 import { NUMBER, parsePodReport } from "./pod-report.ts";
@@ -30,6 +30,7 @@ const BOOT_REPORT = object<BootReport>({
   isImpaired: optional(rule("true or false", (value) => typeof value === "boolean")),
   state: optional(STRING),
   copyOf: optional(STRING),
+  copy: optional(object<CopyReport>({ stage: STRING, ageMs: NUMBER })),
   tls: object<BootReport["tls"]>({ client: TLS_IN_USE, peer: TLS_IN_USE }),
   memory: optional(
     object<MemoryReport>({

@@ -103,6 +103,15 @@ export interface BootReport {
   readonly tls: { readonly client: TlsInUse | null; readonly peer: TlsInUse | null };
   /** Absent while the member is not running, and absent in the reports of earlier releases. */
   readonly memory?: MemoryReport;
+  /** Set while the member is getting further with a snapshot or with the log. Absent in the reports of releases before 0.5.0. */
+  readonly copy?: CopyReport;
+}
+
+export interface CopyReport {
+  /** "snapshot" while one arrives or is installed. "log" while the member applies entries, and does not fall behind. */
+  readonly stage: string;
+  /** The time since the member last started over, with a new snapshot or a new process. */
+  readonly ageMs: number;
 }
 
 export interface MemoryReport {

@@ -337,6 +337,17 @@ export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: Memb
   return 1_000 * copySeconds(largestDbBytes);
 }
 
+/**
+ * Whether the member is still getting further with a copy that it began by `dueAt`, the time at which it would otherwise count as
+ * late. Such a copy may take any time. One that begins later may not, so that copies which keep starting over come to an end.
+ */
+export function isCopyAdvancing(view: ClusterView, { boot }: MemberSlot, dueAt: number): boolean {
+  if (boot?.copy === undefined || view.observed.now - boot.copy.ageMs > dueAt) return false;
+  if (boot.copy.stage === "snapshot" || boot.phase === "Starting") return true;
+  // A member that has caught up applies entries too.
+  return (boot.appliedIndex ?? 0) + LAG_MAX < (view.leader?.state?.raftIndex ?? 0);
+}
+
 export function slotOf(view: ClusterView, name: string): MemberSlot | null {
   return view.slots.find((slot) => slot.name === name) ?? null;
 }

@@ -1,6 +1,7 @@
 /**
  * Computes the time that the operator allows for work that reads or writes the whole database. Members and transfer Jobs end a
- * stalled copy themselves, so this limit only has to catch copies that keep starting over.
+ * stalled copy themselves, so this limit only has to catch copies that keep starting over. A member may finish a copy that it has
+ * begun within the limit (`isCopyAdvancing`).
  */
 
 /**

@@ -12,7 +12,7 @@ import {
   revised,
   withBootFile,
 } from "./journal.ts";
-import { type ClusterView, type MemberSlot, catchUpMs } from "./cluster-view.ts";
+import { type ClusterView, type MemberSlot, catchUpMs, isCopyAdvancing } from "./cluster-view.ts";
 
 /** The time that a step may take. A step that takes longer is reported as stalled, but continues. */
 export const STEP_MS = 600_000;
@@ -104,7 +104,7 @@ export function proceed<One extends Operation>(
 /**
  * Returns the write that extends the step's deadline while the member in `slot` catches up, or null if the deadline stays. The
  * deadline is extended as soon as half of the step's time has passed, so that the operation does not depend on a single
- * observation. Extensions end when the member has had the time for a copy of the database.
+ * observation. Extensions end when the member has had the time for a copy of the database, unless its copy still advances.
  */
 export function extendDeadline(
   view: ClusterView,
@@ -115,7 +115,8 @@ export function extendDeadline(
   const podCreatedAt = Date.parse(slot.pod?.metadata.creationTimestamp ?? operation.startedAt);
   const catchUpStartedAt = Math.max(podCreatedAt, Date.parse(operation.startedAt));
   if (stepMs(view, operation) < STEP_MS / 2) return null;
-  if (now - catchUpStartedAt >= catchUpMs(view, slot)) return null;
+  const copyDueAt = catchUpStartedAt + catchUpMs(view, slot);
+  if (now >= copyDueAt && !isCopyAdvancing(view, slot, copyDueAt + STEP_MS)) return null;
   return write(view, { operation: { ...operation, deadline: deadline(now) } });
 }
 

@@ -25,6 +25,7 @@ import {
   isFencedByUser,
   hasOutdatedPod,
   catchUpMs,
+  isCopyAdvancing,
   containerOf,
   mayServe,
 } from "../../model/cluster-view.ts";
@@ -220,8 +221,8 @@ function needsNewPod(view: ClusterView, slot: MemberSlot, afterMs: number): bool
   // A new pod would run out of memory too.
   if (isOomKilled(pod)) return false;
   // A member that is opening its data, or receiving it from the leader, gets extra time.
-  const isWithinGrace = view.observed.now - unreadySinceMs < afterMs + catchUpMs(view, slot);
-  return !isWithinGrace;
+  const dueAt = unreadySinceMs + afterMs + catchUpMs(view, slot);
+  return view.observed.now >= dueAt && !isCopyAdvancing(view, slot, dueAt);
 }
 
 /** Whether the operator must leave the pod alone, however long it has been unready. */

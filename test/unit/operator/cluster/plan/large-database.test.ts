@@ -74,6 +74,34 @@ describe("a rollout whose restarted member catches up", () => {
   });
 });
 
+describe("a member whose copy is slower than expected", () => {
+  const copying = (stage: string, minutes: number, more = {}): MemberSketch => ({
+    boot: { copy: { stage, ageMs: minutes * MINUTE_MS }, ...more },
+  });
+  const rollout: Sketch = { operation: { ...ROLLING, startedAt: ago(50), deadline: ago(-4) } };
+
+  for (const [what, last] of [
+    ["receives a snapshot", copying("snapshot", 49)],
+    ["receives its second snapshot, which began in time", copying("snapshot", 47)],
+    ["is rebuilt", copying("snapshot", 49, { phase: "Starting", leader: null })],
+    ["applies the entries after its snapshot", copying("log", 49)],
+  ] as const)
+    it(`keeps its pod and its rollout while it ${what}`, () => {
+      assert.equal(planFor(SMALL, 50, {}, last).kind, "wait");
+      assert.equal(operationOf(planFor(SMALL, 50, rollout, last))?.deadline, ago(-10));
+    });
+
+  for (const [what, last] of [
+    ["has started over too late", copying("snapshot", 30)],
+    ["reports no progress", {}],
+    ["has caught up, and is still unready", copying("log", 49, { appliedIndex: 50_000 })],
+  ] as const)
+    it(`gets no more time if it ${what}`, () => {
+      assert.equal(operationOf(planFor(SMALL, 50, {}, last))?.type, "RecreatePod");
+      assert.equal(planFor(SMALL, 50, rollout, last).kind, "wait");
+    });
+});
+
 describe("a learner that catches up", () => {
   it("still makes room for the repair of an alarm after ten minutes", () => {
     const join: Operation = {
