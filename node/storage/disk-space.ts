@@ -166,7 +166,9 @@ export class DiskSpace {
   /** Whether the log should keep no entries for readers that are behind. */
   isLogDiskLow(): boolean {
     const { free, total } = this.#logSize;
-    return free < Math.min(total * LOG_FREE_SHARE_MIN, PLENTY_BYTES);
+    // The store's work space is not the log's to use. On a small disk, it is more than the share below.
+    const storeBytes = this.#isLogOnSameDisk === false ? 0 : this.#workBytes() * FULL_BELOW;
+    return free - storeBytes < Math.min(total * LOG_FREE_SHARE_MIN, PLENTY_BYTES);
   }
 
   /** Whether the log may grow beyond its size limit. A snapshot that is being sent also keeps deleted files of the store. */
