@@ -14,6 +14,7 @@ import { toRecordKey, toRecordValue } from "../../../../../../src/backend/record
 import { emptyTotals, encodeState, STATE_KEY } from "../../../../../../src/backend/state.ts";
 import { QuorateError } from "../../../../../../src/base/errors.ts";
 import { LogDisk } from "../../../../../model/simulation/log-device.ts";
+import { recordedFormat, valueFiles } from "../../../../../support/store-format.ts";
 import { command, type CommandOutcome } from "../../../../node/cli/command-io.ts";
 import {
   databaseOf,
@@ -196,6 +197,17 @@ describe("quorate snapshot restore", () => {
 });
 
 describe("quorate snapshot restore", () => {
+  it("writes store format 2 with value files, or format 1 if asked, with the same data", async () => {
+    for (const format of [2, 1]) {
+      using at = place(withDigest(database));
+      const { code, stderr } = await restore(at, ...(format === 1 ? ["--store-format=1"] : []));
+      assert.equal(code, 0, stderr);
+      assert.equal(recordedFormat(at.dataDir), format);
+      assert.equal(valueFiles(at.dataDir).length > 0, format === 2);
+      assert.equal((await json("hashkv", `--data-dir=${at.dataDir}`))["hash"], hash);
+    }
+  });
+
   it("accepts the database file of an etcd data directory up to 3.7, but no newer one", async () => {
     for (const version of ["", "3.6.0", "3.7.0"]) {
       using at = place(await databaseOf(example, version));
@@ -215,6 +227,10 @@ describe("quorate snapshot restore rejects, and writes nothing", () => {
   const foreign = Buffer.alloc(8192, 1);
   const altered = Buffer.from(database);
   altered[9000] = (altered[9000] ?? 0) ^ 1;
+  // The head of a page in the middle, so that a restore has written records before it finds the damage.
+  let page = Math.floor(database.indexOf("value 250") / 4096);
+  while (database.readBigUInt64LE(page * 4096) !== BigInt(page)) page--;
+  const broken = Buffer.from(database).fill(0xff, page * 4096, page * 4096 + 16);
   const cases: readonly (readonly [string, Buffer, number, RegExp, readonly string[]])[] = [
     ["a file that was cut off", withDigest(database).subarray(0, 9000), 1, /cut off/, []],
     ["a file without a checksum", database, 2, /no checksum at its end.*--skip-hash-check/, []],
@@ -225,6 +241,15 @@ describe("quorate snapshot restore rejects, and writes nothing", () => {
       /modified/,
       [],
     ],
+    [
+      "an intact database with a wrong checksum",
+      Buffer.concat([database, Buffer.alloc(32)]),
+      1,
+      /modified/,
+      [],
+    ],
+    ["a damaged page under a right checksum", withDigest(broken), 1, /damaged.*page/, []],
+    ["a damaged page with --skip-hash-check", broken, 1, /damaged.*page/, ["--skip-hash-check"]],
     ["a file that is not a database", withDigest(foreign), 1, /not an etcd database/, []],
     ["an empty file", Buffer.alloc(0), 1, /not an etcd database/, []],
     [
