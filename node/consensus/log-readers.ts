@@ -12,6 +12,7 @@ const PROGRESS_MS = 60_000;
 /** After the member starts, its readers have this long to reconnect. */
 const RECONNECT_GRACE_MS = 60_000;
 const NAMED_READERS_MAX = 16;
+const STANDBY_LEAD = "follower-";
 const STREAMS_MAX = 32;
 /**
  * If there are too many streams, a new one replaces one whose reader was silent for this long. Such a reader may hang, with its
@@ -21,7 +22,7 @@ const EVICTABLE_AFTER_MS = 30_000;
 
 /** The name by which a cluster reads the log of the one that it follows. Released standbys send it, so it must not change. */
 export function standbyReaderName(clusterId: bigint): string {
-  return `follower-${clusterId.toString(16)}`;
+  return `${STANDBY_LEAD}${clusterId.toString(16)}`;
 }
 
 /** A stream that sends the log. */
@@ -47,6 +48,8 @@ interface NamedReader {
   forgetAtMs: number;
   /** Until then, the reader counts as making progress. */
   progressUntilMs: number;
+  /** Whether it only holds the entries for a standby that is being seeded. */
+  isSeed: boolean;
 }
 
 export class LogReaders {
@@ -104,11 +107,18 @@ export class LogReaders {
    * false if there are too many named readers. With `copyMs`, the reader is busy with a snapshot, and is forgotten after that time.
    */
   begin(name: string, acknowledged: number, nowMs: number, copyMs: number = 0): boolean {
+    const isNewStandby = !this.#named.has(name) && name.startsWith(STANDBY_LEAD);
+    const wasSeeded = isNewStandby && this.#dropSeeds(acknowledged);
     if (!this.#named.has(name) && this.#named.size >= NAMED_READERS_MAX) {
       this.#forgetSilent(nowMs);
       if (this.#named.size >= NAMED_READERS_MAX) return false;
     }
-    const reader = this.#named.get(name) ?? { acknowledged, forgetAtMs: 0, progressUntilMs: 0 };
+    const reader = this.#named.get(name) ?? {
+      acknowledged,
+      forgetAtMs: 0,
+      progressUntilMs: wasSeeded ? nowMs + PROGRESS_MS : 0,
+      isSeed: copyMs > 0,
+    };
     this.#named.set(name, reader);
     this.acknowledge(name, acknowledged, nowMs);
     reader.acknowledged = acknowledged;
@@ -146,6 +156,14 @@ export class LogReaders {
     for (const { acknowledged, progressUntilMs } of this.#named.values())
       if (nowMs < progressUntilMs) first = Math.min(first, acknowledged + 1);
     return first;
+  }
+
+  /** A standby that begins after `index` keeps its entries by itself. Returns whether a seed has kept them so far. */
+  #dropSeeds(index: number): boolean {
+    const countBefore = this.#named.size;
+    for (const [name, { isSeed, acknowledged }] of this.#named)
+      if (isSeed && acknowledged === index) this.#named.delete(name);
+    return this.#named.size < countBefore;
   }
 
   #forgetSilent(nowMs: number): void {

@@ -271,8 +271,8 @@ export class RaftLoop {
     this.schedule();
   }
 
-  onSnapshotEnded(peer: MemberId): void {
-    this.#raft.step({ kind: "snapshotEnded", peer });
+  onSnapshotEnded(peer: MemberId, fetchedIndex?: Index): void {
+    this.#raft.step({ kind: "snapshotEnded", peer, fetchedIndex });
     this.schedule();
   }
 

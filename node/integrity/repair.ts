@@ -173,7 +173,7 @@ function removedError(): QuorateError {
 
 /**
  * Returns the peers to ask, in order. If the log is lost, that is only the leader, because only the leader is sure to have every
- * entry that this member has helped to commit. Otherwise the leader comes first, and then the followers.
+ * entry that this member has helped to commit.
  */
 async function findSources(
   parts: RepairParts,

@@ -248,7 +248,7 @@ export class Member implements Replica {
       wal: this.wal,
       readers: this.logReaders,
       catchUps: this.catchUps,
-      onReleased: (firstIndex) => this.snapshots.onLogReleased(firstIndex),
+      onReleased: (firstIndex) => this.catchUps.maybeGiveUp(firstIndex),
       machine: () => this.#machine,
       storePath: () => this.#storePath,
       disk: this.dataDir.space,

@@ -37,8 +37,8 @@ import type { CatchUps } from "./catch-ups.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
-const NO_ROOM_FOR_LOG =
-  "gave up a snapshot, because the disk has no room for the writes that arrive during the transfer: enlarge the disk, or write less";
+/** After a transfer was given up for lack of room, the log and the store have this long to return their space. */
+const RETURN_SPACE_MS = 10_000;
 const SENDER_NOT_ACCEPTED = "this member does not follow the sender";
 
 export interface SnapshotTransferContext {
@@ -67,8 +67,6 @@ export interface Candidate {
 
 interface Sending {
   readonly term: Term;
-  /** The last entry in the snapshot. Infinity until that is known. */
-  index: number;
   readonly abort: AbortController;
 }
 
@@ -101,24 +99,15 @@ export class SnapshotTransfer implements SnapshotTarget {
       if (inProgress.term < message.term) inProgress.abort.abort();
       return;
     }
-    const sending = { term: message.term, index: Infinity, abort: new AbortController() };
+    const sending = { term: message.term, abort: new AbortController() };
     this.#sending.set(message.to, sending);
-    void this.#send(message, sending).finally(() => this.#sending.delete(message.to));
+    void this.#send(message, sending.abort.signal).finally(() => this.#sending.delete(message.to));
   }
 
   close(): void {
     this.#isClosed = true;
     this.inbox.close();
     for (const { abort } of this.#sending.values()) abort.abort();
-  }
-
-  /** Gives up the transfers after which the peer would need another snapshot, because the log begins only with `firstIndex`. */
-  onLogReleased(firstIndex: number): void {
-    for (const [peer, { index, abort }] of this.#sending) {
-      if (index + 1 >= firstIndex || abort.signal.aborted) continue;
-      this.#context.logger.warn({ peer, index }, NO_ROOM_FOR_LOG);
-      abort.abort();
-    }
   }
 
   /** Makes the snapshot that was received for `position` the store on disk, and returns it. The caller owns it from then on. */
@@ -273,16 +262,15 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#onReceiveEnd = null;
   }
 
-  async #send(message: SnapshotMessage, sending: Sending): Promise<void> {
-    const { signal } = sending.abort;
+  async #send(message: SnapshotMessage, signal: AbortSignal): Promise<void> {
     const { catchUps, identity, logger, loop, machine, peers, stats } = this.#context;
     const { to } = message;
     const began = performance.now();
     const onEnd = stats.snapshotsSent.begin(to, began);
+    let ending = signal;
     try {
       // A view of the store that ends with a whole entry.
       const sealed = await machine.buffer.sealedView();
-      sending.index = sealed.appliedIndex;
       try {
         const header = snapshotHeader({
           handshake: makeHandshake(identity, to),
@@ -296,9 +284,10 @@ export class SnapshotTransfer implements SnapshotTarget {
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
         const route = { url: () => peers.urlOf(to), connect: this.#connect };
         // Raft continues at the position of its message, although the snapshot may end with a later entry.
-        const size = await catchUps.during(to, message.position.index, () =>
-          sendSnapshot(route, header, sealed.view, signal),
-        );
+        const size = await catchUps.during(to, message.position.index, (givenUp) => {
+          ending = AbortSignal.any([signal, givenUp]);
+          return sendSnapshot(route, header, sealed.view, ending);
+        });
         logger.info({ peer: to, index: sealed.appliedIndex, size }, "sent snapshot to peer");
         stats.snapshots.observe((performance.now() - began) / 1000);
         onEnd(performance.now(), "succeeded", size);
@@ -310,7 +299,8 @@ export class SnapshotTransfer implements SnapshotTarget {
       // Damaged data is more than a failed transfer. Nothing catches this error, so it reaches the process's fatal handler.
       if (code === "corruption") throw error;
       onEnd(performance.now(), "failed", 0);
-      if (!signal.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");
+      if (!ending.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");
+      else await sleep(RETURN_SPACE_MS, null, { signal }).catch(() => {});
     }
     loop.onSnapshotEnded(to);
   }

@@ -217,7 +217,9 @@ export class SnapshotReceiver {
     const header = this.#header;
     if (store === null || header === null)
       throw new QuorateError("corruption", "the snapshot from a peer has no header");
-    const isWhole = chunk.offset === this.#offset && this.#unpacker.unfinishedBytes === 0;
+    // A chunk with data is not the last one, whatever a flipped bit says.
+    const leftBytes = chunk.data.length + this.#unpacker.unfinishedBytes;
+    const isWhole = chunk.offset === this.#offset && leftBytes === 0;
     if (!isWhole || (this.#hash !== null && !equalBytes(chunk.digest, this.#hash.digest()))) {
       throw new QuorateError(
         "corruption",

@@ -51,6 +51,8 @@ export class StoreWriter implements AsyncDisposable {
     const state = encodeState(index, term, this.#totals);
     this.#batches.put(recordKey, toRecordValue(recordKey, state));
     await this.#batches.finish();
+    // This records that the store needs no conversion.
+    await this.#backend.tidy();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -144,14 +144,16 @@ export class Log {
 
   /**
    * Asks the members among the client's endpoints to keep their entries from `fromIndex` on, as long as their disks have room. Use
-   * it while you copy a snapshot. Members that do not answer are skipped, and those before 0.5.0 keep at most 512 MiB.
+   * it while you copy a snapshot. Resolves with the endpoints that have agreed. Members before 0.5.0 keep at most 512 MiB.
    */
-  async keep(options: LogKeepOptions): Promise<void> {
+  async keep(options: LogKeepOptions): Promise<string[]> {
     check("options", options, LOG_KEEP_OPTIONS);
     const { reader, fromIndex, forMs } = options;
     const request = logOpen({ reader, fromIndex, keepOnly: true, copyMs: Math.ceil(forMs) });
     const calls = this.#calls;
-    await Promise.all(calls.endpoints.names.map((endpoint) => askToKeep(calls, endpoint, request)));
+    const { names } = calls.endpoints;
+    const answers = await Promise.all(names.map((name) => askToKeep(calls, name, request)));
+    return names.filter((_, at) => answers[at]);
   }
 
   /**
@@ -480,17 +482,22 @@ function endedBy(endpoint: string): ClientError {
   return new ClientError("unavailable", "the member has ended the stream", { endpoint });
 }
 
-/** Asks a member to keep entries for the reader. Never rejects: a member that cannot be reached is asked again later. */
-async function askToKeep(calls: Calls, endpoint: string, request: LogOpen): Promise<void> {
+/** Asks a member to keep entries for the reader, and resolves with whether it has agreed. Never rejects. */
+async function askToKeep(calls: Calls, endpoint: string, request: LogOpen): Promise<boolean> {
   const ended = deferred<void>();
+  let hasAgreed = false;
   try {
     const first: LogRequest = { kind: { kind: "open", value: request } };
-    const handlers = { onMessage: () => {}, onEnd: () => ended.resolve() };
+    const handlers = {
+      onMessage: ({ kind }: LogResponse) => void (hasAgreed ||= kind?.kind === "begin"),
+      onEnd: () => ended.resolve(),
+    };
     const stream = await calls.stream(LogService.read, first, "read", handlers, { endpoint });
     const timer = setTimeout(() => stream.cancel(), KEEP_INTERVAL_MS).unref();
     await ended.promise;
     clearTimeout(timer);
   } catch {
-    // The reader continues at its own member.
+    // The reader continues at its own member, and asks again later.
   }
+  return hasAgreed;
 }

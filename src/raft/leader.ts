@@ -25,7 +25,7 @@ import {
   sendTimeoutNow,
 } from "./transfer.ts";
 import { EntryKind, makeEntry, NO_MEMBER, NO_TERM, plus } from "./types.ts";
-import type { Entry, MemberId } from "./types.ts";
+import type { Entry, Index, MemberId } from "./types.ts";
 
 export function tickLeader(core: Core, leader: LeaderRole): void {
   const { config } = core;
@@ -205,8 +205,9 @@ export function onUnreachable(core: Core, leader: LeaderRole, peer: MemberId): v
  * in either case, because a failure can also mean that the follower rejected the snapshot since it already has those entries, for
  * example after a rebuild.
  */
-export function onSnapshotEnded(leader: LeaderRole, peer: MemberId): void {
+export function onSnapshotEnded(leader: LeaderRole, peer: MemberId, fetchedIndex?: Index): void {
   const progress = leader.progress.get(peer);
+  if (fetchedIndex !== undefined) progress?.becomeSnapshot(fetchedIndex);
   if (progress?.state !== "snapshot") return;
   progress.becomeProbe();
   // No append is sent until the follower replies. After a success, it acknowledges the snapshot. After a failure, its next

@@ -91,7 +91,12 @@ export type Input =
   | { readonly kind: "unreachable"; readonly peer: MemberId }
   /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
   | { readonly kind: "disconnected"; readonly peer: MemberId; readonly refusals: number }
-  | { readonly kind: "snapshotEnded"; readonly peer: MemberId };
+  /** With `fetchedIndex`, the peer has fetched a snapshot up to that entry by itself, to rebuild its data. */
+  | {
+      readonly kind: "snapshotEnded";
+      readonly peer: MemberId;
+      readonly fetchedIndex?: Index | undefined;
+    };
 
 const KEEP_NO_BYTES = 0;
 const NO_MESSAGES: readonly Message[] = [];
@@ -163,7 +168,7 @@ export class Raft {
         onDisconnected(core, input.peer, input.refusals);
         return "done";
       case "snapshotEnded":
-        if (role.kind === "leader") onSnapshotEnded(role, input.peer);
+        if (role.kind === "leader") onSnapshotEnded(role, input.peer, input.fetchedIndex);
         return "done";
       default:
         return unreachable(input);

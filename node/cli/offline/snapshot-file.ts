@@ -76,7 +76,7 @@ export class SnapshotFile {
     const result = await this.use(async () => work(await EtcdFile.open(source))).catch(
       async (error: unknown) => {
         // A wrong checksum explains any other damage.
-        if (QuorateError.from(error).code === "corruption") await check();
+        if (["corruption", "configuration"].includes(QuorateError.from(error).code)) await check();
         throw error;
       },
     );

@@ -37,6 +37,8 @@ type RemoteFlags = flag.FlagValues<typeof REMOTE_FLAGS>;
  * `timeoutMs` limits the time to connect or to log in. After `attemptTimeoutMs` without data, the client checks that the member
  * is alive.
  */
+const NOT_KEPT =
+  "the member does not keep its log: it runs etcd, follows another cluster, has too many readers, or has no room";
 const TIMEOUTS = { timeoutMs: 5_000, attemptTimeoutMs: 15_000 };
 
 export const COMMAND = command({
@@ -47,7 +49,7 @@ export const COMMAND = command({
     ...REMOTE_FLAGS,
     "keep-log": flag.duration(
       null,
-      "for a standby: how long the member keeps the log after the snapshot, while its disk has room",
+      "for a standby: how long the member keeps the log after the snapshot until the standby starts",
       { sign: "positive" },
     ),
     ...FORMAT_FLAGS,
@@ -126,7 +128,8 @@ async function save(
       progress.expect(receivedBytes + piece.remainingBytes);
       progress.add(piece.bytes.length);
     });
-    if (keepLogMs !== null) await keeper.handOver(keepLogMs);
+    if (keepLogMs !== null && !(await keeper.handOver(keepLogMs)))
+      throw new QuorateError("failedPrecondition", `${NOT_KEPT}. The snapshot was saved.`);
     return saved;
   } catch (error) {
     if (error instanceof TransferError)

@@ -11,7 +11,7 @@ import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { SealedView } from "../../../src/backend/buffer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/service.ts";
-import type { MemberId } from "../../../src/raft/types.ts";
+import type { Index, MemberId } from "../../../src/raft/types.ts";
 import { failWith } from "../../consensus/fail.ts";
 import { linearize } from "../../consensus/propose.ts";
 import { makeHandshake } from "../../peer/handshake.ts";
@@ -90,10 +90,11 @@ export class RebuildStream implements StreamReceiver {
           { peer, index: sealed.appliedIndex },
           "sending a snapshot to a peer that is being rebuilt",
         );
-        const send = (): Promise<number> => this.#send(peer, sealed);
+        const send = (givenUp: AbortSignal): Promise<number> => this.#send(peer, sealed, givenUp);
         // The peer reads all keys of its new store before it returns.
         const startMs = INSTALL_SECONDS_MAX * 1000;
         const size = await this.#context.catchUps.during(peer, sealed.appliedIndex, send, startMs);
+        this.#context.loop.onSnapshotEnded(peer, sealed.appliedIndex as Index);
         logger.info(
           { peer, index: sealed.appliedIndex, size },
           "sent a snapshot to a peer that is being rebuilt",
@@ -134,7 +135,7 @@ export class RebuildStream implements StreamReceiver {
   }
 
   /** Sends the view as a snapshot, and resolves with its size. */
-  async #send(peer: MemberId, sealed: SealedView): Promise<number> {
+  async #send(peer: MemberId, sealed: SealedView, givenUp: AbortSignal): Promise<number> {
     const call = this.#call;
     const header = snapshotHeader({
       handshake: makeHandshake(this.#context.identity, peer),
@@ -147,6 +148,8 @@ export class RebuildStream implements StreamReceiver {
     if (this.#isClosed) throw new Error("the peer ended the stream");
     const sender = new SnapshotSender(header);
     this.#sender = sender;
+    const noRoom = new QuorateError("resourceExhausted", "the sender's disk has no room");
+    givenUp.addEventListener("abort", () => sender.fail(noRoom), { once: true });
     sender.attach((chunk) => call.sendParts([chunk]));
     return await sender.run(sealed.view);
   }

@@ -11,7 +11,7 @@ export class LogKeeper implements Disposable {
   readonly #reader = `seed-${randomBytes(4).toString("hex")}`;
   #fromIndex: number | null = null;
   #timer: NodeJS.Timeout | undefined;
-  #asking: Promise<void> = Promise.resolve();
+  #renewal: Promise<unknown> | null = null;
 
   constructor(client: Client) {
     this.#client = client;
@@ -21,25 +21,29 @@ export class LogKeeper implements Disposable {
   onPiece({ logIndex }: { readonly logIndex: number }): void {
     if (logIndex === 0) return;
     this.#fromIndex = logIndex + 1;
-    this.#ask(LEASE_MS);
-    this.#timer ??= setInterval(() => this.#ask(LEASE_MS), RENEW_MS).unref();
+    this.#maybeRenew();
+    this.#timer ??= setInterval(() => this.#maybeRenew(), RENEW_MS).unref();
   }
 
-  /** Leaves the standby `forMs` to start. */
-  async handOver(forMs: number): Promise<void> {
+  /** Leaves the standby `forMs` to start. Resolves with whether any member has agreed. */
+  async handOver(forMs: number): Promise<boolean> {
     clearInterval(this.#timer);
-    this.#ask(forMs);
-    await this.#asking;
+    // The last request that arrives decides.
+    await this.#renewal;
+    return await this.#ask(forMs);
   }
 
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
   }
 
-  /** One request follows the other, because the last one decides. */
-  #ask(forMs: number): void {
+  #maybeRenew(): void {
+    this.#renewal ??= this.#ask(LEASE_MS).finally(() => (this.#renewal = null));
+  }
+
+  async #ask(forMs: number): Promise<boolean> {
     const [reader, fromIndex] = [this.#reader, this.#fromIndex];
-    if (fromIndex === null) return;
-    this.#asking = this.#asking.then(() => this.#client.log.keep({ reader, fromIndex, forMs }));
+    if (fromIndex === null) return false;
+    return (await this.#client.log.keep({ reader, fromIndex, forMs })).length > 0;
   }
 }

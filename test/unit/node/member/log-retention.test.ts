@@ -32,13 +32,18 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
     if (isFlushed) await fixture.machine.buffer.flush();
   };
   await write(count);
-  const space = { isLow: false, hasRoom: true };
+  const space = { isLow: false, hasRoom: true, fits: true };
   const raft = { progress: [{ id: PEER, match: 0 }], commit: Infinity };
-  const catchUps = new CatchUps({ raftStatus: () => raft });
+  const catchUps = new CatchUps({
+    raftStatus: () => raft,
+    logger: silentLogger,
+    dataDir: { space: { fits: () => space.fits } },
+  });
   const retention = new LogRetention({
     wal,
     readers,
     catchUps,
+    onReleased: (first) => catchUps.maybeGiveUp(first),
     machine: () => fixture.machine,
     storePath: () => tmpdir(),
     disk: { isFull: false, isLogDiskLow: () => space.isLow, hasRoomForCopies: () => space.hasRoom },
@@ -113,15 +118,16 @@ describe("LogRetention", () => {
     await retention.settle();
   });
 
-  it("keeps nothing for a copy that has failed, and only its size without room", async () => {
+  it("keeps only its size without room, and nothing for the copy that is then given up", async () => {
     const { wal, retention, write, catchUps, space } = await withEntries(
       20,
       new LogReaders(false, 0),
     );
-    const failing = catchUps.during(PEER, 20, async () => {
+    const failing = catchUps.during(PEER, 20, async (givenUp) => {
       await write(300);
       space.hasRoom = false;
       retention.tick(0);
+      assert.ok(givenUp.aborted);
       assert.ok(wal.bytesOnDisk <= SEGMENTS_MAX * SMALL_SEGMENT, `${wal.bytesOnDisk} bytes`);
       assert.ok(wal.firstIndex() < 280, `the log begins with ${wal.firstIndex()}`);
       throw new Error("cut off");
@@ -130,6 +136,40 @@ describe("LogRetention", () => {
     retention.tick(0);
     assert.ok(wal.firstIndex() > 280, `the log begins with ${wal.firstIndex()}`);
     await retention.settle();
+  });
+
+  it("waits for a moment after a transfer has failed, whose last reply may be lost", async () => {
+    const { wal, retention, write, catchUps } = await withEntries(20, new LogReaders(false, 0));
+    await assert.rejects(catchUps.during(PEER, 20, () => Promise.reject(new Error("cut off"))));
+    await write(300);
+    retention.tick(0);
+    assert.ok(wal.firstIndex() <= 21, `the log begins with ${wal.firstIndex()}`);
+    retention.tick(performance.now() + 31_000);
+    assert.ok(wal.firstIndex() > 280, `the log begins with ${wal.firstIndex()}`);
+    await retention.settle();
+  });
+
+  it("gives up a copy during which the disk fills, but not one that began on a full disk", async () => {
+    const { retention, catchUps, space } = await withEntries(20, new LogReaders(false, 0));
+    const isGivenUp = () =>
+      catchUps.during(PEER, 20, async (givenUp) => {
+        space.fits = false;
+        retention.tick(0);
+        return givenUp.aborted;
+      });
+    assert.deepEqual([await isGivenUp(), await isGivenUp()], [true, false]);
+    await retention.settle();
+  });
+
+  it("ends the hold of a seed when its own standby begins to read", () => {
+    const readers = new LogReaders(false, 0);
+    readers.begin("seed", 20, 0, 3_600_000);
+    readers.begin("follower-1", 30, 0);
+    assert.equal(readers.firstInProgress(100_000), 21);
+    readers.begin("follower-2", 20, 100_000);
+    assert.equal(readers.firstInProgress(101_000), 21);
+    readers.acknowledge("follower-2", 50, 102_000);
+    assert.equal(readers.firstInProgress(103_000), 51);
   });
 
   it("exceeds its size for a seed until its time is over, and for a reader while it advances", async () => {

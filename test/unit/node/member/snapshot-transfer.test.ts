@@ -21,7 +21,7 @@ const PEER = 2n;
 it("the log keeps the entry at which Raft continues after a snapshot, although the snapshot is newer", async (test) => {
   const sealed = { appliedIndex: 140, term: 1, view: new MemoryBackend().view() };
   const raftStatus = () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 });
-  const catchUps = new CatchUps({ raftStatus });
+  const catchUps = new CatchUps({ raftStatus, dataDir: { space: { fits: () => true } } });
   const context = {
     identity: { clusterId: 1n, memberId: 1n, idSeed: 1n },
     logger: silentLogger,

@@ -25,5 +25,7 @@ it("a member that is slower than the writes is reported once, until it gains on 
 it("a member that gains, stands still, or is close is not reported", () => {
   assert.deepEqual(run(1e6, { seconds: 200, written: 100, applied: 101 }), [[], false]);
   assert.deepEqual(run(1e6, { seconds: 200, written: 100, applied: 0 }), [[], false]);
+  const slower = { seconds: 10, written: 100, applied: 90 };
+  assert.deepEqual(run(1e6, slower, { ...slower, seconds: 200, applied: 0 }), [[], false]);
   assert.deepEqual(run(0, { seconds: 200, written: 100, applied: 99 }), [[], false]);
 });

@@ -365,6 +365,27 @@ describe("Raft", () => {
     assert.deepEqual([progress?.state, progress?.match], ["replicate", 3]);
   });
 
+  it("probes a follower that has fetched a snapshot by itself, instead of sending another", () => {
+    const cluster = new Cluster(3);
+    cluster.elect(1);
+    cluster.isolate(3);
+    const leader = cluster.at(1);
+    leader.propose("a", "b");
+    cluster.settle();
+    leader.raft.step({ kind: "unreachable", peer: id(3) });
+    leader.log.compact(index(3), leader.applied.membership);
+    leader.raft.step({ kind: "snapshotEnded", peer: id(3), fetchedIndex: index(3) });
+    cluster.heal();
+    leader.tick();
+    leader.settle();
+    cluster.deliver(cluster.collect());
+    cluster.at(3).settle();
+    cluster.deliver(cluster.collect());
+    leader.settle();
+    const sent = leader.outbox.filter(({ to, kind }) => to === id(3) && kind !== "heartbeat");
+    assert.partialDeepStrictEqual(sent, [{ kind: "append", previousIndex: 3 }]);
+  });
+
   it("sends the entries of a probe only once to a follower that answers only heartbeats", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
