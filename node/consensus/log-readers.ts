@@ -104,7 +104,7 @@ export class LogReaders {
 
   /**
    * Registers a named reader that needs the entries after `acknowledged`, even if it has acknowledged later ones before. Returns
-   * false if there are too many named readers. With `copyMs`, the reader is busy with a snapshot, and is forgotten after that time.
+   * false if there are too many named readers. With `copyMs`, the reader is busy with a snapshot, and is kept for that long.
    */
   begin(name: string, acknowledged: number, nowMs: number, copyMs: number = 0): boolean {
     const isNewStandby = !this.#named.has(name) && name.startsWith(STANDBY_LEAD);

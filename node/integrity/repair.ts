@@ -205,7 +205,7 @@ async function findSources(
     ({ described }) => !request.avoid.includes(described.memberId as MemberId),
   );
   const chosen = preferred.length > 0 ? preferred : found;
-  // The leader comes first, because it keeps the log that follows its own snapshot. After another, it might have to send a second.
+  // The leader comes first, because it keeps the log that follows its own snapshot. Otherwise a second copy might be needed.
   return chosen.toSorted((a, b) => Number(isLeader(b)) - Number(isLeader(a)));
 }
 

@@ -18,7 +18,7 @@ import type { Index } from "../../src/raft/types.ts";
 import type { LogReaders } from "../consensus/log-readers.ts";
 import type { DiskSpace } from "../storage/disk-space.ts";
 import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
-import type { CatchUps } from "./catch-ups.ts";
+import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
 /**

@@ -60,7 +60,7 @@ import { PathChecks } from "../peer/path-checks.ts";
 import { AttributesPublisher } from "./publish-attributes.ts";
 import { MemberRaftStorage, REPLICATION_LIMITS } from "../consensus/raft-storage.ts";
 import type { RequestIds } from "../consensus/request-ids.ts";
-import { CatchUps } from "./catch-ups.ts";
+import { CatchUps } from "../consensus/catch-ups.ts";
 import { LogRetention } from "./log-retention.ts";
 import { standbyReaderName, LogReaders } from "../consensus/log-readers.ts";
 import { authorOf } from "../recorder/change-author.ts";

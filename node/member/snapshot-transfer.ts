@@ -33,7 +33,7 @@ import { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/send-snapshot.ts";
 import type { OnTransferEnd, TransferOutcome } from "../stats/transfer-stats.ts";
-import type { CatchUps } from "./catch-ups.ts";
+import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;

@@ -22,7 +22,7 @@ export interface SnapshotRoute {
 }
 
 /**
- * Sends `view`, and leaves it open. Resolves with the bytes sent, once the peer has all of it on disk. If a connection breaks, the
+ * Sends `view`, and leaves it open. Resolves with the bytes sent, once the peer has them on disk. If a connection breaks, the
  * transfer continues on another one.
  */
 export async function sendSnapshot(

@@ -55,7 +55,7 @@ export async function packRows(
       checkRecord(key, value);
       bytes.set(value, valueAt);
     } else {
-      // `readValues` later fills in the record from its value file, and checks it. The CRC after the record comes from the summary.
+      // `readValues` later fills in the record from its value file, and checks it. The CRC after it comes from the summary.
       reads.push({ ...positionOf(key), into: bytes, at: valueAt });
       bytes.writeUInt32LE(summary.crc, end - CRC_BYTES);
     }

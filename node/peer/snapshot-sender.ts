@@ -6,7 +6,7 @@
  * A chunk is one message. Each stream begins with a chunk that has the header. Chunks with rows of the store follow, and the last
  * chunk has the digest of all rows, if the peer needs it. The peer's last reply says `complete`.
  *
- * `SnapshotSender` implements the protocol on any stream. The leader uses it through `send-snapshot.ts`, which opens the streams to a
+ * `SnapshotSender` implements the protocol on any stream. With `send-snapshot.ts`, the leader opens the streams to a
  * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/peers/rebuild-service.ts`).
  */
 import { createHash, type Hash } from "node:crypto";

@@ -14,7 +14,7 @@ export class LagTrend {
   #reached = 0;
   #stillSeconds = 0;
 
-  /** Called once a second with the entry that the member has reached, and the newest one. Returns true when it begins to fall behind. */
+  /** Called once a second with the member's last entry, and the newest one. Returns true when it begins to fall behind. */
   tick(reached: number, newest: number): boolean {
     const lag = newest - reached;
     const firstLag = this.#firstLag;

@@ -17,7 +17,7 @@ import type { PeerCalls } from "../peer/calls.ts";
 import type { Links } from "../peer/links.ts";
 import type { EventRecord } from "../recorder/event-record.ts";
 import type { LeaseHolders } from "../recorder/lease-holders.ts";
-import type { CatchUps } from "../member/catch-ups.ts";
+import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";

@@ -1,5 +1,5 @@
 /**
- * Computes the SHA-256 of a snapshot that is sent to a client or restored. A long stream is hashed on a separate thread, because a
+ * Computes the SHA-256 of a snapshot that is sent to a client or restored. A long stream is hashed on another thread, because a
  * processor without SHA instructions takes longer to hash a snapshot than to read and send it.
  */
 import { createHash } from "node:crypto";

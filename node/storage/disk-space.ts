@@ -38,7 +38,7 @@ const RELEASE_RESERVE_BELOW = 0.875;
 const LOG_LEAVES_FREE = 0.625;
 /** A commit or a flush of the store waits while less than this many times the work space is free. */
 const STEP_WAITS_BELOW = { commit: 0.5, flush: 0.25 } as const;
-/** With a smaller share of the log's disk free, and less than plenty, the log keeps no old entries for readers that are behind. */
+/** With a smaller share of the log's disk free, and less than plenty, the log keeps nothing for readers that are behind. */
 const LOG_FREE_SHARE_MIN = 0.1;
 /** Far enough above a full disk that the next files of the log, and the reserve, still fit. */
 const COPIES_LEAVE_BYTES = 512 * MIB;

@@ -71,7 +71,7 @@ export class BoltFile {
     this.meta = meta;
   }
 
-  /** Starts to read the whole file. Rejects with "corruption". With `lendsRows`, rows are valid only until the next ones are read. */
+  /** Starts to read the whole file. Rejects with "corruption". With `lendsRows`, rows are valid only until the next read. */
   async scan(lendsRows: boolean = false): Promise<BoltScan> {
     return await BoltScan.begin(new PageReader(this.#source, this.meta, lendsRows), this.meta);
   }

@@ -1,5 +1,5 @@
 /**
- * Computes the SHA-256 of a file while it is read for another purpose. The hash keeps up with reads that go from front to back, as
+ * Computes the SHA-256 of a file while the file is being read anyway. The hash keeps up with reads that go from front to back, as
  * those of Quorate's snapshots do. Whatever is left is read at the end.
  */
 import type { FileHandle } from "node:fs/promises";

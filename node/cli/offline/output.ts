@@ -46,7 +46,7 @@ export function printResult(io: CommandIo, format: Format, { header, rows, json 
 }
 
 /**
- * Shows the progress of a long operation on standard error: in one line of a terminal, or else in a new line now and then. Declare
+ * Shows the progress of a long operation on standard error: in one line of a terminal, or in a new line now and then. Declare
  * it with `using`, which clears the terminal's line at the end.
  */
 export class Progress implements Disposable {

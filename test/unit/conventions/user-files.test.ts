@@ -21,6 +21,7 @@ const OWN_FILES: readonly string[] = [
   "node/storage/",
   "node/tls/self-signed.ts",
   "src/backup/claim.ts",
+  "src/backup/transfer/quorate.ts",
   "src/backup/transfer/restore.ts",
   "operator/deploy/",
   "operator/plugin/report.ts",

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { describe, it } from "node:test";
 
 import { LogReaders } from "../../../../node/consensus/log-readers.ts";
-import { CatchUps } from "../../../../node/member/catch-ups.ts";
+import { CatchUps } from "../../../../node/consensus/catch-ups.ts";
 import { LogRetention } from "../../../../node/member/log-retention.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";

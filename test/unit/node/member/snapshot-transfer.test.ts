@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { CatchUps } from "../../../../node/member/catch-ups.ts";
+import { CatchUps } from "../../../../node/consensus/catch-ups.ts";
 import { SnapshotTransfer } from "../../../../node/member/snapshot-transfer.ts";
 import type { SnapshotTransferContext } from "../../../../node/member/snapshot-transfer.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";

@@ -80,7 +80,7 @@ export class CatchUps {
   }
 
   /**
-   * Gives up a transfer after which the peer would need another snapshot, because the log now begins with `firstIndex`. Also gives
+   * Gives up a transfer after which the peer would need another snapshot, because the log begins with `firstIndex`. Also gives
    * up one that may be filling the disk, since it keeps the store's deleted files. One that began without room goes on, because a
    * new member may be the way to a larger disk.
    */
