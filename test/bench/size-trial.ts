@@ -118,8 +118,9 @@ export class SizeTrial {
 
   async #runSteps(): Promise<void> {
     const { only } = this.#options;
+    const measuresLoad = LOAD.some((phase) => only.test(rowOf(phase)));
     const phases = LOAD.filter((phase) => phase === "create" || only.test(rowOf(phase)));
-    if (!(await this.#load(phases))) return;
+    if (!(await this.#load(measuresLoad ? phases : ["fill"]))) return;
     /** Returns false if the step has failed. */
     const maybeStep = async (row: string, work: Work): Promise<boolean> =>
       !only.test(row) || (await this.#step(row, work));
@@ -197,9 +198,10 @@ export class SizeTrial {
         const mainUs = ((mainThreadSeconds(pid) - mainBefore) * 1e6) / count;
         this.#figures.note(`main thread for each key, us: ${phase}`, this.#side, mainUs);
       };
-      if (await this.#step(rowOf(phase), measure, phase === "create" ? CREATE_LIMITS : 1)) continue;
+      const createsKeys = phase === "create" || phase === "fill";
+      if (await this.#step(rowOf(phase), measure, createsKeys ? CREATE_LIMITS : 1)) continue;
       await phases.return(undefined);
-      if (phase === "create" || !(await this.#recover())) return false;
+      if (createsKeys || !(await this.#recover())) return false;
       return at === left.length - 1 || (await this.#load(left.slice(at + 1)));
     }
     await phases.return(undefined);

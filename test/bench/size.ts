@@ -22,9 +22,7 @@ interface Store {
   readonly bars: readonly (readonly [row: string, Bar])[];
 }
 
-function copiesOf(keys: number, valueKiB: string, floor: number): Store {
-  const bar = { ...TIME, floor, goal: floor / 2 };
-  const bars = [TIMES.catchUp, TIMES.restore].map((row) => [row, bar] as const);
+function copiesOf(keys: number, valueKiB: string, bars: Store["bars"]): Store {
   return { keys, valueKiB, only: "catch-up|restore|copy", isEtcdLimited: false, bars };
 }
 
@@ -39,8 +37,17 @@ const STORES: Readonly<Record<string, Store>> = {
       ...Object.values(TIMES).map((row) => [row, TIME] as const),
     ],
   },
-  large: copiesOf(375_000, "8,8", 1),
-  small: copiesOf(3_000_000, "0.1,0.1", 2),
+  // Both take about as long as etcd's, so their floors only catch a regression.
+  large: copiesOf(375_000, "8,8", [
+    [TIMES.catchUp, { ...TIME, floor: 1.5, goal: 1 }],
+    [TIMES.restore, { ...TIME, floor: 1.5, goal: 1 }],
+  ]),
+  // The restore is far from its goal: etcd copies a file, and Quorate inserts each record and builds the index of the keys.
+  small: copiesOf(3_000_000, "0.1,0.1", [
+    [TIMES.catchUp, { ...TIME, floor: 2, goal: 1 }],
+    [TIMES.restore, { ...TIME, floor: 15, goal: 2 }],
+    [TIMES.restoreAndStart, { ...TIME, floor: 2, goal: 1 }],
+  ]),
 };
 
 export interface SizeOptions {

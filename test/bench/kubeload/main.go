@@ -71,7 +71,7 @@ func main() {
 		"create": {create, pods}, "update": {update, pods}, "get": {get, pods}, "list-namespace": {listNamespace, pods},
 		"list": {list, pods}, "keys-only": {keysOnly, pods}, "range-stream": {rangeStream, pods}, "catch-up": {catchUp, pods},
 		"update-compacting": {updateCompacting, pods}, "snapshot": {snapshot, pods}, "delete": {deleteHalf, pods},
-		"heartbeat-create": {create, leases}, "heartbeat": {heartbeat, leases},
+		"heartbeat-create": {create, leases}, "heartbeat": {heartbeat, leases}, "fill": {fill, pods},
 		"day-50": {day(50, nothing), pods}, "day-500": {day(500, nothing), pods}, "day-list": {day(200, listEachSecond), pods},
 		"day-upkeep": {day(200, upkeep), pods}, "day-idle": {day(0, nothing), pods},
 	}

@@ -55,6 +55,22 @@ func (r *resource) write(ctx context.Context, m *meter, index int, deletes bool)
 	}
 }
 
+// fill creates the objects quickly, a hundred in each transaction, for a benchmark that only needs a large store.
+func fill(r *resource) result {
+	const batch = 100
+	indexes, m := shuffled(upTo(len(r.objects))), startMeter()
+	inParallel(8, (len(indexes)+batch-1)/batch, func(i int) {
+		var puts []clientv3.Op
+		for _, index := range indexes[i*batch : min(len(indexes), (i+1)*batch)] {
+			puts = append(puts, clientv3.OpPut(r.objects[index].key, string(r.value(index, 1))))
+		}
+		sent := time.Now()
+		must(client.Txn(background).Then(puts...).Commit())
+		m.note(sent, len(puts), 0)
+	})
+	return m.stop()
+}
+
 func isTimeout(err error) bool {
 	return err == rpctypes.ErrTimeout || err == rpctypes.ErrTimeoutDueToLeaderFail || err == rpctypes.ErrTimeoutDueToConnectionLost
 }
