@@ -13,7 +13,8 @@ function episodesAfter(probes: string): { isOngoing: boolean; seconds: number }[
   const roundTrips = { count: 0, sum: 0 };
   const link = { peer: 2n, roundTrips, protocolMax: 1, refusal: "", connectError: "" };
   const machine = { members: { get: () => null, isRemoved: () => false } };
-  const context = { events, machine, links: { all: () => [link] } };
+  const raftStatus = () => ({ lastIndex: 0, progress: [] });
+  const context = { events, machine, raftStatus, links: { all: () => [link] } };
   const peers = new PeerEvents(context as unknown as RecorderContext);
   for (const probe of probes) {
     nowMs += 1000;
