@@ -95,7 +95,9 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
   const loaded: LoadedCertificate[] = [];
 
   // Listeners present the certificate in `pair`. Connections to peers present the one in `clientPair`, if there is one.
-  const presented = pair === null ? null : readPair(pair, files, now, loaded);
+  // The dates of a certificate from --auto-tls are not checked: see self-signed.ts.
+  const presented =
+    pair === null ? null : readPair(pair, files, settings.selfSigned === null ? now : null, loaded);
   const presentedToPeers =
     clientPair === null ? presented : readPair(clientPair, files, now, loaded);
   const authorities =
@@ -199,7 +201,7 @@ interface PresentedCertificate {
 function readPair(
   pair: NamedPair,
   files: FileSet,
-  now: Date,
+  now: Date | null,
   loaded: LoadedCertificate[],
 ): PresentedCertificate {
   const text = textOf(pair.certificate, files);
@@ -222,10 +224,10 @@ function readPair(
     throw fileError(pair.key, `does not match the certificate in ${pair.certificate.path}`);
   }
   const entry = toLoaded(pair.certificate, leaf);
-  if (entry.notAfter <= now) {
+  if (now !== null && entry.notAfter <= now) {
     throw fileError(pair.certificate, `expired at ${entry.notAfter.toISOString()}`);
   }
-  if (entry.notBefore > now) {
+  if (now !== null && entry.notBefore > now) {
     throw fileError(pair.certificate, `is not valid before ${entry.notBefore.toISOString()}`);
   }
   loaded.push(entry);

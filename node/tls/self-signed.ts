@@ -7,16 +7,19 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { readUserPem } from "../../src/base/user-file.ts";
 import { replaceFileNow } from "../../src/process/replace-file.ts";
 import { makeDirectoryNow } from "../../src/process/sync-directory.ts";
-import { issueSelfSigned } from "../../src/x509/authority.ts";
-import type { NamedPair, TlsSettings } from "../config/tls.ts";
+import { type CertificateRequest, issueSelfSigned } from "../../src/x509/authority.ts";
+import type { NamedFile, NamedPair, TlsSettings } from "../config/tls.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
-/** The certificate is valid from a few minutes ago, because the clocks of other machines may be behind. */
-const BACKDATE_MS = 5 * 60_000;
+/** The certificate is valid from 1970, because this machine's clock may be ahead, and those of others may be behind. */
+const NOT_BEFORE = new Date(0);
 
 /**
  * With --auto-tls or --peer-auto-tls, adds the certificate in `<data-dir>/fixtures/client` or `<data-dir>/fixtures/peer` to the
- * settings. Creates it if it is missing, damaged, or not valid now. Throws a "storage" error if it cannot be written.
+ * settings. Creates it if it is missing, damaged, or expired. Throws a "storage" error if it cannot be written.
+ *
+ * Clients may trust exactly these files, and the clock may be wrong after a boot. So an intact key is never replaced, and neither
+ * is a certificate that seems to be from the future.
  */
 export function withOwnCertificate(
   settings: TlsSettings,
@@ -32,20 +35,27 @@ export function withOwnCertificate(
     key: { flag, path: join(folder, "key.pem") },
   };
   const { path } = pair.certificate;
-  if (!isValid(pair, now)) {
+  const key = readIntact(pair.key, createPrivateKey);
+  const certificate = readIntact(pair.certificate, (pem) => new X509Certificate(pem));
+  if (
+    key === null ||
+    certificate?.checkPrivateKey(key) !== true ||
+    certificate.validToDate <= now
+  ) {
     const { hosts, years } = settings.selfSigned;
     const notAfter = new Date(now.getTime() + years * YEAR_MS);
-    const issued = issueSelfSigned({
+    const request: CertificateRequest = {
       commonName: null,
       organizations: ["quorate"],
       names: [...new Set(hosts.filter((host) => host !== ""))],
       uses: ["authority", "server", "client"],
-      notBefore: new Date(now.getTime() - BACKDATE_MS),
+      notBefore: NOT_BEFORE,
       notAfter,
-    });
+    };
+    const issued = issueSelfSigned(request, key ?? undefined);
     try {
       makeDirectoryNow(folder);
-      replaceFileNow(pair.key.path, issued.key);
+      if (key === null) replaceFileNow(pair.key.path, issued.key);
       replaceFileNow(path, issued.certificate);
     } catch (error) {
       throw new QuorateError(
@@ -60,19 +70,15 @@ export function withOwnCertificate(
 }
 
 /**
- * Whether certificate and key exist, match, and are valid now. A power cut may have left an empty file, or only half of a new
- * pair. Throws if a file exists but cannot be read.
+ * Returns the parsed file, or null if it is missing or damaged. A power cut may have left an empty file, or only half of a new
+ * pair. Throws if the file exists but cannot be read.
  */
-function isValid(pair: NamedPair, now: Date): boolean {
-  const [certificate, key] = [pair.certificate, pair.key].map(({ flag, path }) =>
-    existsSync(path) ? readUserPem(path, `--${flag}: ${path}`) : undefined,
-  );
-  if (certificate === undefined || key === undefined) return false;
+function readIntact<T>({ flag, path }: NamedFile, parse: (pem: Buffer) => T): T | null {
+  if (!existsSync(path)) return null;
+  const pem = readUserPem(path, `--${flag}: ${path}`);
   try {
-    const parsed = new X509Certificate(certificate);
-    const isCurrent = parsed.validFromDate <= now && now < parsed.validToDate;
-    return isCurrent && parsed.checkPrivateKey(createPrivateKey(key));
+    return parse(pem);
   } catch {
-    return false;
+    return null;
   }
 }

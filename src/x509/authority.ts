@@ -4,6 +4,7 @@
  */
 import {
   createPrivateKey,
+  createPublicKey,
   generateKeyPairSync,
   randomBytes,
   type KeyObject,
@@ -57,9 +58,12 @@ function toKeyPair(der: Uint8Array, privateKey: KeyObject, serial: bigint): KeyP
   };
 }
 
-/** Issues a self-signed certificate with a new P-256 key. */
-export function issueSelfSigned(request: CertificateRequest): KeyPair {
-  const { publicKey, privateKey } = newKey();
+/** Issues a self-signed certificate for `privateKey`, by default a new P-256 key. */
+export function issueSelfSigned(
+  request: CertificateRequest,
+  privateKey: KeyObject = newKey().privateKey,
+): KeyPair {
+  const publicKey = createPublicKey(privateKey);
   const fields = fieldsOf(request, null);
   return toKeyPair(issueCertificate(fields, publicKey, privateKey), privateKey, fields.serial);
 }

@@ -1,7 +1,7 @@
 // @threads
 /** Certificates: read at the start, checked, and reloaded. */
 import assert from "node:assert/strict";
-import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";
+import { createHash, createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
 import {
   mkdirSync,
   renameSync,
@@ -16,6 +16,7 @@ import { loadConfig } from "../../../../../node/config/config.ts";
 import { withOwnCertificate } from "../../../../../node/tls/self-signed.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";
+import { issueSelfSigned } from "../../../../../src/x509/authority.ts";
 import { encodePem } from "../../../../../src/x509/pem.ts";
 import { syncsOf } from "../../../../support/syncs.ts";
 import { issue, newAuthority, printed } from "../../../../support/tls.ts";
@@ -330,11 +331,44 @@ describe("withOwnCertificate", () => {
     assert.equal(serial(now), second);
   });
 
-  it("replaces a certificate that it created while the clock was ahead", async () => {
+  it("can use a certificate that it created while the clock was ahead", async () => {
     const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
     withOwnCertificate(settings, scene.folder, silentLogger, new Date(Date.now() + 48 * HOUR_MS));
-    await scene.opened(withOwnCertificate(settings, scene.folder, scene.logger, new Date()));
-    assert.ok(scene.logged(/created a self-signed certificate/));
+    const own = withOwnCertificate(settings, scene.folder, scene.logger, new Date());
+    const credentials = await scene.opened(own);
+    scene.pki.trusted = String(credentials.material.server?.cert);
+    assert.equal(await scene.asked(await scene.served(credentials)), "undefined");
+  });
+
+  it("keeps its key if the clock is far ahead, with a certificate that is valid afterward", () => {
+    const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
+    const read = (name: string): Buffer =>
+      readFileSync(join(scene.folder, "fixtures/client", name));
+    withOwnCertificate(settings, scene.folder, silentLogger, new Date());
+    const key = read("key.pem");
+    withOwnCertificate(settings, scene.folder, silentLogger, new Date("2100-01-01"));
+    assert.deepEqual(read("key.pem"), key);
+    const certificate = new X509Certificate(read("cert.pem"));
+    assert.ok(certificate.checkPrivateKey(createPrivateKey(key)));
+    assert.ok(certificate.validFromDate < new Date());
+  });
+
+  it("keeps and serves a certificate of etcd or an earlier release if the clock is behind", async () => {
+    const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
+    const { certificate, key } = issueSelfSigned({
+      commonName: null,
+      names: ["127.0.0.1"],
+      uses: ["authority", "server", "client"],
+      notBefore: new Date("2099-01-01"),
+      notAfter: new Date("2100-01-01"),
+    });
+    const folder = join(scene.folder, "fixtures/client");
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "cert.pem"), certificate);
+    writeFileSync(join(folder, "key.pem"), key);
+    const own = withOwnCertificate(settings, scene.folder, silentLogger, new Date());
+    const { material, flaws } = await scene.opened(own);
+    assert.deepEqual([material.server?.cert, material.server?.key, flaws], [certificate, key, []]);
   });
 });
 
