@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import { AssertionError } from "../src/base/assert.ts";
 import { QuorateError } from "../src/base/errors.ts";
 import { ensurePromptExit } from "../src/process/prompt-exit.ts";
+import { mayEndByItself } from "./boot/too-early.ts";
 import { loadConfig, type Config } from "./config/config.ts";
 import { explainDisk } from "./storage/disk-error.ts";
 import { onEndSignal } from "./runtime/end-signals.ts";
@@ -19,6 +20,7 @@ import { serve, type Running } from "./serve.ts";
 import { etcdVersionText, versionText } from "./runtime/version.ts";
 
 const EXIT_FAILURE = 1;
+/** Tells a supervisor that another start would fail too. */
 const EXIT_USAGE = 2;
 /** A stop may take this long, and then the process ends anyway. That is safe, because the log is durable at every moment. */
 const STOP_MS_MAX = 20_000;
@@ -42,7 +44,7 @@ export async function main(args: readonly string[]): Promise<void> {
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     process.stderr.write(`${programOf()}: ${error.message}\n`);
-    process.exitCode = EXIT_USAGE;
+    process.exitCode = mayEndByItself(error) ? EXIT_FAILURE : EXIT_USAGE;
     return;
   }
   await run(config, logger);
@@ -108,7 +110,15 @@ function onStartFailed(config: Config, logger: MemberLogger, error: unknown): vo
   );
   logger.flush();
   process.stderr.write(`${programOf()}: ${failure.message}\n`);
-  process.exit(failure.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE);
+  process.exit(exitCodeOf(config, failure));
+}
+
+function exitCodeOf({ bootDir }: Config, failure: QuorateError): number {
+  if (failure.code !== "configuration") return EXIT_FAILURE;
+  // The kubelet restarts a member after any exit. To the operator, this code says that the data is intact. After another code,
+  // it would take "holds a damaged certificate" for a damaged disk, and replace the member.
+  if (bootDir !== null) return EXIT_USAGE;
+  return mayEndByItself(failure) ? EXIT_FAILURE : EXIT_USAGE;
 }
 
 /** Prints a greeting, but only on a terminal, since other readers of the standard error expect log events. */

@@ -18,6 +18,7 @@ import { adoptionWarnings } from "./boot/adoption-warnings.ts";
 import { Boot, type BootOptions, type BootStart, type StopMode } from "./boot/boot.ts";
 import { checkOtherDirectories, blockMigratedEtcd, needsAdoption } from "./boot/etcd-data.ts";
 import { FirstStart } from "./boot/first-start.ts";
+import { throwAsTooEarly } from "./boot/too-early.ts";
 import { BootStatus } from "./http/boot-status.ts";
 import { ProbeServer } from "./http/probe-server.ts";
 import { fail } from "./consensus/fail.ts";
@@ -108,10 +109,15 @@ export async function serve(options: ServeOptions): Promise<Running> {
   if (firstStart !== null && !willAdopt)
     checkOtherDirectories(config, process.env["ETCD_DATA_DIR"] ?? "", logger);
   const prepare = async (): Promise<Prepared> => {
-    const authenticator = new Authenticator(config);
-    const tls = await openTls(config, logger);
-    await firstStart?.checkAddresses(tls);
-    return { tls, authenticator };
+    try {
+      const authenticator = new Authenticator(config);
+      const tls = await openTls(config, logger);
+      await firstStart?.checkAddresses(tls);
+      return { tls, authenticator };
+    } catch (error) {
+      // Another program may still be writing the keys and certificates, and their dates are judged by a clock that may be wrong.
+      return throwAsTooEarly(error);
+    }
   };
   try {
     // `adopt` calls `prepare` itself before it changes anything, so that a member that cannot start leaves etcd's data alone.

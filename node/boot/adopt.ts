@@ -61,6 +61,7 @@ import {
   takeLock,
 } from "./open-member.ts";
 import { quietOptions } from "./quiet-options.ts";
+import { mayEndByItself, TooEarlyError } from "./too-early.ts";
 
 /**
  * The subfolder of the WAL directory in which the new log is created. Opening a log deletes files with certain endings, which
@@ -267,10 +268,7 @@ async function finish(dataDir: DataDir, keptName: string): Promise<void> {
   const { member, wal } = dataDir;
   // The new log is still in `NEW_LOG`, unless an earlier attempt has moved it in.
   if (!dataDir.hasLog && !existsSync(join(wal, NEW_LOG)))
-    throw new QuorateError(
-      "configuration",
-      `${wal} holds no log: use the same --wal-dir as before`,
-    );
+    throw new TooEarlyError(`${wal} holds no log: use the same --wal-dir as before`);
   syncDirectoryNow(member);
   const database = databaseOf(dataDir);
   // `snap` was renamed in step 2, so a database there comes from an etcd that has started since. If that etcd has used the
@@ -304,6 +302,8 @@ function adoptionError(thrown: unknown, root: string): QuorateError {
   const head = `cannot adopt etcd's data in ${root}, and nothing was changed`;
   if (error instanceof DiskError)
     return new DiskError(error.code, `${head}: ${error.message}`, thrown);
+  if (error.code === "configuration" && mayEndByItself(error))
+    return new TooEarlyError(`${head}: ${error.message}`);
   // The code is not "corruption", because that code would make the member ask to be replaced.
   const remedy = error.code === "configuration" ? "" : `. If etcd still starts, ${BY_SNAPSHOT}`;
   return new QuorateError("configuration", `${head}: ${error.message}${remedy}`);

@@ -13,6 +13,7 @@ import type { Config } from "../config/config.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { type Identity, NO_FENCE } from "../storage/data-dir.ts";
 import { clusterId, FIRST_ID_SEED, memberId } from "../storage/member-ids.ts";
+import { TooEarlyError } from "./too-early.ts";
 import { forgottenDataError } from "../admission/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
@@ -194,8 +195,7 @@ async function awaitMembership(
     lastReason = lookup.reason;
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
-  throw new QuorateError(
-    "configuration",
+  throw new TooEarlyError(
     `no member of the cluster has the peer URLs ${[...search.own].join(",")}: run 'member add' with these peer URLs first`,
   );
 }

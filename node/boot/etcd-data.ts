@@ -19,6 +19,7 @@ import type { Config } from "../config/config.ts";
 import { ETCD_WAL_ENTRY, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 import { moveFiles } from "./move-files.ts";
+import { TooEarlyError } from "./too-early.ts";
 
 /**
  * The subdirectory of etcd's data directory into which users have migrated. Release 0.1.0 (commit 743dfa22), which had no
@@ -66,7 +67,7 @@ export function needsAdoption(dataDir: DataDir): boolean {
     // The adoption can start over from etcd's WAL, or only has to finish if it has already moved etcd's database aside.
     if (hasWal || existsSync(join(member, keptName))) return true;
     // --wal-dir has probably changed. Starting over would delete any log in this WAL directory, which may be another member's.
-    throw refusal(
+    throw new TooEarlyError(
       `the adoption of ${root} was interrupted, and ${wal} has no WAL: set --wal-dir as it was for etcd`,
     );
   }
@@ -89,7 +90,8 @@ export function needsAdoption(dataDir: DataDir): boolean {
     );
   }
   if (hasDatabase && hasWal) return true;
-  throw refusal(
+  // The disk with the other half may not be mounted yet.
+  throw new TooEarlyError(
     hasWal
       ? `${wal} holds etcd's WAL, but ${databaseOf(dataDir)} is missing: set --data-dir as it was for etcd. To start with an empty store, specify new directories`
       : `${root} holds etcd's database, but ${wal} has no WAL: set --wal-dir as it was for etcd. If there is no WAL, run "quorate snapshot restore ${databaseOf(dataDir)} --skip-hash-check" with a new --data-dir. If etcd has never served here, delete ${member}`,

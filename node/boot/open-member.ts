@@ -17,6 +17,7 @@ import { Wal } from "../../src/wal/wal.ts";
 import { type Bootstrap, bootstrap, findPeers } from "./bootstrap.ts";
 import { type ForceOptions, forceNew, recordForceFlag } from "./force-new.ts";
 import { readForceRequest } from "./force-request.ts";
+import { throwAsTooEarly, TooEarlyError } from "./too-early.ts";
 import { systemRandom } from "../runtime/random.ts";
 import type { Config } from "../config/config.ts";
 import { Authors } from "../recorder/authors.ts";
@@ -235,15 +236,17 @@ async function openLocked(
 async function openNew(attempt: Attempt): Promise<OpenedCore> {
   const { options, dataDir } = attempt;
   assertNeverRan(dataDir);
+  const { config, dial, logger } = options;
+  // Names may not resolve yet, peers may be down, and the directory may be empty only because its disk is not mounted yet.
   const { identity, members, peers } =
-    options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
+    options.bootstrap ?? (await bootstrap(config, dial, logger).catch(throwAsTooEarly));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
   dataDir.dropUnfinished();
   // A member that joins has no list of members yet. It gets one with its first snapshot.
   const isNewCluster = members !== null;
   // Store format 2 keeps large values in value files, and older releases cannot read it. Only a new cluster starts with that
   // format. A member that joins may do so in the middle of an upgrade, and must be able to go back to the previous release.
-  if (isNewCluster && options.config.storeFormat !== "1") dataDir.writeStoreFormat(2);
+  if (isNewCluster && config.storeFormat !== "1") dataDir.writeStoreFormat(2);
   const data = await openLogAndStore(attempt, identity);
   if (isNewCluster) {
     data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
@@ -495,7 +498,7 @@ function assertLogExists(dataDir: DataDir): void {
 
 /**
  * Checks a log that exists although the data directory has no member. The log may come from an interrupted first start, which can
- * be repeated. Throws "configuration" if the log has a vote or an entry of a running cluster, since it then belongs to a member.
+ * be repeated. Throws `TooEarlyError` if the log has a vote or an entry of a running cluster, since it then belongs to a member.
  */
 function assertNoOrphanedLog(dataDir: DataDir): void {
   // The interrupted start may have had other flags, and so another identity.
@@ -504,8 +507,7 @@ function assertNoOrphanedLog(dataDir: DataDir): void {
   const { term, vote } = hardState;
   const isUnused = logMap.last <= BOOTSTRAP_INDEX && term <= BOOTSTRAP_TERM && vote === NO_MEMBER;
   if (isUnused) return;
-  throw new QuorateError(
-    "configuration",
+  throw new TooEarlyError(
     `${dataDir.wal} is the log of a member whose data directory is missing: mount its disk or correct --data-dir, or choose another --wal-dir`,
   );
 }

@@ -5,6 +5,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { dialHost, type HostUrl, portOf } from "../../src/base/urls.ts";
 import type { ListenAddress } from "../../src/grpc/accept.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
+import { TooEarlyError } from "../boot/too-early.ts";
 import type { Config } from "../config/config.ts";
 import { isSecure, isUnix, socketPath } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
@@ -36,8 +37,8 @@ const NO_REUSE_PORT_CODES: ReadonlySet<string> = new Set(["ENOTSUP", "ENOPROTOOP
 
 /**
  * Listens on all URLs. An address with both an http and an https URL accepts both TLS and plaintext, so that clients can be moved
- * to TLS one by one. If the TLS settings allow plaintext, every https URL accepts both. Rejects with a "configuration" error if
- * an address is in use.
+ * to TLS one by one. If the TLS settings allow plaintext, every https URL accepts both. Rejects with a `TooEarlyError` if an
+ * address is in use, or if the machine does not have it.
  */
 export async function listenAll(
   server: GrpcServer,
@@ -60,11 +61,12 @@ export async function listenAll(
       else await listenOnHost(url, listen);
     } catch (error) {
       if (error instanceof QuorateError) throw error;
-      throw new QuorateError(
-        "configuration",
-        `--${flag}: cannot listen on ${label} (${codeOf(error)}): choose another address, or stop the process that uses it`,
-        error,
-      );
+      const code = codeOf(error);
+      const remedy =
+        code === "EADDRINUSE"
+          ? "choose another address, or stop the process that uses it"
+          : "start again once this machine can use that address, or choose another";
+      throw new TooEarlyError(`--${flag}: cannot listen on ${label} (${code}): ${remedy}`, error);
     }
   }
 }

@@ -10,6 +10,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { hostUrl } from "../../src/base/urls.ts";
 import type { Members } from "../../src/state-machine/members.ts";
+import { TooEarlyError } from "../boot/too-early.ts";
 import type { Config } from "../config/config.ts";
 import { isSecure } from "../config/urls.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
@@ -67,7 +68,7 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
 }
 
 /**
- * Throws a "configuration" error if the member needs other members for a quorum, but its certificates would keep it from
+ * Throws a `TooEarlyError` if the member needs other members for a quorum, but its certificates would keep it from
  * connecting with them. After this call, a reloaded certificate must also be valid for the member's peer URL.
  */
 export function requirePeerCertificates(
@@ -107,6 +108,5 @@ export function requirePeerCertificates(
   const flaw = peer.flaws.find(
     ({ role, fails }) => mustWorkAs[role] && (fails === "all" || fails === "verified"),
   );
-  if (flaw !== undefined)
-    throw new QuorateError("configuration", `members could not connect: ${flaw.message}`);
+  if (flaw !== undefined) throw new TooEarlyError(`members could not connect: ${flaw.message}`);
 }

@@ -52,16 +52,21 @@ describe("while a name lookup hangs", async () => {
   const [port] = await freePorts(1);
 
   const lookUp = `--import=data:text/javascript,process.getBuiltinModule("dns").lookup("localhost",()=>{})`;
-  const cases: readonly (readonly [what: string, args: readonly string[], says: RegExp])[] = [
-    ["a member", [QUORATE, ...(await memberFlags()), "--data-dir=/dev/null/a"], /cannot start/],
-    ["an operator", [OPERATOR, "--no-such-flag"], /no-such-flag/],
-    ["a transfer", [OPERATOR, "transfer", "--no-such-flag"], /no-such-flag/],
+  const cases: readonly (readonly [
+    what: string,
+    args: readonly string[],
+    says: RegExp,
+    exit: number,
+  ])[] = [
+    ["a member", [QUORATE, ...(await memberFlags()), "--data-dir=/dev/null/a"], /cannot start/, 1],
+    ["an operator", [OPERATOR, "--no-such-flag"], /no-such-flag/, 2],
+    ["a transfer", [OPERATOR, "transfer", "--no-such-flag"], /no-such-flag/, 2],
   ];
-  for (const [what, args, says] of cases)
-    it(`${what} that cannot start exits with 2`, async () => {
+  for (const [what, args, says, exit] of cases)
+    it(`${what} that cannot start exits with ${exit}`, async () => {
       const command = [process.execPath, lookUp, ...args];
       const { code, stdout, stderr } = await run(command, { env, timeoutMs: WAIT_MS });
-      assert.equal(code, 2, stderr);
+      assert.equal(code, exit, stderr);
       assert.match(stdout + stderr, says);
     });
 

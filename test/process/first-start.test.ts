@@ -27,7 +27,7 @@ const URLS: readonly string[] = [
 async function fail(cwd: string, cause: RegExp, ...flags: readonly string[]): Promise<string[]> {
   const command = [...commandOf("quorate"), ...URLS, ...flags];
   const { code, stderr } = await run(command, { cwd, timeoutMs: 120_000 });
-  assert.equal(code, 2, stderr);
+  assert.equal(code, 1, stderr);
   assert.match(stderr, cause);
   return readdirSync(cwd, { recursive: true, encoding: "utf8" }).toSorted();
 }

@@ -85,12 +85,12 @@ describe("a member's process", () => {
     });
   });
 
-  it("exits with 2 and names the flag if an address is in use", async () => {
+  it("exits with 1 and names the flag if an address is in use", async () => {
     await withMembers(1, [], async (cluster) => {
       using other = scratch();
       const taken = addresses(cluster.member(0)).filter((flag) => !flag.startsWith("--data-dir"));
       const ended = runMain([...taken, `--data-dir=${other.path}/data`]);
-      assert.equal(ended.code, 2);
+      assert.equal(ended.code, 1);
       assert.match(ended.stderr, /--listen-peer-urls: cannot listen on .* \(EADDRINUSE\)/);
     });
   });
@@ -179,7 +179,7 @@ describe("a member's process", () => {
         `--advertise-client-urls=http://127.0.0.1:${client}`,
         `--listen-peer-urls=http://127.0.0.1:${peer}`,
       ]);
-      assert.equal(second.code, 2);
+      assert.equal(second.code, 1);
       assert.match(second.stderr, /is in use by another process/);
       await withClient(member, (of) => of.call("KV/Put", { key: Buffer.from("k") }));
     });
@@ -251,7 +251,7 @@ describe("the program", () => {
       rmSync(member.dataDir, { recursive: true });
       const first = "0000000000000001.wal";
       const { code, stderr } = runMain([...addresses(member), `--wal-dir=${wal}`]);
-      assert.equal(code, 2, stderr);
+      assert.equal(code, 1, stderr);
       assert.match(stderr, /data directory is missing/);
       assert.ok(readdirSync(wal).includes(first), "the log is still there");
     });

@@ -91,7 +91,7 @@ async function awaitReloads(cluster: Cluster, pki: Pki, atLeast: number): Promis
 }
 
 describe("a member with a certificate that does not match its key", () => {
-  it("exits with 2 and one line that names the file and the reason, and creates no data directory", () => {
+  it("exits with 1 and one line that names the file and the reason, and creates no data directory", () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-tls-"));
     try {
       const pki = new Pki(folder);
@@ -109,7 +109,7 @@ describe("a member with a certificate that does not match its key", () => {
         ],
         { encoding: "utf8", timeout: 20_000, cwd: folder },
       );
-      assert.equal(status, 2);
+      assert.equal(status, 1);
       const lines = stderr.split("\n").filter((line) => line.startsWith("quorate: "));
       const [line = ""] = lines;
       assert.equal(lines.length, 1);
