@@ -4,7 +4,7 @@
  * pod.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -42,7 +42,10 @@ describe("the pages about Kubernetes", { timeout: 180_000 }, () => {
   before(async () => {
     for (const name of ["manifests", "charts"]) symlinkSync(join(ROOT, name), join(folder, name));
     server = await ApiServer.start();
-    const literals = ["ca.crt", "tls.crt", "tls.key"].map((key) => `--from-literal=${key}=${key}`);
+    const files = ["ca.crt", "tls.crt", "tls.key"];
+    // The reader brings these for the etcd of live-migration.md.
+    for (const name of files) writeFileSync(join(folder, name), "of etcd");
+    const literals = files.map((key) => `--from-literal=${key}=${key}`);
     const made = await server.kubectl("create", "secret", "generic", "kv-client-tls", ...literals);
     assert.equal(made.code, 0, made.stderr);
   });
@@ -59,7 +62,7 @@ describe("the pages about Kubernetes", { timeout: 180_000 }, () => {
       assert.equal(code, 0, `${block}\n${stderr}`);
       assert.doesNotMatch(stderr, /unknown field|Warning/, block);
     }
-    assert.equal(readFileSync(join(folder, "tls.key"), "utf8"), "tls.key");
+    assert.equal(readFileSync(join(folder, "kv-tls/tls.key"), "utf8"), "tls.key");
     const path = "jsonpath={.spec.replicas} {.spec.storage.size} {.spec.unsafe.acceptPlaintext}";
     const { stdout } = await server.kubectl("get", "qc", "kv", "-o", path);
     assert.equal(stdout, "0 16Gi false");

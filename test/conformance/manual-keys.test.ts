@@ -1,0 +1,42 @@
+/** No command of the manual overwrites a private key, whichever pages are followed in one directory, and however often. */
+import assert from "node:assert/strict";
+import { globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { it } from "node:test";
+import { codeBlocks } from "../support/markdown.ts";
+import { run } from "../support/tools.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
+
+const WRITES_KEY = /openssl (?:req|gen|ecparam|rand .*>)|get secret .*>/;
+/** Programs that need a machine or a cluster do nothing. Each Secret that kubectl prints is another. */
+const PRELUDE = `A=10.0.0.1 B=10.0.0.2 C=10.0.0.3
+ssh() { :; }; scp() { :; }; quorate() { :; }; sleep() { :; }
+kubectl() { openssl rand -hex 8; }
+`;
+
+it("the manual's commands keep the keys that exist", async (context) => {
+  const cwd = mkdtempSync(join(tmpdir(), "quorate-manual-keys-"));
+  context.after(() => rmSync(cwd, { recursive: true }));
+  const blocks = globSync(["README.md", "docs/**/*.md"], { cwd: ROOT })
+    .flatMap((page) => codeBlocks(readFileSync(join(ROOT, page), "utf8")))
+    .filter(({ language, code }) => language === "sh" && WRITES_KEY.test(code));
+  const keys = new Map<string, string>();
+  for (const { code } of [...blocks, ...blocks]) {
+    await run(["bash", "-c", PRELUDE + code], { cwd, timeoutMs: 120_000 });
+    for (const path of globSync("**/*.{key,keys}", { cwd })) {
+      const key = readFileSync(join(cwd, path), "utf8");
+      assert.equal(key, keys.get(path) ?? key, `${path} was overwritten by:\n${code}`);
+      keys.set(path, key);
+    }
+  }
+  for (const path of [
+    "pki/ca.key",
+    "trial/ca.key",
+    "jwt.key",
+    "archive.keys",
+    "sa.key",
+    "kv-tls/tls.key",
+  ])
+    assert.ok(keys.has(path), `${path} was not created`);
+});
