@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { AssertionError } from "../src/base/assert.ts";
 import { QuorateError } from "../src/base/errors.ts";
 import { ensurePromptExit } from "../src/process/prompt-exit.ts";
-import { mayEndByItself } from "./boot/too-early.ts";
+import { mayEndByItself } from "./storage/too-early.ts";
 import { loadConfig, type Config } from "./config/config.ts";
 import { explainDisk } from "./storage/disk-error.ts";
 import { onEndSignal } from "./runtime/end-signals.ts";

@@ -18,7 +18,7 @@ import { adoptionWarnings } from "./boot/adoption-warnings.ts";
 import { Boot, type BootOptions, type BootStart, type StopMode } from "./boot/boot.ts";
 import { checkOtherDirectories, blockMigratedEtcd, needsAdoption } from "./boot/etcd-data.ts";
 import { FirstStart } from "./boot/first-start.ts";
-import { throwAsTooEarly } from "./boot/too-early.ts";
+import { throwAsTooEarly } from "./storage/too-early.ts";
 import { BootStatus } from "./http/boot-status.ts";
 import { ProbeServer } from "./http/probe-server.ts";
 import { fail } from "./consensus/fail.ts";

@@ -61,7 +61,7 @@ import {
   takeLock,
 } from "./open-member.ts";
 import { quietOptions } from "./quiet-options.ts";
-import { mayEndByItself, TooEarlyError } from "./too-early.ts";
+import { mayEndByItself, TooEarlyError } from "../storage/too-early.ts";
 
 /**
  * The subfolder of the WAL directory in which the new log is created. Opening a log deletes files with certain endings, which

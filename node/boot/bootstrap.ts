@@ -13,7 +13,7 @@ import type { Config } from "../config/config.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { type Identity, NO_FENCE } from "../storage/data-dir.ts";
 import { clusterId, FIRST_ID_SEED, memberId } from "../storage/member-ids.ts";
-import { TooEarlyError } from "./too-early.ts";
+import { TooEarlyError } from "../storage/too-early.ts";
 import { forgottenDataError } from "../admission/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";

@@ -19,7 +19,7 @@ import type { Config } from "../config/config.ts";
 import { ETCD_WAL_ENTRY, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 import { moveFiles } from "./move-files.ts";
-import { TooEarlyError } from "./too-early.ts";
+import { TooEarlyError } from "../storage/too-early.ts";
 
 /**
  * The subdirectory of etcd's data directory into which users have migrated. Release 0.1.0 (commit 743dfa22), which had no

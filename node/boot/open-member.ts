@@ -17,7 +17,7 @@ import { Wal } from "../../src/wal/wal.ts";
 import { type Bootstrap, bootstrap, findPeers } from "./bootstrap.ts";
 import { type ForceOptions, forceNew, recordForceFlag } from "./force-new.ts";
 import { readForceRequest } from "./force-request.ts";
-import { throwAsTooEarly, TooEarlyError } from "./too-early.ts";
+import { throwAsTooEarly, TooEarlyError } from "../storage/too-early.ts";
 import { systemRandom } from "../runtime/random.ts";
 import type { Config } from "../config/config.ts";
 import { Authors } from "../recorder/authors.ts";

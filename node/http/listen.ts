@@ -5,7 +5,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { dialHost, type HostUrl, portOf } from "../../src/base/urls.ts";
 import type { ListenAddress } from "../../src/grpc/accept.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import { TooEarlyError } from "../boot/too-early.ts";
+import { TooEarlyError } from "../storage/too-early.ts";
 import type { Config } from "../config/config.ts";
 import { isSecure, isUnix, socketPath } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";

@@ -10,7 +10,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { hostUrl } from "../../src/base/urls.ts";
 import type { Members } from "../../src/state-machine/members.ts";
-import { TooEarlyError } from "../boot/too-early.ts";
+import { TooEarlyError } from "../storage/too-early.ts";
 import type { Config } from "../config/config.ts";
 import { isSecure } from "../config/urls.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";

@@ -177,6 +177,7 @@ describe("the directory of a single etcd", () => {
     await using running = await Site.open();
     await running.start("etcd");
     assert.match(await site.refusal(...running.directories), /etcd is running on it/);
+    assert.equal(await site.member.exited, 1, "etcd may be about to stop");
     await running.put("still", "serves");
     for (const flag of ["--listen-client-urls", "--listen-metrics-urls"])
       assert.match(await site.refusal(`${flag}=${running.member.clientUrl}`), new RegExp(flag));

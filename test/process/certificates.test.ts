@@ -34,6 +34,7 @@ describe("a member of three does not start, and says what to reissue,", () => {
       const last = member.logTail().trim().split("\n").at(-1) ?? "";
       assert.match(last, /members could not connect: --peer-cert-file=/);
       assert.match(last, reason);
+      assert.equal(await member.exited, 1, "another program may be about to reissue it");
     });
   }
 });

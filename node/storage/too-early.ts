@@ -4,7 +4,7 @@
  * that tells a supervisor to give up then.
  */
 import { QuorateError } from "../../src/base/errors.ts";
-import { DiskError } from "../storage/disk-error.ts";
+import { DiskError } from "./disk-error.ts";
 
 /** Either a setting is wrong, or what it names is not there yet. The member cannot tell which. */
 export class TooEarlyError extends QuorateError {
