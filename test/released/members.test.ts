@@ -61,7 +61,16 @@ for (const release of RELEASES)
       const target = join(folder, "restored");
       await quorate("snapshot", "restore", file, `--data-dir=${target}`);
       assert.equal(await offlineHash("--data-dir", target), history.hash);
-      assertFormat1(target);
+      const forOldReleases = join(folder, "restored-1");
+      await quorate(
+        "snapshot",
+        "restore",
+        file,
+        `--data-dir=${forOldReleases}`,
+        "--store-format=1",
+      );
+      assert.equal(await offlineHash("--data-dir", forOldReleases), history.hash);
+      assertFormat1(forOldReleases);
     });
   });
 
