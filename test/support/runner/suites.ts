@@ -114,6 +114,10 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     ),
   },
   {
+    paths: ["src/client"],
+    adds: ["process/client", "conformance/client-coordination.test.ts"],
+  },
+  {
     paths: ["src/client/examples"],
     adds: ["process/client/examples.test.ts", "conformance/client-service.test.ts"],
   },

@@ -98,6 +98,11 @@ it("a change to the chart or the Dockerfile adds its tests, and one to a member 
   assert.deepEqual(addedBy(["src/raft/raft.ts", "docs-of-another-kind"]), []);
 });
 
+it("a change to the client library adds its tests with real members and with etcd", () => {
+  const added = addedBy(["src/client/update.ts"]);
+  assert.deepEqual(added, ["process/client", "conformance/client-coordination.test.ts"]);
+});
+
 it("wrong arguments are rejected with the reason", () => {
   for (const [line, reason] of [
     ["search", /needs --minutes/],
