@@ -36,8 +36,8 @@ import {
   optional,
 } from "./check.ts";
 import type { Endpoint } from "./endpoint.ts";
-import type { Endpoints } from "./endpoints.ts";
-import { ClientError, CompactedError, abortedError } from "./error.ts";
+import { Attempts, type Endpoints } from "./endpoints.ts";
+import { ClientError, CompactedError, abortedError, unansweredError } from "./error.ts";
 import {
   type CallKind,
   type Failure,
@@ -133,6 +133,8 @@ export class Calls {
   readonly closed: AbortSignal;
   readonly #defaults: CallDefaults;
   readonly #tokens: Tokens;
+  /** The attempts of the latest login. A call that cannot wait for it any longer reports their error. */
+  #login: Attempts | null = null;
 
   constructor(
     endpoints: Endpoints,
@@ -163,25 +165,19 @@ export class Calls {
     options: MemberCallOptions = {},
     beforeAttempt?: () => void,
   ): Promise<Response> {
-    const deadline = this.deadline(options);
-    const attemptTimeoutMs = options.attemptTimeoutMs ?? this.#defaults.attemptTimeoutMs;
+    const attempts = new Attempts(this.deadline(options));
+    const { deadline } = attempts;
+    if (options === LOGIN_OPTIONS) this.#login = attempts;
+    const attemptTimeoutMs = this.#attemptTimeoutMs(options);
     const bytes = Buffer.from(method.encodeRequest(request));
-    // The members at which an attempt has failed. The next attempt prefers any other.
-    const tried = new Set<Endpoint>();
-    let lastError: ClientError | null = null;
     let tokenRejections = 0;
     for (;;) {
-      const { endpoint, token } = await this.#targetFor(
-        method,
-        options,
-        tried,
-        deadline,
-        lastError,
-      );
+      const { endpoint, token } = await this.#targetFor(method, options, attempts);
       // Throws if the deadline is too close to repeat a write, because the attempt would probably end with an unknown outcome.
-      if (kind === "write" && lastError !== null) deadline.check(lastError, REPEAT_MIN_MS);
+      if (kind === "write" && attempts.lastError !== null)
+        deadline.check(attempts.lastError, REPEAT_MIN_MS);
       try {
-        if (kind === "write") await assertAlive(endpoint, attemptTimeoutMs);
+        if (kind === "write") await assertAlive(endpoint, attemptTimeoutMs, deadline);
         // The endpoint may have been closed while this call waited, for example by `setEndpoints`. Choose again.
         if (endpoint.isClosed) continue;
         beforeAttempt?.();
@@ -196,14 +192,17 @@ export class Calls {
         return response;
       } catch (thrown) {
         if (!(thrown instanceof AttemptError)) throw thrown;
-        lastError = errorOf(kind, thrown, endpoint);
+        const error = errorOf(kind, thrown, endpoint);
         const decision = this.#decideRetry(kind, thrown.failure, options, token);
-        if (decision === "fail" || tokenRejections > REJECTIONS_MAX) throw lastError;
+        if (decision === "fail" || tokenRejections > REJECTIONS_MAX) throw error;
+        // An attempt that is cut short by the deadline must not hide why the earlier ones failed.
+        if (!isUnanswered(error)) attempts.lastError = error;
+        else attempts.lastError ??= unansweredError(endpoint.name);
         if (decision === "elsewhere") {
           // Later calls prefer other members too, until a backoff ends. A member that redirects gets the longest one at once.
-          if (lastError.message === REDIRECTED) endpoint.avoid();
+          if (error.message === REDIRECTED) endpoint.avoid();
           else endpoint.failed();
-          tried.add(endpoint);
+          attempts.tried.add(endpoint);
         } else {
           // The member has rejected the token, so the next attempt logs in again.
           this.#tokens.discard(token);
@@ -227,7 +226,7 @@ export class Calls {
   ): Promise<OpenStream<Request>> {
     const deadline = this.deadline(options);
     for (;;) {
-      const { endpoint, token } = await this.#targetFor(method, options, new Set(), deadline, null);
+      const { endpoint, token } = await this.#targetFor(method, options, new Attempts(deadline));
       if (endpoint.isClosed) continue;
       // A redirect ends the stream, so the client consents only if it can open another one. With a token but no password it may
       // be unable to, because the token may have expired by then.
@@ -251,44 +250,52 @@ export class Calls {
     }
   }
 
+  /** Sends a health check when a reply is late, which cancels the streams of a member that hangs. Cancel it after the reply. */
+  probeWhenLate(endpoint: Endpoint, options: CallOptions, { leftMs }: Deadline): Timer {
+    const allowedMs = Math.min(this.#attemptTimeoutMs(options), leftMs);
+    return new Timer(allowedMs * HEALTH_CHECK_AT, () => void endpoint.probe()).unref();
+  }
+
   /** True if a rejected token can be replaced. */
   get hasCredentials(): boolean {
     return this.#tokens.user !== null;
   }
 
+  #attemptTimeoutMs(options: CallOptions): number {
+    return options.attemptTimeoutMs ?? this.#defaults.attemptTimeoutMs;
+  }
+
   /**
    * Returns the member and the token for an attempt. It waits for a connection first, and logs in only then. That way, if no
-   * member can be reached, the call fails at its own deadline. A login would not, because all calls share it, and it has a
-   * separate deadline.
+   * member can be reached, the error says so.
    */
   async #targetFor(
     { path }: { readonly path: string },
     { endpoint: name }: MemberCallOptions,
-    tried: Set<Endpoint>,
-    deadline: Deadline,
-    lastError: ClientError | null,
+    attempts: Attempts,
   ): Promise<{ readonly endpoint: Endpoint; readonly token: string }> {
-    const endpoint = await this.#endpointFor(name, tried, deadline, lastError);
-    const isLogin = path === Auth.authenticate.path;
-    const knownToken = isLogin ? "" : this.#tokens.known;
+    const choose = (): Promise<Endpoint> =>
+      name === undefined ? this.endpoints.acquire(attempts) : this.endpoints.await(name, attempts);
+    const endpoint = await choose();
+    const knownToken = path === Auth.authenticate.path ? "" : this.#tokens.known;
     if (knownToken !== null) return { endpoint, token: knownToken };
-    // There is no token yet, so this waits for a login.
-    const token = await this.#tokens.get();
-    if (name !== undefined) return { endpoint, token };
+    const token = await this.#awaitLogin(attempts);
     // Choose again, because the login may have failed at the member that was chosen first.
-    return { endpoint: await this.endpoints.acquire(tried, deadline, lastError), token };
+    return { endpoint: await choose(), token };
   }
 
-  /** Waits for a connection to the member `name`, or to any member if the caller has named none. */
-  async #endpointFor(
-    name: string | undefined,
-    tried: Set<Endpoint>,
-    deadline: Deadline,
-    lastError: ClientError | null,
-  ): Promise<Endpoint> {
-    if (name === undefined) return await this.endpoints.acquire(tried, deadline, lastError);
-    if (tried.size > 0) await deadline.wait(RETRY_SAME_MS);
-    return await this.endpoints.await(name, deadline, lastError);
+  /** All calls share one login, which has the client's timeout. A call may give up before it, or go on to wait for the next one. */
+  async #awaitLogin({ deadline }: Attempts): Promise<string> {
+    let cause = new ClientError("unavailable", "no answer to the login");
+    const latestCause = (): ClientError => (cause = this.#login?.lastError ?? cause);
+    for (;;) {
+      try {
+        return await deadline.limit(this.#tokens.get(), latestCause);
+      } catch (thrown) {
+        if (!(thrown instanceof ClientError) || thrown.code !== "deadlineExceeded") throw thrown;
+        deadline.check(latestCause());
+      }
+    }
   }
 
   /**
@@ -324,7 +331,7 @@ export class Calls {
 
   async #authenticate(user: UserPassword): Promise<string> {
     try {
-      const { token } = await this.unary(Auth.authenticate, { ...user }, "read");
+      const { token } = await this.unary(Auth.authenticate, { ...user }, "read", LOGIN_OPTIONS);
       return token;
     } catch (thrown) {
       if (thrown instanceof ClientError && thrown.is("authNotEnabled")) return "";
@@ -335,8 +342,8 @@ export class Calls {
 
 /** A write is not repeated if less time than this is left. */
 const REPEAT_MIN_MS = 50;
-/** Pause between two attempts at the same member. */
-const RETRY_SAME_MS = 50;
+/** Tells the client's own login from a call of the same method by the application. */
+const LOGIN_OPTIONS: MemberCallOptions = {};
 /** The pause before a new login grows by this much with each rejected token. */
 const REJECTION_PAUSE_MS = 20;
 
@@ -344,8 +351,13 @@ const REJECTION_PAUSE_MS = 20;
  * Checks before a write that the member is alive, and throws if it is not. A write to a dead member would have an unknown
  * outcome. A health check (`probe`) is sent only if nothing was received from the member within an attempt's timeout.
  */
-async function assertAlive(endpoint: Endpoint, attemptTimeoutMs: number): Promise<void> {
-  if (endpoint.silentMs <= attemptTimeoutMs || (await endpoint.probe())) return;
+async function assertAlive(
+  endpoint: Endpoint,
+  attemptTimeoutMs: number,
+  deadline: Deadline,
+): Promise<void> {
+  if (endpoint.silentMs <= attemptTimeoutMs) return;
+  if (await deadline.limit(endpoint.probe(), () => unansweredError(endpoint.name))) return;
   throw new AttemptError(
     { code: "unavailable", text: "the member does not answer", sent: false },
     null,
@@ -447,6 +459,11 @@ function isFromServer(error: ServiceError): boolean {
   }
 }
 
+/** Whether the client has ended the attempt, at its timeout or after a failed health check. */
+function isUnanswered(error: ClientError): boolean {
+  return error.is("deadlineExceeded") || error.message === "Cancelled on client";
+}
+
 function errorOf(kind: CallKind, thrown: AttemptError, endpoint: Endpoint): ClientError {
   const { failure } = thrown;
   const details = {
@@ -481,21 +498,21 @@ function openStream<Request, Response>(
     assert(first !== null, "a server stream needs a request");
     stream = endpoint.client.makeServerStreamRequest(method.path, encode, decode, first, metadata);
   }
-  const stopMonitoring = endpoint.monitor(stream);
+  const monitored = endpoint.monitor(stream);
   let ended = false;
   const end = (error: ClientError | null): void => {
     if (ended) return;
     ended = true;
-    stopMonitoring();
+    monitored.ended();
     handlers.onEnd(error);
   };
   stream.on("data", (message: Response) => {
-    endpoint.heard();
+    monitored.heard();
     if (!ended) handlers.onMessage(message);
   });
   stream.on("error", (error: ServiceError) => {
     if (isFromServer(error)) {
-      endpoint.heard();
+      monitored.heard();
       // This member cannot serve the stream, so it gets the same long backoff as a member that redirects. Otherwise the stream
       // could alternate between an impaired member and one that cannot serve it at all.
       const isLearner = error.details === API_ERRORS.notSupportedForLearner.text;

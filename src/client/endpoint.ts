@@ -1,6 +1,6 @@
 /**
- * The client library's connection to one member. A member that hangs keeps its connections open. So if nothing was received for a
- * while, the client sends a health check (a "probe"), which any live member answers.
+ * The client library's link to one member. New calls use its current connection, which is replaced if it does not answer a health
+ * check (a "probe", see `connection.ts`).
  *
  * Two states help `endpoints.ts` choose among the members:
  *
@@ -8,21 +8,14 @@
  * - An endpoint is "expected" for a short time after it begins to connect. It will probably be ready soon, so a call may wait for
  *   it.
  */
-import {
-  type ChannelCredentials,
-  Client,
-  Metadata,
-  type ServiceError,
-  connectivityState,
-  credentials,
-  status,
-} from "@grpc/grpc-js";
-import { Health } from "../api/gen/methods.ts";
+import { type ChannelCredentials, Client, connectivityState, credentials } from "@grpc/grpc-js";
 import type { MethodSpec } from "../api/method.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import { withoutLastDot } from "../base/urls.ts";
-import { type Cancelable, cancelCall } from "./cancel.ts";
+import type { Cancelable } from "./cancel.ts";
+import { Connection, type MonitoredStream, sendHealthCheck } from "./connection.ts";
 import { type Route, routeTo } from "./route.ts";
+import { onSettled } from "./time.ts";
 import { readCredentials } from "./tls.ts";
 
 export interface EndpointSettings {
@@ -72,9 +65,10 @@ export class Endpoint {
   readonly name: string;
   readonly #route: Route;
   #settings: EndpointSettings;
-  #client: Client;
+  #connection: Connection;
+  /** The current connection, and earlier ones that still have streams. */
+  readonly #connections = new Set<Connection>();
   #closed = false;
-  #heardAtMs = Number.NEGATIVE_INFINITY;
   #failures = 0;
   #backoffUntilMs = 0;
   /**
@@ -87,19 +81,16 @@ export class Endpoint {
   /** Why the last connection attempt failed; empty if none did. */
   #connectError = "";
   #dialing: Promise<void> | null = null;
-  #probing: Promise<boolean> | null = null;
-  readonly #streams = new Set<Cancelable>();
-  #healthTimer: NodeJS.Timeout | null = null;
 
   constructor(name: string, settings: EndpointSettings) {
     this.name = name;
     this.#route = routeTo(name, settings.useHttpsProxy);
     this.#settings = settings;
-    this.#client = this.#open();
+    this.#connection = this.#connect();
   }
 
   get client(): Client {
-    return this.#client;
+    return this.#connection.client;
   }
 
   /** grpc-js throws for a call on a closed endpoint, so a caller checks this after its last `await`. */
@@ -133,9 +124,9 @@ export class Endpoint {
     return `${reason} (through the proxy ${proxy})`;
   }
 
-  /** The time since anything was received from the member. */
+  /** The time since anything was received on the current connection. */
   get silentMs(): number {
-    return performance.now() - this.#heardAtMs;
+    return this.#connection.silentMs;
   }
 
   /** Decodes a message of the member. Throws if it is larger than the method's limit, which makes grpc-js fail the call. */
@@ -149,7 +140,7 @@ export class Endpoint {
 
   /** Called when something was received from the member. */
   heard(): void {
-    this.#heardAtMs = performance.now();
+    this.#connection.heard();
   }
 
   succeeded(): void {
@@ -171,8 +162,12 @@ export class Endpoint {
   /** Resolves when the endpoint is connected, or when `until` resolves. Never rejects. */
   async ready(until: Promise<unknown>): Promise<void> {
     this.#waitingCalls++;
-    this.#dialing ??= this.#dial().finally(() => (this.#dialing = null));
-    await Promise.race([this.#dialing, until]);
+    const dialing = (this.#dialing ??= this.#dial().finally(() => (this.#dialing = null)));
+    // Dialing lasts as long as an outage, so a call that gives up must leave nothing attached to it.
+    let stopListening = (): void => {};
+    const dialed = new Promise<void>((resolve) => (stopListening = onSettled(dialing, resolve)));
+    await Promise.race([dialed, until]);
+    stopListening();
     this.#waitingCalls--;
   }
 
@@ -183,28 +178,18 @@ export class Endpoint {
     if (leftMs <= 0) return Promise.resolve();
     const deadline = Date.now() + Math.ceil(leftMs);
     return new Promise((resolve) => {
-      this.#client.getChannel().watchConnectivityState(state, deadline, () => resolve());
+      this.client.getChannel().watchConnectivityState(state, deadline, () => resolve());
     });
   }
 
   /** Sends a health check. If there is no reply in time, opens a new connection and returns false. */
   probe(): Promise<boolean> {
-    if (this.#closed) return Promise.resolve(false);
-    this.#probing ??= this.#checkHealth().finally(() => (this.#probing = null));
-    return this.#probing;
+    return this.#connection.probe();
   }
 
-  /** Adds a stream, which is canceled if the member hangs. Returns a function that removes it. */
-  monitor(stream: Cancelable): () => void {
-    this.#streams.add(stream);
-    this.#healthTimer ??= setInterval(
-      () => void this.#checkSilence(),
-      this.#settings.silenceMs,
-    ).unref();
-    return () => {
-      this.#streams.delete(stream);
-      if (this.#streams.size === 0) this.#stopMonitoring();
-    };
+  /** Adds a stream of `client`, which is canceled if the member hangs. */
+  monitor(stream: Cancelable): MonitoredStream {
+    return this.#connection.monitor(stream);
   }
 
   /** Uses the settings for new connections. Current calls continue on the old one. */
@@ -216,15 +201,13 @@ export class Endpoint {
   /** Cancels all streams. Current unary calls may finish. */
   close(): void {
     this.#closed = true;
-    this.#stopMonitoring();
-    for (const stream of Array.from(this.#streams)) cancelCall(stream);
-    this.#client.close();
+    for (const connection of Array.from(this.#connections)) connection.close();
   }
 
   /** Begins to connect if there is no connection. Returns the state before that. */
   #connectAndGetState(): connectivityState {
     if (this.#closed) return connectivityState.SHUTDOWN;
-    const state = this.#client.getChannel().getConnectivityState(/* tryToConnect */ true);
+    const state = this.client.getChannel().getConnectivityState(/* tryToConnect */ true);
     if (state === connectivityState.READY) this.#expectedUntilMs = null;
     else
       this.#expectedUntilMs ??=
@@ -237,6 +220,17 @@ export class Endpoint {
   #expectedMsLeft(state: connectivityState): number {
     if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) return 0;
     return (this.#expectedUntilMs ?? 0) - performance.now();
+  }
+
+  #connect(): Connection {
+    const connection = new Connection(this.#open(), this.#settings, {
+      onUnanswered: () => {
+        if (connection === this.#connection) this.#abandon();
+      },
+      onClosed: () => void this.#connections.delete(connection),
+    });
+    this.#connections.add(connection);
+    return connection;
   }
 
   #open(): Client {
@@ -262,20 +256,21 @@ export class Endpoint {
 
   /** Opens a new connection in place of the current one. Calls that have begun continue on the old connection. */
   #replaceConnection(): void {
-    const old = this.#client;
-    if (!this.#closed) this.#client = this.#open();
-    old.close();
+    if (this.#closed) return;
+    const old = this.#connection;
+    this.#connection = this.#connect();
+    old.retire();
   }
 
   /** Tries to connect until that succeeds, or until no call waits any more. */
   async #dial(): Promise<void> {
     while (!this.isReady && this.#waitingCalls > 0 && !this.#closed) {
-      const channel = this.#client.getChannel();
+      const channel = this.client.getChannel();
       const state = channel.getConnectivityState(/* tryToConnect */ true);
       if (state === connectivityState.TRANSIENT_FAILURE) {
         await this.#readConnectError();
         // Another connection may have taken its place meanwhile. A closed one cannot be watched.
-        if (this.#closed || channel !== this.#client.getChannel()) continue;
+        if (this.#closed || channel !== this.client.getChannel()) continue;
       }
       const deadline = Date.now() + this.#settings.dialTimeoutMs;
       const hasTimedOut = await new Promise<boolean>((resolve) => {
@@ -285,7 +280,7 @@ export class Endpoint {
       if (
         hasTimedOut &&
         state === connectivityState.CONNECTING &&
-        channel === this.#client.getChannel()
+        channel === this.client.getChannel()
       )
         this.#replaceConnection();
     }
@@ -295,53 +290,21 @@ export class Endpoint {
   #readConnectError(): Promise<void> {
     const deadline = Date.now() + this.#settings.probeTimeoutMs;
     return new Promise((resolve) => {
-      sendHealthCheck(this.#client, deadline, (error) => {
+      sendHealthCheck(this.client, deadline, (error) => {
         this.#connectError = reasonOf(error?.details ?? "");
         resolve();
       });
     });
   }
 
-  #checkHealth(): Promise<boolean> {
-    const client = this.#client;
-    const deadline = Date.now() + this.#settings.probeTimeoutMs;
-    return new Promise((resolve) => {
-      sendHealthCheck(client, deadline, (error) => resolve(this.#onProbed(client, error)));
-    });
-  }
-
-  #onProbed(client: Client, error: ServiceError | null): boolean {
-    const isAlive = error === null || !UNANSWERED.has(error.code);
-    if (isAlive) this.heard();
-    else if (client === this.#client) this.#abandon();
-    return isAlive;
-  }
-
-  /** The member hangs. Cancels its streams, which are then opened at other members, and opens a new connection. */
+  /** The current connection does not answer. Other members are preferred until a new one is ready. */
   #abandon(): void {
     this.failed();
     // A time in the past, so that no call waits for the new connection to this member.
     this.#expectedUntilMs = 0;
-    for (const stream of Array.from(this.#streams)) cancelCall(stream);
     this.#replaceConnection();
   }
-
-  async #checkSilence(): Promise<void> {
-    if (this.silentMs >= this.#settings.silenceMs) await this.probe();
-  }
-
-  #stopMonitoring(): void {
-    if (this.#healthTimer !== null) clearInterval(this.#healthTimer);
-    this.#healthTimer = null;
-  }
 }
-
-/** Status codes of a health check that no member has answered. */
-const UNANSWERED: ReadonlySet<number> = new Set([
-  status.UNAVAILABLE,
-  status.DEADLINE_EXCEEDED,
-  status.CANCELLED,
-]);
 
 /** Extracts the reason for a failed connection from an error message of grpc-js. */
 function reasonOf(details: string): string {
@@ -351,21 +314,4 @@ function reasonOf(details: string): string {
   const text = reason ?? details;
   // An error of OpenSSL has the form "…:SSL routines:FUNCTION:REASON:…".
   return /:SSL routines:[^:]*:([^:]+)/.exec(text)?.[1] ?? text;
-}
-
-/** Sends a health check. A live member answers it without a leader and without authentication. */
-function sendHealthCheck(
-  client: Client,
-  deadline: number,
-  onEnd: (error: ServiceError | null) => void,
-): void {
-  client.makeUnaryRequest(
-    Health.check.path,
-    () => Buffer.alloc(0),
-    () => null,
-    null,
-    new Metadata(),
-    { deadline },
-    onEnd,
-  );
 }

@@ -5,11 +5,30 @@
  */
 import { Endpoint, type EndpointSettings } from "./endpoint.ts";
 import { ClientError } from "./error.ts";
-import { retryPauseMs } from "./retry.ts";
 import type { Deadline } from "./time.ts";
 
 /** A call with less time left than this does not count on a member that is still connecting. */
 const AWAIT_CONNECTING_MS_MIN = 250;
+
+/** What a call remembers from one attempt to the next. */
+export class Attempts {
+  readonly deadline: Deadline;
+  /** The members at which an attempt of this round has failed. The next attempt prefers any other. */
+  readonly tried: Set<Endpoint> = new Set();
+  /** Why the call has not succeeded yet; null until an attempt has failed. */
+  lastError: ClientError | null = null;
+  #round = 0;
+
+  constructor(deadline: Deadline) {
+    this.deadline = deadline;
+  }
+
+  /** Pauses, longer each time. After that, all members may be tried again. */
+  async nextRound(): Promise<void> {
+    await this.deadline.backOff(this.#round++);
+    this.tried.clear();
+  }
+}
 
 export class Endpoints {
   #settings: EndpointSettings;
@@ -60,17 +79,11 @@ export class Endpoints {
     return added;
   }
 
-  /**
-   * Returns a connected member, preferably one that is not in `tried`. Waits for one until the deadline, and then throws.
-   * `previousError` is why the call's previous attempt failed; null for the first attempt.
-   */
-  async acquire(
-    tried: Set<Endpoint>,
-    deadline: Deadline,
-    previousError: ClientError | null,
-  ): Promise<Endpoint> {
-    let errorToReport = previousError;
-    for (let round = 0; ; round++) {
+  /** Returns a connected member, preferably one that the call has not tried. Waits for one until the deadline, and then throws. */
+  async acquire(attempts: Attempts): Promise<Endpoint> {
+    const { tried, deadline, lastError } = attempts;
+    let errorToReport = lastError;
+    for (;;) {
       if (this.#list.some((endpoint) => endpoint.isBackingOff))
         await this.#awaitConnecting(tried, deadline);
       deadline.check(errorToReport);
@@ -78,12 +91,11 @@ export class Endpoints {
       if (untried !== null) return untried;
       if (tried.size > 0 && this.#pick((endpoint) => tried.has(endpoint)) !== null) {
         // All connected members were tried. Tries them again after a pause.
-        await deadline.wait(retryPauseMs(round));
-        tried.clear();
+        await attempts.nextRound();
         continue;
       }
       await this.#awaitAnyConnected(this.#list, deadline);
-      errorToReport = previousError ?? noConnectionError(this.#list);
+      errorToReport = lastError ?? noConnectionError(this.#list);
     }
   }
 
@@ -102,19 +114,17 @@ export class Endpoints {
   }
 
   /** Like `acquire`, for a call that must go to the endpoint with this name. */
-  async await(
-    name: string,
-    deadline: Deadline,
-    previousError: ClientError | null,
-  ): Promise<Endpoint> {
-    let errorToReport = previousError;
+  async await(name: string, attempts: Attempts): Promise<Endpoint> {
+    const { tried, deadline, lastError } = attempts;
+    if (tried.size > 0) await attempts.nextRound();
+    let errorToReport = lastError;
     for (;;) {
       deadline.check(errorToReport);
       // `replace` may have closed the endpoint that had this name in the last round.
       const endpoint = this.named(name);
       if (endpoint.isReady) return endpoint;
       await this.#awaitAnyConnected([endpoint], deadline);
-      errorToReport = previousError ?? noConnectionError([endpoint]);
+      errorToReport = lastError ?? noConnectionError([endpoint]);
     }
   }
 

@@ -74,6 +74,11 @@ export function abortedError(
   });
 }
 
+/** The cause of a failure if a member has not replied in time. */
+export function unansweredError(endpoint: string): ClientError {
+  return new ClientError("unavailable", `no answer from ${endpoint}`, { endpoint });
+}
+
 /** Returns the same error for a write that may have been applied. */
 export function withUnknownOutcome({ code, message, cause, endpoint }: ClientError): ClientError {
   return new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });

@@ -2,6 +2,10 @@
  * Renews all leases of a client over one stream, which is opened again when it breaks. A lease is renewed after about a third of
  * its time to live. The time varies a little, so that leases that were granted together are not renewed together.
  *
+ * If the stream does not answer, another one is opened, preferably at another member. A health check alone would not do, because
+ * a healthy member may be waiting for a leader that hangs. The old stream stays open, because it may only be slow. All streams
+ * get the renewals, until one answers and the others are canceled.
+ *
  * The client considers a lease lost if a member says that it does not exist, or if its time to live has passed since the last
  * confirmed renewal was *sent*. The members count from when the renewal arrived, which is later. So a client that holds a lock
  * under the lease stops before another client can get the lock.
@@ -10,9 +14,11 @@ import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../api/gen/l
 import { Lease as LeaseService } from "../api/gen/methods.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { Calls, OpenStream } from "./calls.ts";
-import { ClientError, abortedError, toClientError } from "./error.ts";
+import { ClientError, abortedError, toClientError, unansweredError } from "./error.ts";
 import { retryPauseMs } from "./retry.ts";
 import { type Deferred, deferred } from "../base/deferred.ts";
+
+type Stream = OpenStream<LeaseKeepAliveRequest>;
 
 interface RenewedLease {
   readonly id: bigint;
@@ -21,14 +27,21 @@ interface RenewedLease {
   /** This time and the following ones are values of `performance.now()`. */
   expiresAt: number;
   renewAt: number;
-  /** When the unanswered renewals were sent, the oldest first. A stream answers in order. */
-  unansweredSentAt: number[];
+  /** False while a renewal has no answer. A new stream repeats it. */
+  isConfirmed: boolean;
+  /** When the unanswered renewals were sent on each stream, the oldest first. A stream answers in order. */
+  readonly unanswered: WeakMap<Stream, number[]>;
 }
 
 /** Maximum time between two checks for leases that are due. It also limits an attempt to open a stream. */
 const CHECK_MAX_MS = 1_000;
-/** Maximum time between two checks without a stream. It is short, so that the next attempt to open one begins on time. */
-const CHECK_WITHOUT_STREAM_MS = 50;
+/** Another stream is opened if a renewal waits for this fraction of its time to live, and no other is answered meanwhile. */
+const PATIENCE_SHARE = 1 / 10;
+/** So many streams are opened between a renewal and the end of its lease. Any further one replaces the oldest. */
+const STREAMS_MAX = 7;
+/** The pause between two streams is at most this fraction of the time until a lease expires, but at least `PAUSE_MIN_MS`. */
+const PAUSE_SHARE = 1 / 4;
+const PAUSE_MIN_MS = 50;
 /** A lease is renewed after this fraction of its time to live. That time varies by the fraction `JITTER` in both directions. */
 const RENEW_AFTER_SHARE = 1 / 3;
 const JITTER = 0.1;
@@ -36,13 +49,17 @@ const JITTER = 0.1;
 export class KeepAlive {
   readonly #calls: Calls;
   readonly #leases = new Map<bigint, RenewedLease>();
-  #stream: OpenStream<LeaseKeepAliveRequest> | null = null;
+  /** The open streams, the newest last. */
+  #streams: readonly Stream[] = [];
   #running = false;
-  /** The attempt to open a stream. It may outlive `#run`, and the next `#run` must not open another stream meanwhile. */
-  #opening: Promise<void> | null = null;
-  /** Resolved when a lease was added or removed, or when the stream was opened or has ended. */
+  /** An attempt to open a stream may outlive `#run`, and the next `#run` must not begin another one meanwhile. */
+  #isOpening = false;
+  /** The number of attempts to open a stream since the last answer, when the latest began, and the pause after it. */
+  #backoff = { attempts: 0, startedAt: 0, pauseMs: 0 };
+  #answeredAt = 0;
+  /** Resolved when a lease was added or removed, or when a stream was opened or has ended. */
   #changed: Deferred<void> = deferred();
-  /** Why a stream last failed or could not be opened. The error for a lease that was not renewed in time includes it. */
+  /** The latest failure since the last answer. The error for a lease that was not renewed in time includes it. */
   #lastError: ClientError | null = null;
 
   constructor(calls: Calls) {
@@ -66,7 +83,8 @@ export class KeepAlive {
       ttlMs,
       expiresAt: grantedAtMs + ttlMs,
       renewAt,
-      unansweredSentAt: [],
+      isConfirmed: true,
+      unanswered: new WeakMap(),
     });
     this.#wakeLoop();
     if (!this.#running) void this.#run();
@@ -88,64 +106,83 @@ export class KeepAlive {
     const { closed: closeSignal } = this.#calls;
     // This deadline never passes. It only ends a wait early when the client is closed.
     const deadline = this.#calls.deadline({ timeoutMs: Number.POSITIVE_INFINITY });
-    let openAttempts = 0;
-    let nextOpenAt = 0;
     while (this.#leases.size > 0 && !closeSignal.aborted) {
-      if (this.#stream === null && this.#opening === null && performance.now() >= nextOpenAt) {
-        nextOpenAt = performance.now() + retryPauseMs(openAttempts++);
-        this.#opening = this.#open().finally(() => {
-          this.#opening = null;
-          if (this.#stream !== null) openAttempts = 0;
-        });
-      }
+      // A listener of a lost lease may add or remove others, which must end the wait below.
+      const changed = this.#changed.promise;
       this.#renewDue();
-      const dueMs = this.#msUntilDue();
-      const wakeMs = this.#stream === null ? Math.min(dueMs, CHECK_WITHOUT_STREAM_MS) : dueMs;
-      await deadline.wait(wakeMs, this.#changed.promise);
+      if (this.#leases.size === 0) break;
+      if (performance.now() >= this.#nextOpenAt()) void this.#open();
+      await deadline.wait(this.#msUntilDue(), changed);
     }
     this.#running = false;
-    this.#stream?.cancel(); // `#onEnd` clears `#stream` when the stream has ended
+    this.#keepOnly([]);
+    this.#lastError = null;
     if (closeSignal.aborted) this.#loseAll(abortedError(closeSignal));
   }
 
-  /** Opens a stream, and makes it `#stream`, unless it has ended or the last lease was removed meanwhile. Never rejects. */
+  /** Returns when another stream is to be opened; Infinity if none is needed. */
+  #nextOpenAt(): number {
+    if (this.#isOpening) return Number.POSITIVE_INFINITY;
+    const newest = this.#streams.at(-1);
+    let neededAt = newest === undefined ? 0 : Number.POSITIVE_INFINITY;
+    let firstExpiry = Number.POSITIVE_INFINITY;
+    for (const { unanswered, ttlMs, expiresAt } of this.#leases.values()) {
+      firstExpiry = Math.min(firstExpiry, expiresAt);
+      const sentAt = newest && unanswered.get(newest)?.[0];
+      if (sentAt === undefined) continue;
+      neededAt = Math.min(neededAt, Math.max(sentAt, this.#answeredAt) + ttlMs * PATIENCE_SHARE);
+    }
+    const { startedAt, pauseMs } = this.#backoff;
+    const longestPauseMs = Math.max(PAUSE_MIN_MS, (firstExpiry - startedAt) * PAUSE_SHARE);
+    return Math.max(neededAt, startedAt + Math.min(pauseMs, longestPauseMs));
+  }
+
+  /** Opens another stream, and repeats the unanswered renewals on it. Never rejects. */
   async #open(): Promise<void> {
+    const { attempts } = this.#backoff;
+    const pauseMs = retryPauseMs(attempts);
+    this.#backoff = { attempts: attempts + 1, startedAt: performance.now(), pauseMs };
+    this.#isOpening = true;
+    const silent = this.#streams.at(-1)?.endpoint;
+    if (silent !== undefined) {
+      this.#lastError ??= unansweredError(silent.name);
+      silent.avoid();
+      void silent.probe();
+    }
+    let stream: Stream | null = null;
     let hasEnded = false;
-    // The new stream, once it has become `#stream`.
-    let adopted: OpenStream<LeaseKeepAliveRequest> | null = null;
-    // The stream opens without a request, because `#renewDue` sends all of them.
-    const firstRequest = null;
+    const handlers = {
+      onMessage: (message: LeaseKeepAliveResponse) => stream && this.#onMessage(stream, message),
+      onEnd: (error: ClientError | null) => {
+        hasEnded = true;
+        this.#onEnd(stream, error);
+      },
+    };
     try {
-      const stream = await this.#calls.stream(
+      const options = { timeoutMs: CHECK_MAX_MS };
+      stream = await this.#calls.stream(
         LeaseService.leaseKeepAlive,
-        firstRequest,
+        null,
         "read",
-        {
-          onMessage: (message) => this.#onMessage(message),
-          onEnd: (error) => {
-            hasEnded = true;
-            // The end is handled if this is the current stream, or if it was never adopted and there is no current one (both are
-            // null). It is ignored if this stream was canceled while it opened, and another has taken its place since.
-            if (this.#stream === adopted) this.#onEnd(error);
-          },
-        },
-        { timeoutMs: CHECK_MAX_MS },
+        handlers,
+        options,
       );
-      if (hasEnded || this.#leases.size === 0) {
-        stream.cancel();
-        return;
-      }
-      adopted = stream;
-      this.#stream = stream;
-      // The previous stream may have left renewals unanswered. A `renewAt` of 0 repeats them at once.
-      for (const lease of this.#leases.values()) {
-        if (lease.unansweredSentAt.length > 0) lease.renewAt = 0;
-        lease.unansweredSentAt = [];
-      }
-      this.#wakeLoop();
+      if (hasEnded || this.#leases.size === 0) return stream.cancel();
+      this.#keepOnly([...this.#streams, stream].slice(-STREAMS_MAX));
+      for (const lease of this.#leases.values()) if (!lease.isConfirmed) renew(lease, [stream]);
     } catch (thrown) {
       this.#lastError = toClientError(thrown);
+    } finally {
+      this.#isOpening = false;
+      this.#wakeLoop();
     }
+  }
+
+  /** Makes these the open streams, and cancels all others. */
+  #keepOnly(streams: readonly Stream[]): void {
+    const others = this.#streams.filter((stream) => !streams.includes(stream));
+    this.#streams = streams;
+    for (const stream of others) stream.cancel();
   }
 
   /** Gives up the leases that have expired, and sends the renewals that are due. */
@@ -156,39 +193,46 @@ export class KeepAlive {
         this.#leases.delete(lease.id);
         const text = `the lease was not renewed in time${this.#lastError === null ? "" : `: ${this.#lastError.message}`}`;
         lease.onLost(new ClientError("deadlineExceeded", text, { cause: this.#lastError }));
-      } else if (now >= lease.renewAt && this.#stream !== null) {
-        lease.unansweredSentAt.push(now);
+      } else if (now >= lease.renewAt && this.#streams.length > 0) {
         lease.renewAt = now + renewalMs(lease.ttlMs);
-        this.#stream.send({ id: lease.id });
+        renew(lease, this.#streams);
       }
     }
   }
 
-  /** Returns the milliseconds until a lease expires or, if there is a stream, is due for renewal. At most `CHECK_MAX_MS`. */
+  /** Returns the milliseconds until a lease expires, or a renewal or another stream is due. At most `CHECK_MAX_MS`. */
   #msUntilDue(): number {
     const now = performance.now();
-    let next = now + CHECK_MAX_MS;
+    let next = Math.min(now + CHECK_MAX_MS, this.#nextOpenAt());
     for (const { renewAt, expiresAt } of this.#leases.values())
-      next = Math.min(next, this.#stream === null ? expiresAt : Math.min(renewAt, expiresAt));
+      next = Math.min(next, this.#streams.length === 0 ? expiresAt : Math.min(renewAt, expiresAt));
     return Math.max(1, next - now);
   }
 
-  #onMessage({ id, ttl }: LeaseKeepAliveResponse): void {
+  #onMessage(stream: Stream, { id, ttl }: LeaseKeepAliveResponse): void {
+    if (!this.#streams.includes(stream)) return;
+    this.#keepOnly([stream]);
+    this.#answeredAt = performance.now();
+    this.#backoff = { attempts: 0, startedAt: 0, pauseMs: 0 };
+    this.#lastError = null;
     const lease = this.#leases.get(id);
-    const sentAt = lease?.unansweredSentAt.shift();
+    const unanswered = lease?.unanswered.get(stream) ?? [];
+    const sentAt = unanswered.shift();
     if (lease === undefined || sentAt === undefined) return;
     if (ttl <= 0) {
       this.#leases.delete(id);
       lease.onLost(new ClientError("notFound", API_ERRORS.leaseNotFound.text));
       return;
     }
+    lease.isConfirmed = unanswered.length === 0;
     lease.ttlMs = ttl * 1000;
     lease.expiresAt = sentAt + lease.ttlMs;
   }
 
-  #onEnd(error: ClientError | null): void {
-    this.#stream = null;
-    this.#lastError = error ?? this.#lastError;
+  #onEnd(stream: Stream | null, error: ClientError | null): void {
+    this.#streams = this.#streams.filter((other) => other !== stream);
+    // The client's own cancellation is no cause.
+    if (error !== null && error.code !== "cancelled") this.#lastError = error;
     this.#wakeLoop();
   }
 
@@ -196,6 +240,14 @@ export class KeepAlive {
     const all = Array.from(this.#leases.values());
     this.#leases.clear();
     for (const lease of all) lease.onLost(error);
+  }
+}
+
+function renew(lease: RenewedLease, streams: readonly Stream[]): void {
+  lease.isConfirmed = false;
+  for (const stream of streams) {
+    lease.unanswered.set(stream, [...(lease.unanswered.get(stream) ?? []), performance.now()]);
+    stream.send({ id: lease.id });
   }
 }
 

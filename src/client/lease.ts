@@ -26,10 +26,10 @@ import {
   object,
   rule,
 } from "./check.ts";
-import { ClientError, withUnknownOutcome } from "./error.ts";
+import { ClientError, unansweredError, withUnknownOutcome } from "./error.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { type CallKind, isStreamRetryable, REJECTIONS_MAX, REPEATABLE } from "./retry.ts";
-import type { CallOptions } from "./time.ts";
+import type { CallOptions, Deadline } from "./time.ts";
 
 /** The default TTL of the lease behind a lock, an election, or a registration. */
 export const DEFAULT_TTL_SECONDS = 10;
@@ -163,12 +163,14 @@ export class Leases {
   /** Grants a lease and renews it until it is revoked, abandoned or lost. */
   async keep(ttl: number, options: KeepOptions = {}): Promise<KeptLease> {
     let grantedAt = performance.now();
+    const startedAt = grantedAt;
     const granted = await this.grant(ttl, options);
     // The client counts the time to live from when it first sent the grant. If failed attempts have used up half of that time,
     // renew the lease at once.
     if (performance.now() - grantedAt > (granted.ttl * 1000) / 2) {
       grantedAt = performance.now();
-      await this.renew(granted.id, options);
+      const timeoutMs = Math.max(0, this.#calls.deadline(options).leftMs - (grantedAt - startedAt));
+      await this.renew(granted.id, { ...options, timeoutMs });
     }
     // Revoking an id that the caller chose is not repeatable: another client may grant that id again between two attempts.
     const revokeKind: CallKind = options.id ? "write" : REPEATABLE;
@@ -197,14 +199,23 @@ export class Leases {
     check("id", id, ID);
     check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
+    let lastError: ClientError | null = null;
     let rejections = 0;
-    // Counts that a member has rejected the token. Returns whether the client may log in once more.
-    const onTokenRejected = (): boolean => ++rejections <= REJECTIONS_MAX;
-    for (;;) {
-      deadline.check(null);
-      const response = await this.#renewOnNewStream(id, deadline.leftMs, options, onTokenRejected);
-      if (response !== null) return response;
-      await deadline.wait(RENEW_AGAIN_MS);
+    for (let round = 0; ; round++) {
+      deadline.check(lastError);
+      const { result, isTokenReplaced } = await this.#renewOnNewStream(id, deadline, options);
+      if (!(result instanceof ClientError)) {
+        // A member answers for an unknown lease with a time to live of 0, not with an error.
+        if (result.ttl <= 0) throw new ClientError("notFound", API_ERRORS.leaseNotFound.text);
+        return result;
+      }
+      const mayRetry = isTokenReplaced
+        ? ++rejections <= REJECTIONS_MAX
+        : isStreamRetryable(result.code);
+      if (!mayRetry) throw result;
+      // An attempt that is cut short by the deadline must not hide why the earlier ones failed.
+      if (lastError === null || deadline.leftMs > 0) lastError = result;
+      await deadline.backOff(round);
     }
   }
 
@@ -249,62 +260,34 @@ export class Leases {
     return new KeptLease(this.#calls, granted, controller, stopRenewals, revokeKind);
   }
 
-  /**
-   * Makes one attempt of `renew`, and returns the response. Returns null if the stream broke, if its token must be replaced, or
-   * if no response came before the deadline or an abort.
-   */
-  async #renewOnNewStream(
-    id: bigint,
-    leftMs: number,
-    options: CallOptions,
-    onTokenRejected: () => boolean,
-  ): Promise<LeaseKeepAliveResponse | null> {
-    const firstResponse = deferred<Renewal>();
-    const deadline = this.#calls.deadline({ ...options, timeoutMs: leftMs });
+  /** Makes one attempt of `renew`. */
+  async #renewOnNewStream(id: bigint, deadline: Deadline, options: CallOptions): Promise<Renewal> {
+    const first = deferred<LeaseKeepAliveResponse | ClientError | null>();
     const stream = await this.#calls.stream(
       LeaseService.leaseKeepAlive,
       { id },
       "read",
-      {
-        onMessage: (message) => firstResponse.resolve(message),
-        onEnd: (error) => firstResponse.resolve(error),
-      },
-      { ...options, timeoutMs: leftMs },
+      { onMessage: (message) => first.resolve(message), onEnd: (error) => first.resolve(error) },
+      { ...options, timeoutMs: deadline.leftMs },
     );
-    let response: Renewal = null;
-    try {
-      // `response` stays null if the time runs out or the call is aborted first.
-      await deadline.wait(
-        leftMs,
-        firstResponse.promise.then((value) => (response = value)),
-      );
-    } finally {
-      stream.cancel();
-    }
-    return readRenewal(response, (error) => stream.maybeDiscardToken(error) && onTokenRejected());
+    const healthCheck = this.#calls.probeWhenLate(stream.endpoint, options, deadline);
+    await deadline.wait(Number.POSITIVE_INFINITY, first.promise);
+    healthCheck.cancel();
+    // This has an effect only if the deadline or an abort has ended the wait.
+    first.resolve(null);
+    stream.cancel();
+    let result = await first.promise;
+    // A failed health check cancels the stream.
+    if (result === null || (result instanceof ClientError && result.code === "cancelled"))
+      result = unansweredError(stream.endpoint.name);
+    const isTokenReplaced = result instanceof ClientError && stream.maybeDiscardToken(result);
+    return { result, isTokenReplaced };
   }
 }
 
-/** Pause before another stream is opened. */
-const RENEW_AGAIN_MS = 50;
-
-/** The first response of a stream, or its error. Null if there was neither. */
-type Renewal = LeaseKeepAliveResponse | ClientError | null;
-
-/**
- * Returns the response, or null if the renewal should be tried on another stream. Throws if that would not help. If the error
- * is a rejected token, `maybeReplaceToken` discards that token, and returns true if another login is allowed.
- */
-function readRenewal(
-  response: Renewal,
-  maybeReplaceToken: (error: ClientError) => boolean,
-): LeaseKeepAliveResponse | null {
-  if (response instanceof ClientError) {
-    if (isStreamRetryable(response.code) || maybeReplaceToken(response)) return null;
-    throw response;
-  }
-  // A member answers for an unknown lease with a time to live of 0, not with an error.
-  if (response !== null && response.ttl <= 0)
-    throw new ClientError("notFound", API_ERRORS.leaseNotFound.text);
-  return response;
+interface Renewal {
+  /** The first response of a stream, or why there was none. */
+  readonly result: LeaseKeepAliveResponse | ClientError;
+  /** Whether the member has rejected the token, and the next attempt logs in again. */
+  readonly isTokenReplaced: boolean;
 }

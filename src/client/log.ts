@@ -29,7 +29,7 @@ import {
   optional,
 } from "./check.ts";
 import { ClientError, toClientError } from "./error.ts";
-import { retryPauseMs, isStreamRetryable, isTokenRejected, REJECTIONS_MAX } from "./retry.ts";
+import { isStreamRetryable, isTokenRejected, REJECTIONS_MAX } from "./retry.ts";
 import { onAborted } from "./time.ts";
 
 export type { LogMark, LogRecord };
@@ -137,7 +137,7 @@ export class Log {
           ? tokenRejections <= REJECTIONS_MAX
           : isStreamRetryable(lastError.code);
         if (!mayRetry) throw lastError;
-        await deadline.wait(retryPauseMs(round));
+        await deadline.backOff(round);
       }
     }
   }

@@ -32,19 +32,20 @@ export class Tokens {
     return this.user === null ? this.#givenToken : this.#loginToken;
   }
 
-  /** Returns the token, and logs in if necessary. Empty if no token is needed. After a failure, the next call tries again. */
-  async get(): Promise<string> {
-    if (this.user === null) return this.#givenToken;
-    const login = (this.#login ??= this.#authenticate(this.user));
-    try {
-      const token = await login;
-      // Another call may have discarded or replaced this login in the meantime.
-      if (this.#login === login) this.#loginToken = token;
-      return token;
-    } catch (thrown) {
-      if (this.#login === login) this.#login = null;
-      throw thrown;
-    }
+  /**
+   * Returns the token, and logs in if necessary. Empty if no token is needed. Concurrent calls get the same promise. After a
+   * failure, the next call tries again.
+   */
+  get(): Promise<string> {
+    if (this.user === null) return Promise.resolve(this.#givenToken);
+    this.#login ??= this.#authenticate(this.user).then(
+      (token) => (this.#loginToken = token),
+      (thrown: unknown) => {
+        this.#login = null;
+        throw thrown;
+      },
+    );
+    return this.#login;
   }
 
   /** Called when a member has rejected `token`. Discards it, unless another call has already replaced it. */

@@ -15,7 +15,7 @@ import { ClientError, toClientError, withUnknownOutcome } from "./error.ts";
 import type { KeyValue } from "./key-value.ts";
 import { op } from "./op.ts";
 import { mayResend } from "./retry.ts";
-import type { CallOptions } from "./time.ts";
+import type { CallOptions, Deadline } from "./time.ts";
 import type { Txn } from "./txn.ts";
 
 /**
@@ -53,14 +53,18 @@ export async function update(
   for (let conflicts = 1; ; conflicts++) {
     const { responses } = await reads.do(op.get(key)).commit(nextCall());
     const row = responses[0] ?? null;
-    const value = await change(row);
+    const value = await deadline.limit(Promise.resolve(change(row)), unfinishedError);
     check("the result of change", value, nullable(BYTES));
     if (value === undefined || (value === null && row === null)) return row;
-    const written = await write(writes, key, row, value, nextCall);
+    const written = await write(writes, key, row, value, nextCall, deadline);
     if (written !== "conflict") return written;
     conflict = new ClientError("aborted", "other clients keep changing the key");
     await deadline.wait(backoffMs(CONFLICT_BACKOFF, conflicts, { next: Math.random }));
   }
+}
+
+function unfinishedError(): ClientError {
+  return new ClientError("deadlineExceeded", "the function of the update has not returned");
 }
 
 /** Replaces `row`, and returns the new row. "conflict" means that the write was not applied, and never will be. */
@@ -70,13 +74,14 @@ async function write(
   row: KeyValue | null,
   value: Bytes | null,
   nextCall: () => CallOptions,
+  deadline: Deadline,
 ): Promise<KeyValue | null | "conflict"> {
   const txn = writes
     .if(compare.modRevision(key, "=", row?.modRevision ?? 0))
     .do(value === null ? op.delete(key) : op.put(key, value, { lease: row?.lease }), op.get(key))
     .else(op.get(key));
   let unanswered: ClientError | null = null;
-  for (;;) {
+  for (let round = 0; ; round++) {
     let result;
     try {
       result = await txn.commit(nextCall());
@@ -85,6 +90,7 @@ async function write(
       if (row === null || !mayResend(thrown))
         throw unanswered === null ? thrown : withUnknownOutcome(toClientError(thrown));
       unanswered = thrown;
+      await deadline.backOff(round);
       continue;
     }
     if (result.succeeded) return result.responses[1];
