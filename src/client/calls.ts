@@ -284,7 +284,7 @@ export class Calls {
     return { endpoint: await choose(), token };
   }
 
-  /** All calls share one login, which has the client's timeout. A call may give up before it, or go on to wait for the next one. */
+  /** All calls share one login, which has the client's timeout. A call may give up before it, or wait for the next one. */
   async #awaitLogin({ deadline }: Attempts): Promise<string> {
     let cause = new ClientError("unavailable", "no answer to the login");
     const latestCause = (): ClientError => (cause = this.#login?.lastError ?? cause);

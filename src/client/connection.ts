@@ -115,7 +115,7 @@ export class Connection {
     if (this.#isRetired) this.close();
   }
 
-  /** Cancels the streams that may be waiting, and the newest that is not. If a probe gets no answer even then, the member hangs. */
+  /** Cancels the streams that may be waiting, and the newest that is not. If a probe still gets no answer, the member hangs. */
   async #makeRoomOrClose(): Promise<void> {
     for (const stream of Array.from(this.#unheard)) this.#cancel(stream);
     const newest = Array.from(this.#streams).at(-1);

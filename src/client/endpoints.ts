@@ -79,7 +79,7 @@ export class Endpoints {
     return added;
   }
 
-  /** Returns a connected member, preferably one that the call has not tried. Waits for one until the deadline, and then throws. */
+  /** Returns a connected member, preferably one that the call has not tried. Throws if there is none by the deadline. */
   async acquire(attempts: Attempts): Promise<Endpoint> {
     const { tried, deadline, lastError } = attempts;
     let errorToReport = lastError;
