@@ -5,6 +5,11 @@ export const BUMP_REVISION = 1_000_000_000;
 /** From here on, Lua prints a number with an exponent, and its clients can no longer send a revision back. */
 export const REVISION_LIMIT = 100_000_000_000_000;
 
+/** A client that watches from such a revision wants no events. etcd's grpc-proxy does that to notice the loss of the leader. */
+export function isNeverReached(revision: number): boolean {
+  return revision >= REVISION_LIMIT;
+}
+
 // Restores by different releases must agree on the minimum, so these three never change.
 const EPOCH_UNIX_MS = Date.UTC(2025, 0);
 /** More than a cluster writes over a long time, so that the minimum stays ahead of it. */

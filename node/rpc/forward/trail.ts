@@ -138,7 +138,7 @@ export class WatchTrail implements Trail {
     }
     // With a reason, the revision before `compactRevision` was not compacted, but is too large for the stand-in to send.
     const isTooLarge = response.cancelReason !== "";
-    if (compactRevision > 0 && (isTooLarge || this.#canContinueHere(watchId))) {
+    if (compactRevision > 0 && (isTooLarge || this.#canContinueHere(response))) {
       this.staysUntilRevision = isTooLarge ? compactRevision - 1 : compactRevision;
       return null;
     }
@@ -189,9 +189,11 @@ export class WatchTrail implements Trail {
   }
 
   /** Whether this member's history and log still have the changes that the watcher needs. */
-  #canContinueHere(watchId: bigint): boolean {
+  #canContinueHere({ watchId, compactRevision }: WatchResponse): boolean {
     const watcher = this.#watchers.get(watchId);
     if (watcher?.hasBegun !== true) return false;
+    // The compaction has taken nothing from such a watcher. The stand-in has found that it comes from another history.
+    if (watcher.nextRevision >= compactRevision) return false;
     const nextRevision = this.#shadow.advance(toWatchId(watchId), watcher.nextRevision);
     return nextRevision >= this.#context.machine.store.compactRevision;
   }

@@ -9,6 +9,7 @@ import {
   WATCH_REASONS,
   type ApiError,
 } from "../../../src/api/api-errors.ts";
+import { isNeverReached } from "../../../src/api/bump-revision.ts";
 import {
   decodeWatchRequest,
   encodeWatchResponse,
@@ -50,6 +51,7 @@ import {
   toLogin,
 } from "../access/principal.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
+import { endForeignWatchers, isFarAhead } from "./foreign-watchers.ts";
 import { WatchOutbox } from "./watch-outbox.ts";
 import { type PackedMessage, packedMessagesOf, sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
@@ -281,6 +283,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     this.#principal = login && fromLogin(this.#context, login);
     this.#context.watch.adopt(this.#stream, watchers.map(toWatchRequest), nextWatchId);
     this.recheck();
+    void endForeignWatchers(this.#context, this.#stream);
   }
 
   /**
@@ -328,11 +331,17 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     for (const watcher of this.#stream.watchers.values()) {
       if (grants !== null && mayWatch(grants, watcher)) continue;
       const error = identityError ?? API_ERRORS.permissionDenied;
-      this.#context.recorder.onStreamRequestFailed(this.#call, error.text);
+      this.#recordDenial(watcher.startRevision, error);
       this.#cancelReason = statusText(error);
       watch.cancel(this.#stream, watcher.id);
       this.#cancelReason = "";
     }
+  }
+
+  /** A watcher that wants no events misses none. etcd's grpc-proxy keeps asking for one, also if it has no user. */
+  #recordDenial(startRevision: number, { text }: ApiError): void {
+    if (!isNeverReached(startRevision))
+      this.#context.recorder.onStreamRequestFailed(this.#call, text);
   }
 
   #permissionError(principal: Principal, range: KeyRange): ApiError | null {
@@ -435,7 +444,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       return;
     }
     if (authError !== null) {
-      this.#context.recorder.onStreamRequestFailed(this.#call, authError.text);
+      this.#recordDenial(request.startRevision, authError);
       this.#rejectCreate(statusText(authError));
       return;
     }
@@ -449,7 +458,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     if (outcome.kind === "created") {
       // A watcher of a compacted revision is created too, and then canceled.
       const { startRevision } = request;
-      if (startRevision === 0 || startRevision >= this.#context.machine.store.compactRevision)
+      if (isFarAhead(this.#context, request)) void endForeignWatchers(this.#context, this.#stream);
+      else if (startRevision === 0 || startRevision >= this.#context.machine.store.compactRevision)
         this.#context.recorder.onStreamRequestSucceeded(this.#call);
       return;
     }

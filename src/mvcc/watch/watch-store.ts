@@ -10,6 +10,7 @@
  *
  * The events of a synced watcher are pending until `flush` delivers them in one response (pending-events.ts).
  */
+import { isNeverReached } from "../../api/bump-revision.ts";
 import { assert } from "../../base/assert.ts";
 import type { MemoryAccount } from "../../base/memory-account.ts";
 import type { Random } from "../../base/ports.ts";
@@ -88,7 +89,7 @@ export class WatchStore {
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
   #watcherCount = 0;
   #eventsDelivered = 0;
-  /** The watcher with the highest start revision, among those that began in the future. */
+  /** The watcher with the highest start revision, among those that began in the future and want events. */
   #furthestAhead: Watcher | null = null;
 
   constructor(options: WatchStoreOptions) {
@@ -161,6 +162,7 @@ export class WatchStore {
   }
 
   #trackFurthestAhead(watcher: Watcher): void {
+    if (isNeverReached(watcher.startRevision)) return;
     const highest = Math.max(this.#revision + 1, this.#furthestAhead?.startRevision ?? 0);
     if (watcher.startRevision > highest) this.#furthestAhead = watcher;
   }
@@ -281,6 +283,12 @@ export class WatchStore {
     stream.watchers.delete(watchId);
     this.#deliver(stream, "canceled", watchId, NO_EVENTS);
     return true;
+  }
+
+  /** Ends a watcher as if its revision were compacted. Clients recognize that by a compact revision above 0. */
+  endAsCompacted(watcher: Watcher): void {
+    if (watcher.closed) return;
+    this.#end(watcher, "compacted", Math.max(1, this.#history.compactRevision));
   }
 
   /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */

@@ -88,6 +88,12 @@ it("a watcher ends as compacted only if its own member has compacted its positio
   assert.deepEqual([ended.onResponse(compacted), watchersOf(ended)], [[compacted], []]);
 });
 
+it("a watcher that the stand-in ends although it needs nothing compacted is not taken back", () => {
+  const foreign = response(0n, 0, { canceled: true, compactRevision: 10 });
+  const trail = movedTrail();
+  assert.deepEqual([trail.onResponse(foreign), watchersOf(trail)], [[foreign], []]);
+});
+
 it("a stream is overtaken while its own member has an event that the stand-in has not delivered", () => {
   const { history, store } = new Setup();
   const apply = (key) => {

@@ -196,6 +196,8 @@ describe("WatchStore, delivering", () => {
     setup.watch("a", { startRevision: 2 });
     assert.equal(ahead(), null);
     for (const startRevision of [3, 12]) setup.watch("a", { startRevision });
+    // That of etcd's grpc-proxy must not hide the others.
+    setup.watch("a", { startRevision: Number.MAX_SAFE_INTEGER });
     assert.equal(ahead(), 10);
     setup.store.cancel(setup.stream, 2);
     assert.equal(ahead(), 1);

@@ -1,0 +1,27 @@
+/** Watches at future revisions, on a real member. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { BUMP_REVISION, minRevisionAt } from "../../src/api/bump-revision.ts";
+import { Client, CompactedError } from "../../src/client/client.ts";
+import { PATIENT } from "../support/patient.ts";
+import { withMembers } from "./support.ts";
+
+it("a watch from before a restore ends as compacted, and other future watches wait", () =>
+  withMembers(1, [], async ({ endpoints }) => {
+    await using client = new Client({ endpoints: [endpoints], ...PATIENT });
+    const ended: number[] = [];
+    // The store is at revision 1. etcd's grpc-proxy watches at the highest revision.
+    for (const fromRevision of [500, 1 + BUMP_REVISION, Number.MAX_SAFE_INTEGER]) {
+      const watch = client.watch("k", { fromRevision });
+      await watch.started;
+      Array.fromAsync(watch).catch(() => ended.push(fromRevision));
+    }
+    for (const fromRevision of [2 + BUMP_REVISION, minRevisionAt(Date.UTC(2027, 0))]) {
+      const watch = client.watch("k", { fromRevision, signal: AbortSignal.timeout(60_000) });
+      await assert.rejects(Array.fromAsync(watch), (error) => {
+        assert.ok(error instanceof CompactedError, String(error));
+        return error.compactRevision === 1;
+      });
+    }
+    assert.deepEqual(ended, []);
+  }));
