@@ -1,4 +1,5 @@
 /** Implements `quorate ctl make-mirror`, which copies keys to another cluster and then keeps copying their changes. */
+import { toKey } from "../../../src/base/bytes.ts";
 import {
   type Client,
   ClientError,
@@ -121,8 +122,12 @@ class Mirror {
     }
   }
 
-  /** Writes the changes of one revision, in one transaction unless they exceed --max-txn-ops. */
-  async #write(events: readonly WatchEvent[]): Promise<void> {
+  /**
+   * Writes the changes of one revision, in one transaction unless they exceed --max-txn-ops. A revision can change a key twice,
+   * which the destination would reject, so only the last change of each key is written.
+   */
+  async #write(all: readonly WatchEvent[]): Promise<void> {
+    const events = [...new Map(all.map((event) => [toKey(event.row.key), event])).values()];
     const { flags, unlimited } = this.#ctl;
     const limit = flags["max-txn-ops"];
     for (const chunk of chunksOf(events, limit > 0 ? limit : events.length)) {
