@@ -178,7 +178,7 @@ export class EtcdReading {
           return unreachable(bucket);
       }
     } catch (error) {
-      // A "configuration" error comes from `checkVersion`: the database is too new, but not damaged.
+      // A "configuration" error says that the database is too new or its revision too high, but it is not damaged.
       if (error instanceof QuorateError && error.code === "configuration") throw error;
       throw new QuorateError("corruption", describeInvalid(bucket, key), error);
     }

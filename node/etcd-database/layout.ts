@@ -18,6 +18,7 @@
  * ```
  */
 import { readU64 } from "../../src/base/big-endian.ts";
+import { QuorateError } from "../../src/base/errors.ts";
 import { REVISION_KEY_BYTES, writeRevisionKey } from "../../src/mvcc/revision.ts";
 
 export const EtcdBucket = {
@@ -77,7 +78,10 @@ export function etcdRevisionOf(main: number): Buffer {
   return toEtcdRevision(key);
 }
 
-/** Converts etcd's revision key to the store's. Null if it is invalid, or if a part exceeds the safe integers. */
+/**
+ * Converts etcd's revision key to the store's. Null if it is invalid. Throws "configuration" if the revision is valid in etcd,
+ * but exceeds the safe integers.
+ */
 export function fromEtcdRevision(bytes: Uint8Array): Buffer | null {
   const { length } = bytes;
   const tombstone = length === ETCD_REVISION_BYTES_MAX && bytes[length - 1] === TOMBSTONE_SUFFIX;
@@ -86,6 +90,12 @@ export function fromEtcdRevision(bytes: Uint8Array): Buffer | null {
   const key = Buffer.allocUnsafe(length - 1);
   key.set(bytes.subarray(0, MAIN_BYTES), 0);
   key.set(bytes.subarray(MAIN_BYTES + 1), MAIN_BYTES);
-  const isSafe = Number.isSafeInteger(readU64(key, 0)) && Number.isSafeInteger(readU64(key, 8));
-  return isSafe ? key : null;
+  if (!Number.isSafeInteger(readU64(key, 8))) return null;
+  if (Number.isSafeInteger(readU64(key, 0))) return key;
+  const main = key.readBigInt64BE(0);
+  if (main < 0n) return null;
+  throw new QuorateError(
+    "configuration",
+    `the database has the revision ${main}, and Quorate supports revisions up to ${Number.MAX_SAFE_INTEGER}: copy the keys to a new cluster with etcd's "etcdctl make-mirror", and restart the clients`,
+  );
 }

@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { commandLine } from "../../../../../../node/cli/base/greeting.ts";
 import { readProgress } from "../../../../../../node/boot/boot-disk.ts";
 import { ENDED_BY_SIGNAL } from "../../../../../../node/cli/base/command-io.ts";
+import { etcdRevisionOf } from "../../../../../../node/etcd-database/layout.ts";
 import { DataDir } from "../../../../../../node/storage/data-dir.ts";
 import { logMetadata } from "../../../../../../node/storage/read-only-log.ts";
 import { Bucket } from "../../../../../../src/backend/buckets.ts";
@@ -224,6 +225,18 @@ describe("quorate snapshot restore", () => {
 });
 
 describe("quorate snapshot restore rejects, and writes nothing", () => {
+  it("a revision that only etcd supports, without calling it damage", async () => {
+    const high = Buffer.from(database);
+    const lastKeyAt = high.lastIndexOf(etcdRevisionOf(revision));
+    high.writeBigInt64BE(2n ** 56n, lastKeyAt);
+    using at = place(withDigest(high));
+    const { code, stderr } = await restore(at);
+    assert.equal(code, 2);
+    assert.match(stderr, /revision 72057594037927936, .* up to 9007199254740991/);
+    assert.doesNotMatch(stderr, /damaged/);
+    assert.equal(existsSync(at.dataDir), false);
+  });
+
   const foreign = Buffer.alloc(8192, 1);
   const altered = Buffer.from(database);
   altered[9000] = (altered[9000] ?? 0) ^ 1;
