@@ -5,6 +5,7 @@
 import type { MemberVitals, SetAside } from "../../src/api/gen/events.ts";
 import type { OnTurnedAway, ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
+import type { Lessor } from "../../src/lease/lessor.ts";
 import { ignoredPeers } from "../config/initial-cluster.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
 import { readSoftLimit, countOpenFiles } from "../runtime/process-limits.ts";
@@ -185,6 +186,7 @@ export class Recorder {
       keepsAllHistory: config.autoCompaction.mode === "off",
       setAside: setAside ?? [],
       isFallingBehind: this.#lag.isFallingBehind,
+      emptyLeases: countEmptyLeases(machine.lessor),
       knowsSetAside: setAside !== null,
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),
@@ -218,4 +220,10 @@ export class Recorder {
     events.add({ kind: "start", cause, unixMs, lastSeenUnixMs, version: QUORATE_VERSION });
     if (rebuilt) events.add({ kind: "dataReplaced", cause: "damaged", unixMs });
   }
+}
+
+function countEmptyLeases(lessor: Lessor): number {
+  let count = 0;
+  for (const { keyCount } of lessor.all()) if (keyCount === 0) count++;
+  return count;
 }

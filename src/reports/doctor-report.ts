@@ -48,6 +48,7 @@ export type FindingKind =
   | "stuckClient"
   | "rejectedConnections"
   | "leasesEnded"
+  | "emptyLeases"
   /** Only with the severity `ok`: `cause` names earlier data on a member's volume, and how to restore or delete it. */
   | "setAside"
   /** Only with the severity `ok`: `cause` says what was checked, and what was not. */

@@ -61,6 +61,18 @@ describe("quorate ctl doctor", () => {
     );
   });
 
+  it("mentions leases that pile up without keys", () =>
+    withMembers(1, [], async ({ endpoints }) => {
+      await using client = new Client({ endpoints: [endpoints], timeoutMs: 60_000 });
+      const grant = (id: bigint) => client.call(Lease.leaseGrant, { id, ttl: 3_600 }, "write");
+      for (let from = 1; from <= 10_000; from += 500)
+        await Promise.all(Array.from({ length: 500 }, (_, at) => grant(BigInt(from + at))));
+      await grant(10_001n);
+      await client.kv.put("k", "", { lease: 1n });
+      const { cause } = await awaitFinding([`--endpoints=${endpoints}`], "emptyLeases", null);
+      assert.equal(cause, "10,000 leases have no keys.");
+    }));
+
   it("names clients that wait without an error", () =>
     withMembers(1, ["--max-concurrent-streams=8"], async ({ endpoints }) => {
       const options = { endpoints: [endpoints], timeoutMs: 60_000 };

@@ -505,14 +505,19 @@ export interface MemberVitals {
   knowsSetAside: boolean;
   /** The member applies entries more slowly than they are committed. */
   isFallingBehind: boolean;
+  /** The number of leases without keys. 0 before 0.5.0. */
+  emptyLeases: number;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false, isFallingBehind: false };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false, isFallingBehind: false, emptyLeases: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.emptyLeases !== 0) {
+    w.int(208, m.emptyLeases);
+  }
   if (m.isFallingBehind) {
     w.bool(200, m.isFallingBehind);
   }
@@ -614,7 +619,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -739,6 +744,10 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
       }
       case 200: {
         m.isFallingBehind = r.bool();
+        break;
+      }
+      case 208: {
+        m.emptyLeases = r.int64();
         break;
       }
       default:

@@ -134,6 +134,10 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
     "Restart that client (docs/troubleshooting.md).",
   ],
   rejectedConnections: ["Those clients are not served.", CLOSE_CONNECTIONS],
+  emptyLeases: [
+    "Each takes memory on every member until it expires, and then a write.",
+    "Have the client reuse its lease, or revoke the ones that it no longer needs. `quorate ctl lease list --holders` shows who holds them.",
+  ],
   leasesEnded: [
     "Their keys were deleted, and their holders lost locks and leaderships.",
     "`quorate ctl lease history` lists them. A longer TTL outlasts such a fault.",

@@ -64,7 +64,7 @@ const SUBJECTS: readonly Subject[] = [
     applies: ({ length }) => length > 1,
   },
   { name: "CPU", kinds: ["throttled", "stalled", "paused"], obstacle: needsEvents },
-  { name: "memory", kinds: ["memory"], obstacle: needsEvents },
+  { name: "memory", kinds: ["memory", "emptyLeases"], obstacle: needsEvents },
   {
     name: "quota",
     kinds: ["quota", "fragmented"],

@@ -27,6 +27,16 @@ export interface Evidence {
   readonly growth: Growth | null;
   /** The longest time for which a client has been waiting for a lock. */
   readonly lockWaitMs?: number;
+  readonly standstills?: readonly Standstill[];
+}
+
+/** A member that has not advanced while `doctor` watched it, although it lacks these entries or revisions. */
+export interface Standstill {
+  readonly member: string;
+  readonly entries: number;
+  readonly revisions: number;
+  /** Whether it knows that they are committed, so that it only has to apply them. */
+  readonly hasEntries: boolean;
 }
 
 export interface Growth {

@@ -132,6 +132,13 @@ export function quorumOf({ members }: Evidence): { voters: string[]; needed: num
   return { voters, needed: Math.floor(voters.length / 2) + 1 };
 }
 
+/** Returns what it means for the cluster that a voter is of no use now. */
+export function lostVoterEffect({ members }: Evidence): string {
+  return members.some(({ status }) => status?.hasLeader)
+    ? "The cluster tolerates one failure less."
+    : "The cluster has no leader, and may need this member for a quorum.";
+}
+
 export function sum<Item>(items: readonly Item[], of: (item: Item) => number): number {
   return items.reduce((total, item) => total + of(item), 0);
 }

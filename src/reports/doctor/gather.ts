@@ -5,6 +5,7 @@
  */
 import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
+import type { StatusResponse } from "../../api/gen/maintenance.ts";
 import { span } from "../../base/time-text.ts";
 import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
@@ -18,7 +19,8 @@ import { readWriters } from "../writers.ts";
 import { CLOSES_AT_ONCE, closesAtOnce } from "./closing.ts";
 import type { Alarm, Evidence, Growth, MemberEvidence, Readings, Status } from "./evidence.ts";
 import { compareHashes, type DepthOptions } from "./hashes.ts";
-import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics.ts";
+import { memberIdOf, positionOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics.ts";
+import { findStandstills, type Observed, type Position } from "./progress.ts";
 
 /** Events are read from this long before the requested time, because a cause may end this long before its last effect does. */
 const CAUSES_BEFORE_MS = 60_000;
@@ -81,6 +83,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   // The evidence about the whole cluster that needs further calls.
   const writers = await readWritersIfCounted(client, survey, vitals);
   const lockWaits = await readLockWaits(client, survey, vitals, gaps);
+  const standstills = await findStandstills(observedOf(client, survey, members), gaps, signal);
   const hashComparison = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
 
@@ -97,6 +100,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
     events,
     growth,
     lockWaitMs: lockWaits[0]?.waitMs ?? 0,
+    standstills,
     ...hashComparison,
   };
   const evidence = { unixMs, sinceUnixMs, ...observations };
@@ -136,6 +140,27 @@ async function evidenceOfReached(
   const why = typeof scraped === "string" ? scraped : "another member answers at its address";
   gaps.push(`Could not get metrics from ${name}: ${why}.`);
   return { ...withoutReadings, readings: null };
+}
+
+/** `members` begins with the reached members, in their order. */
+function observedOf(
+  client: Client,
+  { reached }: Survey,
+  members: readonly MemberEvidence[],
+): Observed[] {
+  const positionIn = ({ raftIndex, raftAppliedIndex, header }: StatusResponse): Position => ({
+    committedIndex: raftIndex,
+    appliedIndex: raftAppliedIndex,
+    revision: header?.revision ?? 0,
+  });
+  return reached.map(({ id, endpoint, status }, at) => ({
+    member: members[at] as MemberEvidence,
+    first: positionIn(status),
+    async look() {
+      const next = await client.maintenance.status({ endpoint });
+      return next.header?.memberId === id ? positionIn(next) : null;
+    },
+  }));
 }
 
 /**
@@ -190,6 +215,16 @@ async function gatherWithoutLogin(
   const gap =
     `Could not get the names, alarms, and events of the members: ${why}. Only the metrics of the given endpoints were read. ` +
     "Logging in with a password needs a quorum; a client certificate or --auth-jwt-token does not.";
+  const gaps = hasNoMetrics ? [] : [gap];
+  const observed = scrapes.flatMap(([, scraped], at): Observed[] => {
+    if (typeof scraped === "string") return [];
+    const look = async (): Promise<Position | null> => {
+      const next = await scrape(client.endpoints[at] as string, options.tls, options.signal);
+      return memberIdOf(next) === memberIdOf(scraped) ? positionOf(next) : null;
+    };
+    return [{ member: members[at] as MemberEvidence, first: positionOf(scraped), look }];
+  });
+  const standstills = await findStandstills(observed, gaps, options.signal);
   const { sinceUnixMs } = options;
   const unavailableParts = {
     alarms: [],
@@ -199,10 +234,10 @@ async function gatherWithoutLogin(
     growth: null,
   };
   return {
-    evidence: { unixMs: Date.now(), sinceUnixMs, members, ...unavailableParts },
+    evidence: { unixMs: Date.now(), sinceUnixMs, members, standstills, ...unavailableParts },
     writers: null,
     lockWaits: [],
-    gaps: hasNoMetrics ? [] : [gap],
+    gaps,
   };
 }
 

@@ -6,7 +6,7 @@
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
 import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, type FaultKind, involves, ongoingPeriod } from "./fault.ts";
+import { type Fault, type FaultKind, involves, lostVoterEffect, ongoingPeriod } from "./fault.ts";
 
 /** The faults that can explain each impairment. If none of them was found, a fault of the first kind is reported. */
 const EXPLAINING_KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
@@ -23,7 +23,7 @@ const EXPLAINING_KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...Faul
 function effectOf(state: string): string {
   const { calls } = MEMBER_STATES[toMemberState(state) ?? "slow"];
   const clients = calls === "forward" ? "forwards calls" : "sends clients";
-  return `counts as impaired, so it is not ready, does not lead, and ${clients} to its peers. The cluster tolerates one failure less.`;
+  return `counts as impaired, so it is not ready, does not lead, and ${clients} to its peers.`;
 }
 
 /** Returns the faults that the other rules have found, with the impairments added. */
@@ -45,7 +45,7 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
     // The report prints the effect after the cause, so "It" refers to the member that the cause names. A fault of network links
     // belongs to no member, so the effect must name the member itself.
     const subject = explanation?.member === null ? member : "It";
-    const effect = `${subject} ${effectOf(vitals.state)}`;
+    const effect = `${subject} ${effectOf(vitals.state)} ${lostVoterEffect(evidence)}`;
     if (explanation !== undefined)
       all[all.indexOf(explanation)] = { ...explanation, effect: explanation.effect ?? effect };
     else {

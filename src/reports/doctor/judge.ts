@@ -26,6 +26,7 @@ import type { Evidence } from "./evidence.ts";
 import { type Fault, type FaultKind, coveringPeriod, splitIntoSeries, sum } from "./fault.ts";
 import { withImpairments } from "./impairment-rules.ts";
 import { linkFaults } from "./link-rules.ts";
+import { standstillFaults } from "./progress.ts";
 import { spaceFaults } from "./space-rules.ts";
 import { standingFaults } from "./standing-rules.ts";
 import { stateFaults } from "./state-rules.ts";
@@ -119,7 +120,7 @@ function findFaults(evidence: Evidence): readonly Fault[] {
     ...memberFaults,
     ...linkFaults(evidence, memberFaults),
   ]);
-  return [...faults, ...endpointFaults(evidence, faults)];
+  return [...faults, ...standstillFaults(evidence, faults), ...endpointFaults(evidence, faults)];
 }
 
 /** Merges similar incidents into findings, the most urgent first. `gaps` says what was left out because of `FINDINGS_MAX`. */

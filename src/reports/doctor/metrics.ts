@@ -10,6 +10,7 @@ import { hostAndPort, routeTo } from "../../client/route.ts";
 import { checkHost, indicatedName, readPem, type TlsOptions } from "../../client/tls.ts";
 import { printable } from "../report.ts";
 import type { Link, Readings, Status } from "./evidence.ts";
+import type { Position } from "./progress.ts";
 
 const TIMEOUT_MS = 3_000;
 /** etcd's metrics stay below 1 MiB even with `--metrics=extensive`. */
@@ -120,6 +121,14 @@ export function statusOf({ text }: Scrape): Status {
     storeBytes: valueOf(text, "etcd_mvcc_db_total_size_in_bytes"),
     usedBytes: valueOf(text, "etcd_mvcc_db_total_size_in_use_in_bytes"),
     quotaBytes: Math.max(0, valueOf(text, "etcd_server_quota_backend_bytes")),
+  };
+}
+
+export function positionOf({ text }: Scrape): Position {
+  return {
+    committedIndex: valueOf(text, "etcd_server_proposals_committed_total"),
+    appliedIndex: valueOf(text, "etcd_server_proposals_applied_total"),
+    revision: valueOf(text, "etcd_debugging_mvcc_current_revision"),
   };
 }
 

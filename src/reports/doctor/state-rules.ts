@@ -19,7 +19,7 @@ import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import { TWO_CLUSTERS_EFFECT } from "./endpoint-rules.ts";
 import type { Evidence, Link, MemberEvidence } from "./evidence.ts";
-import { type Fault, ongoingPeriod, quorumOf, periodOfAlarm } from "./fault.ts";
+import { type Fault, lostVoterEffect, ongoingPeriod, quorumOf, periodOfAlarm } from "./fault.ts";
 import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
@@ -43,6 +43,8 @@ const UNACKNOWLEDGED_ENTRIES = 5_000;
 export const WRITES_MIN = 12;
 /** The share of the limits on connections and open files at which a member is crowded. The alert has the same threshold. */
 const CROWDED_SHARE = 0.8;
+/** A client may keep a lease for a lock that it does not hold now, but few clusters have this many clients. */
+const EMPTY_LEASES = 10_000;
 const HANGING_WRITE_MS = 5_000;
 /** etcd counts leader changes without recording their times. A rollout does not explain this many in a day. */
 const LEADER_CHANGES_PER_DAY = 4;
@@ -68,6 +70,7 @@ export function stateFaults(evidence: Evidence): Fault[] {
   return [
     ...quorumFaults(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
+    ...leakedLeaseFaults(evidence),
     ...alarmFaults(evidence),
     ...hashFaults(evidence),
     ...clockFaults(evidence),
@@ -120,7 +123,7 @@ function downMemberFaults(
   const fault = { ...ongoingPeriod(evidence, forMs), kind: "down", member: name } as const;
   const impact = isLearner
     ? ({ severity: "warning", effect: "It is a learner, so the quorum does not need it." } as const)
-    : ({ severity: "problem" } as const);
+    : ({ severity: "problem", effect: lostVoterEffect(evidence) } as const);
   if (silence === NEVER_STARTED && peerEvent?.cause === "rejecting") {
     const cause = `${name} runs, but has not joined: it rejects ${peerEvent.member}${peerEvent.reason && ` (${peerEvent.reason})`}.`;
     const remedy = evidence.members.some(({ status }) => status?.hasLeader)
@@ -302,7 +305,7 @@ function lagFaults(
 /** Reports a member that runs but serves no data, because its disk has lost data or has another history than the majority. */
 function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   if (status?.sidelined === undefined) return [];
-  const effect = "It serves no data, and the cluster tolerates one failure less.";
+  const effect = `It serves no data. ${lostVoterEffect(evidence)}`;
   const fault = {
     ...ongoingPeriod(evidence),
     member: name,
@@ -358,6 +361,15 @@ function leakedWatcherFaults({ name, vitals }: MemberEvidence, evidence: Evidenc
     "Restart that client, and have it cancel the watches that it no longer needs. `quorate ctl watchers` lists them.";
   const fault = { kind: "heavyCaller", member: name, severity: "warning" } as const;
   return [{ ...ongoingPeriod(evidence), ...fault, cause, effect, remedy }];
+}
+
+function leakedLeaseFaults(evidence: Evidence): Fault[] {
+  const count = Math.max(...evidence.members.map(({ vitals }) => vitals?.emptyLeases ?? 0));
+  if (count < EMPTY_LEASES) return [];
+  const cause = `${counted(count, "lease")} have no keys.`;
+  return [
+    { ...ongoingPeriod(evidence), kind: "emptyLeases", member: null, severity: "warning", cause },
+  ];
 }
 
 /** Reports the alarm CORRUPT, which means either that the members' data differs or that the cluster is frozen. */
