@@ -9,6 +9,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
 import { isSameSecret } from "../../src/base/secrets.ts";
 import { toClientError } from "../../src/client/error.ts";
@@ -22,6 +23,7 @@ import { UndecodedError, Values } from "./values.ts";
 
 const API_PREFIX = "/api/";
 const WATCHES_MAX = 16;
+const WATCH_START_MS = 10_000;
 /** The limit for concurrent requests, not counting watches. A browser sends six at a time. */
 const REQUESTS_MAX = 32;
 /**
@@ -126,7 +128,10 @@ export class ConsoleServer implements AsyncDisposable {
     await using watch = this.#sources.client.watch({ prefix }, { signal });
     this.#watches++;
     try {
-      await watch.started;
+      // Without a leader, the client would keep trying in silence. The page shows the error, and asks again.
+      const isLate = sleep(WATCH_START_MS, true, { signal, ref: false });
+      if ((await Promise.race([watch.started, isLate])) === true)
+        return fail(response, 502, "the watch has not begun. The cluster may have no leader");
       response.writeHead(200, { "content-type": "application/x-ndjson" });
       await sendChanges(watch, response, signal);
       response.end();

@@ -7,7 +7,7 @@ export interface Report {
 
 /** A key or a prefix, which may be any bytes. */
 export interface ShownKey {
-  /** For people: see `printable`. */
+  /** For people: see `printable`. A space at the end is escaped too, because nobody would see it. */
   readonly text: string;
   /** The exact bytes, as in etcd's JSON. */
   readonly base64: string;
@@ -26,7 +26,10 @@ const UTF8_OR_BYTE =
   /((?:[^\x80-\xff]|[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]){1,4096})|[^]/g;
 
 export function shownKey(bytes: Uint8Array): ShownKey {
-  return { text: printable(bytes), base64: Buffer.from(bytes).toString("base64") };
+  return {
+    text: printable(bytes).replace(/ $/, String.raw`\x20`),
+    base64: Buffer.from(bytes).toString("base64"),
+  };
 }
 
 /**

@@ -8,7 +8,7 @@ import type { OpenedVersion, Versions } from "../../node/console/api.ts";
 import { Values } from "../../node/console/values.ts";
 import { Client, op } from "../../src/client/client.ts";
 import type { TreeLevel } from "../../src/reports/key-tree.ts";
-import { Cluster, commandOf } from "../support/cluster.ts";
+import { Cluster, commandOf, USUAL } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";
 import { PATIENT } from "../support/patient.ts";
 
@@ -21,7 +21,7 @@ async function startConsole(...flags: readonly string[]): Promise<URL> {
   const command = [
     ...commandOf("quorate"),
     "console",
-    `--endpoints=${cluster.endpoints}`,
+    ...(flags[0]?.startsWith("--endpoints=") ? [] : [`--endpoints=${cluster.endpoints}`]),
     ...flags,
   ];
   const running = new Running(command, { timeoutMs: 300_000 });
@@ -136,6 +136,19 @@ describe("the console", () => {
     }
     for (const stream of streams) stream.destroy();
     await until("a free watch", 30_000, async () => (await statusOf(page, path)) === 200);
+  });
+
+  it("says why it streams no changes without a quorum", async () => {
+    await using pair = await Cluster.start({ product: "quorate", members: 2, flags: USUAL });
+    await pair.member(1).stop("SIGKILL");
+    await until("the leader is lost", 60_000, async () => {
+      const metrics = await fetch(`${pair.member(0).httpUrl}/metrics`);
+      return (await metrics.text()).includes("\netcd_server_has_leader 0");
+    });
+    const at = await startConsole(`--endpoints=${pair.member(0).endpoint}`);
+    const response = await open(at, "/api/changes");
+    assert.equal(response.statusCode, 502);
+    assert.match(Buffer.concat(await response.toArray()).toString(), /no leader/);
   });
 
   it("ends a page of the tree, and a line of changes, when the keys are long", async () => {

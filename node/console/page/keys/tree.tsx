@@ -42,6 +42,8 @@ export function Tree(props: {
   const { prefix, from, selected, linkOf } = props;
   const level = useAnswer("keys", { prefix, from }, { everyMs: TREE_REFRESH_MS });
   const mayBeKeyName = /[^/]$/.test(prefix);
+  // The server escapes a space at the end of a key.
+  const keyName = prefix.replace(/ $/, String.raw`\x20`);
   return (
     <section class="card tree" aria-label="Tree">
       <header>
@@ -63,7 +65,7 @@ export function Tree(props: {
               <div role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
                 <Entries level={data} prefix={prefix} selected={selected} depth={1} />
               </div>
-              {mayBeKeyName && from === undefined && data.entries[0]?.text !== prefix && (
+              {mayBeKeyName && from === undefined && data.entries[0]?.text !== keyName && (
                 <p class="more">
                   No current key has exactly this name. <DeletedLink name={prefix} />
                 </p>

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { parseMoment } from "../../../../src/reports/moment.ts";
-import { fromPrintable, printable } from "../../../../src/reports/report.ts";
+import { fromPrintable, printable, shownKey } from "../../../../src/reports/report.ts";
 import "../../../support/seed.ts";
 
 describe("printable", () => {
@@ -16,6 +16,12 @@ describe("printable", () => {
       printable(Buffer.from([0x61, 0xff, 0xed, 0xa0, 0x80])),
       String.raw`a\xff\xed\xa0\x80`,
     );
+  });
+
+  it("shows a space at the end of a key", () => {
+    const { text } = shownKey(Buffer.from("a b "));
+    assert.equal(text, String.raw`a b\x20`);
+    assert.deepEqual(fromPrintable(text), Buffer.from("a b "));
   });
 
   it("can be reversed for any bytes", () => {
