@@ -1,14 +1,8 @@
 /** How far a restore, a recovery, or a promotion raises the revision, so that clients never see the revision decrease. */
+export { REVISION_LIMIT } from "../base/revision-limit.ts";
 
 /** The usual raise. A thousand writes a second would not use this many revisions in a week. */
 export const BUMP_REVISION = 1_000_000_000;
-/** From here on, Lua prints a number with an exponent, and its clients can no longer send a revision back. */
-export const REVISION_LIMIT = 100_000_000_000_000;
-
-/** A client that watches from such a revision wants no events. etcd's grpc-proxy does that to notice the loss of the leader. */
-export function isNeverReached(revision: number): boolean {
-  return revision >= REVISION_LIMIT;
-}
 
 // Restores by different releases must agree on the minimum, so these three never change.
 const EPOCH_UNIX_MS = Date.UTC(2025, 0);

@@ -4,7 +4,8 @@
  * clients list their keys again.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { BUMP_REVISION, isNeverReached } from "../../../src/api/bump-revision.ts";
+import { BUMP_REVISION } from "../../../src/api/bump-revision.ts";
+import { isNeverReached } from "../../../src/base/revision-limit.ts";
 import type { WatchStream } from "../../../src/mvcc/watch/watcher.ts";
 import { linearize } from "../../consensus/propose.ts";
 import type { WatchContext } from "../context.ts";

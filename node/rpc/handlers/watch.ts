@@ -9,7 +9,6 @@ import {
   WATCH_REASONS,
   type ApiError,
 } from "../../../src/api/api-errors.ts";
-import { isNeverReached } from "../../../src/api/bump-revision.ts";
 import {
   decodeWatchRequest,
   encodeWatchResponse,
@@ -21,6 +20,7 @@ import type { StreamPosition } from "../../../src/api/gen/peer.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../../src/api/gen/watch.ts";
 import type { Grants } from "../../../src/auth/permission.ts";
 import { copyBytes, fromKey, toKey } from "../../../src/base/bytes.ts";
+import { isNeverReached } from "../../../src/base/revision-limit.ts";
 import type { StreamCall } from "../../../src/grpc/service.ts";
 import {
   toWatchId,

@@ -10,10 +10,10 @@
  *
  * The events of a synced watcher are pending until `flush` delivers them in one response (pending-events.ts).
  */
-import { isNeverReached } from "../../api/bump-revision.ts";
 import { assert } from "../../base/assert.ts";
 import type { MemoryAccount } from "../../base/memory-account.ts";
 import type { Random } from "../../base/ports.ts";
+import { isNeverReached } from "../../base/revision-limit.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { Change, History, KeySpan } from "../change.ts";
 import { HeldWatchers } from "./held-watchers.ts";

@@ -24,11 +24,11 @@ function member() {
     reads,
     open: () => [...setup.stream.watchers.keys()],
     raise: () => setup.store.onChanges(RAISED, []),
-    watch() {
+    watch: () => {
       setup.watch("k", { startRevision: RAISED + 1 });
       void endForeignWatchers(context, setup.stream);
     },
-    async finishRead() {
+    finishRead: async () => {
       reads.shift().onReadable();
       await turn();
     },
