@@ -4,12 +4,23 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Evidence, MemberEvidence, Standstill } from "./evidence.ts";
-import { type Fault, involves, ongoingPeriod } from "./fault.ts";
+import { type Fault, type FaultKind, involves, ongoingPeriod } from "./fault.ts";
 import { counted } from "./words.ts";
 
 const PAUSE_MS = 250;
 /** With the pauses, five seconds. A member that waits so long for a disk or a large entry deserves a finding too. */
 const LOOKS = 20;
+/** The faults that can hold up a member. */
+const DELAYS: readonly FaultKind[] = [
+  "slowDisk",
+  "diskFull",
+  "stalled",
+  "paused",
+  "throttled",
+  "memory",
+  "slowNetwork",
+  "partition",
+];
 
 export interface Position {
   readonly committedIndex: number;
@@ -59,11 +70,18 @@ export async function findStandstills(
   return (await Promise.all(found)).flat();
 }
 
-/** Runs after the other rules, and leaves out a member for which they have found an ongoing problem, such as a hanging disk. */
+/** Whether the fault is a better finding about a member that stands still, such as its hanging disk. */
+function explains(fault: Fault, member: string, { members }: Evidence): boolean {
+  if (!fault.isOngoing || fault.severity === null || !involves(fault, member)) return false;
+  // Without vitals, a warning rests on figures since the start of the process, and tells nothing about the present.
+  const hasVitals = members.some(({ name, vitals }) => name === member && vitals !== null);
+  return fault.severity === "problem" || (hasVitals && DELAYS.includes(fault.kind));
+}
+
+/** Runs after the other rules, and leaves out a member whose standstill they explain. */
 export function standstillFaults(evidence: Evidence, others: readonly Fault[]): Fault[] {
-  const problems = others.filter(({ isOngoing, severity }) => isOngoing && severity === "problem");
   return (evidence.standstills ?? [])
-    .filter(({ member }) => !problems.some((fault) => involves(fault, member)))
+    .filter(({ member }) => !others.some((fault) => explains(fault, member, evidence)))
     .map(({ member, entries, revisions, hasEntries }): Fault => {
       const lacks =
         entries > 0

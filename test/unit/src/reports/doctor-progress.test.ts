@@ -44,6 +44,16 @@ describe("a member", { concurrency: true }, () => {
   });
 });
 
+it("a slow disk explains a standstill, unless it is known only from metrics since the start", () => {
+  const slow = healthy("a", { usualWrite: { ms: 30, samples: 32 } });
+  const standstills = [{ member: "a", entries: 1, revisions: 0, hasEntries: true }];
+  assert.deepEqual(found([], { members: [slow], standstills }), ["warning slowDisk a"]);
+  assert.deepEqual(found([], { members: [{ ...slow, vitals: null }], standstills }), [
+    "problem behind a",
+    "warning slowDisk a",
+  ]);
+});
+
 it("many leases without keys are a warning", () => {
   const withLeases = (emptyLeases: number) => ({
     members: [{ ...healthy("a"), vitals: { ...vitalsOf("a"), emptyLeases } }],
