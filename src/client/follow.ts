@@ -6,13 +6,14 @@
  * each read is made while a stream is open, and is trusted for as long as that stream lasts.
  */
 import { type Backoff, backoffMs } from "../base/backoff.ts";
-import type { KeyRange } from "./bytes.ts";
+import type { Bytes, KeyRange } from "./bytes.ts";
 import type { Calls } from "./calls.ts";
 import { type ClientError, toClientError } from "./error.ts";
+import { KeyWatch, type KeyWatchOptions } from "./key-watch.ts";
 import { onAborted } from "./time.ts";
 import { Watch, type WatchEvent, type WatchOptions } from "./watch.ts";
 
-export interface FollowOptions<State> extends Pick<WatchOptions, "only" | "endpoint" | "signal"> {
+export interface FollowOptions<State> extends Pick<WatchOptions, "endpoint" | "signal"> {
   /** Reads the state with a linearizable read. */
   readonly read: (signal: AbortSignal) => Promise<State>;
   /** Called when the stream or the read has failed. Another attempt follows, unless this function throws. */
@@ -27,10 +28,35 @@ export type Step<State> =
 /** Each attempt may read a large range, so the pauses grow longer than those of a call. */
 const BACKOFF: Backoff = { firstMs: 32, longestMs: 5_000 };
 
-/** Never ends by itself. Throws if `signal` is aborted, if the client is closed, or if `onInterrupted` throws. */
-export async function* follow<State extends { readonly revision: number }>(
+/** Starts a watch that does not resume. */
+type OpenWatch = (onBroken: (error: ClientError) => void) => Watch | KeyWatch;
+
+/**
+ * Follows a range on a stream of its own, so the caller may be slow. Never ends by itself. Throws if `signal` is aborted, if the
+ * client is closed, or if `onInterrupted` throws.
+ */
+export function follow<State extends { readonly revision: number }>(
   calls: Calls,
   range: KeyRange,
+  options: FollowOptions<State>,
+): AsyncGenerator<Step<State>, void, undefined> {
+  const { endpoint, signal } = options;
+  const open: OpenWatch = (onBroken) => new Watch(calls, range, { endpoint, signal }, onBroken);
+  return followStreams(calls, open, options);
+}
+
+/** Like `follow`, but for one key, on the client's shared stream. A step has only the latest event. `read` makes one request. */
+export function followKey<State extends { readonly revision: number }>(
+  calls: Calls,
+  key: Bytes,
+  options: FollowOptions<State> & KeyWatchOptions,
+): AsyncGenerator<Step<State>, void, undefined> {
+  return followStreams(calls, () => new KeyWatch(calls, key, options), options);
+}
+
+async function* followStreams<State extends { readonly revision: number }>(
+  calls: Calls,
+  open: OpenWatch,
   options: FollowOptions<State>,
 ): AsyncGenerator<Step<State>, void, undefined> {
   const lifetime = calls.deadline({ timeoutMs: Number.POSITIVE_INFINITY, signal: options.signal });
@@ -39,7 +65,7 @@ export async function* follow<State extends { readonly revision: number }>(
     lifetime.check(null);
     const startedAt = performance.now();
     try {
-      yield* followOneStream(calls, range, options);
+      yield* followOneStream(calls, open, options);
     } catch (thrown) {
       lifetime.check(null);
       options.onInterrupted(toClientError(thrown));
@@ -51,14 +77,13 @@ export async function* follow<State extends { readonly revision: number }>(
 
 async function* followOneStream<State extends { readonly revision: number }>(
   calls: Calls,
-  range: KeyRange,
-  { read, only, endpoint, signal }: FollowOptions<State>,
+  open: OpenWatch,
+  { read, signal }: FollowOptions<State>,
 ): AsyncGenerator<Step<State>, void, undefined> {
   const attempt = new AbortController();
   const removeAbortListener = signal && onAborted(signal, () => attempt.abort(signal.reason));
   // A read in several pages must not continue after the stream, because it could combine two histories.
-  const onBroken = (error: ClientError): void => attempt.abort(error);
-  const watch = new Watch(calls, range, { only, endpoint, signal }, onBroken);
+  const watch = open((error) => attempt.abort(error));
   try {
     const watchError = await errorOfStart(calls, watch);
     // The state is read even without a watch. So if the members reject watches, the attempts amount to polling.
@@ -77,7 +102,7 @@ async function* followOneStream<State extends { readonly revision: number }>(
 }
 
 /** Resolves with null if a member creates the watch within the client's timeout. */
-async function errorOfStart(calls: Calls, watch: Watch): Promise<ClientError | null> {
+async function errorOfStart(calls: Calls, watch: Watch | KeyWatch): Promise<ClientError | null> {
   const deadline = calls.deadline({});
   let hasStarted = false;
   const started = watch.started.then(() => (hasStarted = true));

@@ -254,13 +254,7 @@ export class Kv {
 
   /** Starts to build a transaction. */
   txn(): Txn {
-    const calls = this.#calls;
-    return new Txn(
-      (request, kind, options) => calls.unary(KV.txn, request, kind, options),
-      [],
-      [],
-      [],
-    );
+    return new Txn({ calls: this.#calls, guards: [] }, [], [], []);
   }
 
   /** Deletes versions of keys that were overwritten or deleted before `revision`. With `physical`, waits until that is done. */

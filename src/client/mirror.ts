@@ -3,19 +3,22 @@ import { type Key, copyBytes, toKey } from "../base/bytes.ts";
 import { type Deferred, deferred } from "../base/deferred.ts";
 import { BYTES, type Bytes, type KeyRange, RANGE, toBytes, toWireRange } from "./bytes.ts";
 import { CALL_OPTIONS } from "./calls.ts";
-import { check } from "./check.ts";
+import { INTEGER, check } from "./check.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
 import { ClientError, toClientError } from "./error.ts";
 import { type Step, follow, throwIfRejected } from "./follow.ts";
 import { KeyValue } from "./key-value.ts";
 import type { Listing } from "./kv.ts";
-import type { CallOptions } from "./time.ts";
+import { retryPauseMs } from "./retry.ts";
+import type { CallOptions, Deadline } from "./time.ts";
 
 /**
  * A copy of a range in memory. It always shows the range as it was at one revision, so the writes of a transaction appear
  * together. After any failure it keeps its rows, sets `stale`, and reads the range again, until it is closed.
  */
 export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
+  readonly #client: CoordinationClient;
+  readonly #range: KeyRange;
   readonly #closer = new AbortController();
   readonly #ended: Promise<void>;
   readonly #rowsByKey = new Map<Key, KeyValue>();
@@ -26,8 +29,12 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   #isOver = false;
   /** Resolved and replaced at each change. */
   #changed: Deferred<void> = deferred();
+  /** Called at each change. A wait that times out can leave this set, but would stay attached to `#changed`. */
+  readonly #waiters = new Set<() => void>();
 
   private constructor(client: CoordinationClient, range: KeyRange, options: CallOptions) {
+    this.#client = client;
+    this.#range = range;
     this.#ended = this.#follow(client, range, options);
   }
 
@@ -47,7 +54,7 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
       while (mirror.#revision === 0) {
         if (mirror.#stale !== null) throwIfRejected(mirror.#stale);
         deadline.check(mirror.#stale);
-        await deadline.wait(Number.POSITIVE_INFINITY, mirror.#changed.promise);
+        await mirror.#awaitChange(deadline, Number.POSITIVE_INFINITY);
       }
     } catch (thrown) {
       await mirror.close();
@@ -83,6 +90,21 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
     return this.#stale;
   }
 
+  /** Resolves when the copy has all changes up to this revision, such as that of a write. The write may be outside the range. */
+  async waitFor(revision: number, options: CallOptions = {}): Promise<void> {
+    check("revision", revision, INTEGER);
+    check("options", options, CALL_OPTIONS);
+    const deadline = this.#client.calls.deadline(options);
+    for (let round = 0; this.#revision < revision; round++) {
+      if (this.#isOver) throw toClientError(this.#stale);
+      deadline.check(this.#stale);
+      await this.#awaitChange(deadline, retryPauseMs(round));
+      if (this.#revision >= revision || this.#stale !== null) continue;
+      deadline.check(null);
+      await this.#advanceIfUnchanged({ ...options, timeoutMs: deadline.leftMs });
+    }
+  }
+
   /** Stops following the cluster, and ends all iterations. The rows remain. */
   async close(): Promise<void> {
     this.#closer.abort(new ClientError("cancelled", "the mirror was closed"));
@@ -103,6 +125,26 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
       yield this;
       await changed;
     }
+  }
+
+  async #awaitChange(deadline: Deadline, ms: number): Promise<void> {
+    const { promise, resolve } = deferred<void>();
+    this.#waiters.add(resolve);
+    await deadline.wait(ms, promise);
+    this.#waiters.delete(resolve);
+  }
+
+  /**
+   * Takes the cluster's revision if the range has no newer row and as many rows as the copy, because no event announces a write
+   * to other keys. A progress request would be cheaper, but etcd's proxy does not answer one, and an old etcd answers too early.
+   */
+  async #advanceIfUnchanged(options: CallOptions): Promise<void> {
+    const before = this.#changed;
+    const newer = { minModRevision: this.#revision + 1, limit: 1, keysOnly: true };
+    const found = await this.#client.kv.range(this.#range, { ...options, ...newer });
+    const isSame = found.rows.length === 0 && found.count === this.#rowsByKey.size;
+    if (isSame && this.#changed === before)
+      this.#revision = Math.max(this.#revision, found.revision);
   }
 
   async #follow(
@@ -134,7 +176,9 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
       this.#revision = step.state.revision;
       return;
     }
-    for (const { kind, row } of step.events) {
+    // `waitFor` may have advanced the revision past events that cancel each other out.
+    const events = step.events.filter(({ row }) => row.modRevision > this.#revision);
+    for (const { kind, row } of events) {
       if (kind === "put") this.#keep(row);
       else this.#rowsByKey.delete(toKey(row.key));
       this.#revision = row.modRevision;
@@ -154,5 +198,6 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
     this.#stale = stale;
     this.#changed.resolve();
     this.#changed = deferred();
+    for (const wake of this.#waiters) wake();
   }
 }

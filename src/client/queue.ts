@@ -8,13 +8,19 @@
 import { API_ERRORS } from "../api/api-errors.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { Timer } from "../base/timer.ts";
-import type { Bytes } from "./bytes.ts";
+import { type Bytes, toText } from "./bytes.ts";
 import { type MemberCallOptions, SHARED_FIELDS, type SharedOptions } from "./calls.ts";
 import { type Rule, SECONDS, exactly, nullable, rule } from "./check.ts";
 import { compare } from "./compare.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
-import { ClientError, abortedError, toClientError } from "./error.ts";
-import { follow, throwIfRejected } from "./follow.ts";
+import {
+  type ApiErrorName,
+  ClientError,
+  type ErrorCode,
+  abortedError,
+  toClientError,
+} from "./error.ts";
+import { followKey, throwIfRejected } from "./follow.ts";
 import { GuardedKv } from "./guarded-kv.ts";
 import { DEFAULT_TTL_SECONDS, type KeptLease } from "./lease.ts";
 import { op } from "./op.ts";
@@ -60,7 +66,7 @@ interface Place {
   readonly revision: number;
 }
 
-/** How long a call with `timeoutMs` still waits for its key to be removed. The removal then continues in the background. */
+/** How long a call with `timeoutMs` or an aborted `signal` still waits for its key to be removed. The removal goes on. */
 const LEAVE_WAIT_MS = 1_000;
 
 /** The first place in a queue: a lock that is held, or a leadership. */
@@ -77,13 +83,14 @@ export class Holder implements AsyncDisposable {
     const { prefix, key, revision, lease } = entry;
     this.#entry = entry;
     onAborted(lease.lost, () => this.#loss.abort(lease.lost.reason));
-    this.kv = new GuardedKv(client.calls, client.kv, {
+    this.kv = new GuardedKv(client.calls, {
+      key,
       conditions: [
         compare.createRevision(key, "=", revision),
         compare.createRevision({ prefix }, ">", revision - 1),
       ],
       lost: this.lost,
-      onFailed: () => this.#lose(displacedError(key)),
+      onFailed: (isKeyGone) => this.#lose(isKeyGone ? keyGoneError(key) : displacedError(key)),
     });
     void this.#followKey(client);
   }
@@ -118,7 +125,7 @@ export class Holder implements AsyncDisposable {
   async #followKey(client: CoordinationClient): Promise<void> {
     const entry = this.#entry;
     let interruptedAt: number | null = null;
-    const steps = follow(client.calls, entry.key, {
+    const steps = followKey(client.calls, entry.key, {
       only: "deletes",
       signal: this.lost,
       read: (signal) => readPlace(client, entry, { signal }),
@@ -140,20 +147,36 @@ export class Holder implements AsyncDisposable {
   }
 }
 
-/** The key may have gone with its lease. The lease's next renewal would report that with the same code, but later. */
+/** An error for which `is` also accepts a name whose text differs from the message. */
+class AliasedError extends ClientError {
+  readonly #alias: ApiErrorName;
+
+  constructor(code: ErrorCode, message: string, alias: ApiErrorName) {
+    super(code, message);
+    this.#alias = alias;
+  }
+
+  override is(name: ApiErrorName): boolean {
+    return name === this.#alias || super.is(name);
+  }
+}
+
+/** The key may have gone with its lease. So this error passes the same tests as that of the next renewal, which comes later. */
 function keyGoneError(key: string): ClientError {
-  return new ClientError("notFound", `the key ${key} was deleted, or its lease has ended`);
+  const message = `the key ${key} was deleted, or its lease has ended`;
+  return new AliasedError("notFound", message, "leaseNotFound");
 }
 
 function displacedError(key: string): ClientError {
   return new ClientError("aborted", `the key ${key} was deleted, or is no longer the oldest`);
 }
 
-/** Decides whether an entry becomes the holder. It may wait for that. */
+/** Decides whether an entry becomes the holder. It may wait for that, and tells `onWaiting` for which key. */
 type Turn = (
   client: CoordinationClient,
   entry: QueueEntry,
   options: MemberCallOptions,
+  onWaiting: (predecessor: Uint8Array) => void,
 ) => Promise<boolean>;
 
 /** Joins the queue, and resolves when the client is first. */
@@ -164,8 +187,9 @@ export async function acquire(
   options: QueueOptions,
 ): Promise<QueueEntry> {
   const entry = await join(client, name, value, options, awaitTurn);
-  if (entry === null) throw new ClientError("aborted", API_ERRORS.lockSessionExpired.text);
-  return entry;
+  if (entry !== null) return entry;
+  // As with a holder, the key may have gone with its lease.
+  throw new AliasedError("aborted", API_ERRORS.lockSessionExpired.text, "leaseNotFound");
 }
 
 /** Joins the queue. If the client is not first, leaves again and resolves with null. */
@@ -188,7 +212,14 @@ async function join(
   const { ttl, signal, timeoutMs, attemptTimeoutMs, endpoint } = options;
   const deadline = client.calls.deadline({ signal, timeoutMs: timeoutMs ?? Infinity });
   const stop = new AbortController();
-  const removeAbortListener = deadline.onAbort((aborted) => stop.abort(abortedError(aborted)));
+  // Any key below the name counts as part of the queue, so the error names the one that is in the way.
+  let obstacle: ClientError | null = null;
+  const onWaiting = (key: Uint8Array): void => {
+    obstacle = new ClientError("aborted", `the key ${toText(key)} is ahead in the queue`);
+  };
+  const removeAbortListener = deadline.onAbort((aborted) =>
+    stop.abort(abortedError(aborted, {}, obstacle)),
+  );
   const callOptions = { signal: stop.signal, timeoutMs, attemptTimeoutMs, endpoint };
   let timer: Timer | undefined;
   let lease: KeptLease | null = null;
@@ -199,10 +230,12 @@ async function join(
     const { lost } = lease;
     onAborted(lost, () => stop.abort(lost.reason));
     timer = new Timer(deadline.leftMs, () => {
-      stop.abort(new ClientError("deadlineExceeded", API_ERRORS.deadlineExceeded.text));
+      const { text } = API_ERRORS.deadlineExceeded;
+      const message = obstacle === null ? text : `${text}: ${obstacle.message}`;
+      stop.abort(new AliasedError("deadlineExceeded", message, "deadlineExceeded"));
     });
     const entry = await enqueue(client, name, lease, value, callOptions);
-    const isFirst = await turn(client, entry, callOptions);
+    const isFirst = await turn(client, entry, callOptions, onWaiting);
     stop.signal.throwIfAborted();
     if (isFirst) held = entry;
     return held;
@@ -219,11 +252,12 @@ async function join(
 async function leave(
   { calls }: CoordinationClient,
   lease: KeptLease,
-  { timeoutMs, attemptTimeoutMs, endpoint }: QueueOptions,
+  { signal, timeoutMs, attemptTimeoutMs, endpoint }: QueueOptions,
 ): Promise<void> {
   const options: MemberCallOptions = { attemptTimeoutMs, endpoint };
   const revoked = lease.revoke(options).catch(() => {});
-  await calls.deadline({}).wait(Number.isFinite(timeoutMs) ? LEAVE_WAIT_MS : Infinity, revoked);
+  if (!Number.isFinite(timeoutMs)) await calls.deadline({ signal }).wait(Infinity, revoked);
+  await calls.deadline({}).wait(LEAVE_WAIT_MS, revoked);
 }
 
 /** Adds a key with this value, or finds the one that the lease already has. */
@@ -260,10 +294,11 @@ const hasTurn: Turn = async (client, entry, options) => {
 };
 
 /** Resolves with true when the entry is first, or with false if its key is gone. */
-const awaitTurn: Turn = async (client, entry, options) => {
+const awaitTurn: Turn = async (client, entry, options, onWaiting) => {
   for (;;) {
     const { isQueued, predecessor } = await readPlace(client, entry, options);
     if (!isQueued || predecessor === null) return isQueued;
+    onWaiting(predecessor);
     await awaitMove(client, entry, predecessor, options);
   }
 };
@@ -280,8 +315,8 @@ async function awaitMove(
 ): Promise<void> {
   const stop = new AbortController();
   const removeAbortListener = options.signal && onAborted(options.signal, () => stop.abort());
-  const followKey = async (key: Bytes): Promise<void> => {
-    const steps = follow(client.calls, key, {
+  const awaitDeletion = async (key: Bytes): Promise<void> => {
+    const steps = followKey(client.calls, key, {
       endpoint: options.endpoint,
       signal: stop.signal,
       only: "deletes",
@@ -293,7 +328,7 @@ async function awaitMove(
     }
   };
   try {
-    await Promise.race([followKey(predecessor), followKey(entry.key)]);
+    await Promise.race([awaitDeletion(predecessor), awaitDeletion(entry.key)]);
   } finally {
     removeAbortListener?.();
     stop.abort();

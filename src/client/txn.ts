@@ -10,14 +10,18 @@
  *     if (!result.succeeded) result.responses[0]?.text; // KeyValue | null
  */
 import type { RequestOp, TxnRequest, TxnResponse } from "../api/gen/kv.ts";
-import { optionsOf } from "./calls.ts";
+import { type Calls, optionsOf } from "./calls.ts";
 import { arrayOf, check, isByteArray, isObject, rule } from "./check.ts";
 import type { Compare } from "./compare.ts";
+import { type Guard, sendTxn } from "./guard.ts";
 import { type Op, mismatched } from "./op.ts";
-import type { CallKind } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
 
-type SendTxn = (request: TxnRequest, kind: CallKind, options: CallOptions) => Promise<TxnResponse>;
+/** Who sends a transaction: `client.kv`, or the `kv` of a holder, which has a guard. */
+export interface Sender {
+  readonly calls: Calls;
+  readonly guards: readonly Guard[];
+}
 
 /** The results of the operations, in the same order. */
 export type Results<Ops extends readonly Op<unknown>[]> = {
@@ -54,13 +58,13 @@ export class Txn<
   Done extends readonly Op<unknown>[] = readonly [],
   Else extends readonly Op<unknown>[] = readonly [],
 > {
-  readonly #send: SendTxn;
+  readonly #sender: Sender;
   readonly #compares: readonly Compare[];
   readonly #doOps: Done;
   readonly #elseOps: Else;
 
-  constructor(send: SendTxn, compares: readonly Compare[], done: Done, otherwise: Else) {
-    this.#send = send;
+  constructor(sender: Sender, compares: readonly Compare[], done: Done, otherwise: Else) {
+    this.#sender = sender;
     this.#compares = compares;
     this.#doOps = done;
     this.#elseOps = otherwise;
@@ -69,38 +73,45 @@ export class Txn<
   /** Adds conditions. All must hold. */
   if(...compares: readonly Compare[]): Txn<Done, Else> {
     check("compares", compares, COMPARES);
-    return new Txn(this.#send, [...this.#compares, ...compares], this.#doOps, this.#elseOps);
+    return new Txn(this.#sender, [...this.#compares, ...compares], this.#doOps, this.#elseOps);
   }
 
   /** Sets the operations for the case that all conditions hold. It is not named `then`, because `await` would call that. */
   do<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Ops, Else> {
     check("ops", ops, OPS);
-    return new Txn(this.#send, this.#compares, ops, this.#elseOps);
+    return new Txn(this.#sender, this.#compares, ops, this.#elseOps);
   }
 
   /** Sets the operations for the case that a condition does not hold. */
   else<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Done, Ops> {
     check("ops", ops, OPS);
-    return new Txn(this.#send, this.#compares, this.#doOps, ops);
+    return new Txn(this.#sender, this.#compares, this.#doOps, ops);
   }
 
   /** Applies all operations in one revision, or none. */
   async commit(options: CallOptions = {}): Promise<TxnResult<Done, Else>> {
     const kind = this.#isRead() ? "read" : "write";
     check("options", options, optionsOf(kind));
-    return this.#toResult(await this.#send(this.#request(), kind, options));
+    const { calls } = this.#sender;
+    return this.#toResult(await sendTxn(calls, this.#guards(), this.#request(), kind, options));
   }
 
-  /** Makes this transaction an operation of another one. */
+  /** Makes this transaction an operation of another one. If it is a holder's, the other one runs only while that holds. */
   asOp(): Op<TxnResult<Done, Else>> {
     return {
       request: { request: { kind: "requestTxn", value: this.#request() } },
       isRead: this.#isRead(),
+      guards: this.#guards(),
       read: ({ response }) => {
         if (response?.kind !== "responseTxn") throw mismatched();
         return this.#toResult(response.value);
       },
     };
+  }
+
+  #guards(): Guard[] {
+    const nested = [...this.#doOps, ...this.#elseOps].flatMap(({ guards }) => guards ?? []);
+    return [...new Set([...this.#sender.guards, ...nested])];
   }
 
   #isRead(): boolean {

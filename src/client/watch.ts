@@ -261,9 +261,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   #maybeFailAsBroken(cause: ClientError | null): void {
     if (this.#onBroken === null || !this.#wasEverCreated) return;
-    // The client cancels the streams of a member that does not answer its health check.
-    const why = cause === null || cause.code === "cancelled" ? "" : `: ${cause.message}`;
-    const error = new ClientError("unavailable", `the watch was interrupted${why}`, { cause });
+    const error = interruptedError(cause);
     if (!this.#closer.signal.aborted) this.#onBroken(error);
     throw error;
   }
@@ -423,7 +421,13 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 }
 
-function toWatchEvent(event: Event): WatchEvent {
+export function interruptedError(cause: ClientError | null): ClientError {
+  // The client cancels the streams of a member that does not answer its health check.
+  const why = cause === null || cause.code === "cancelled" ? "" : `: ${cause.message}`;
+  return new ClientError("unavailable", `the watch was interrupted${why}`, { cause });
+}
+
+export function toWatchEvent(event: Event): WatchEvent {
   const row = new KeyValue(event.kv ?? keyValue());
   return {
     kind: event.type === EventType.delete ? "delete" : "put",
@@ -433,7 +437,7 @@ function toWatchEvent(event: Event): WatchEvent {
   };
 }
 
-function toCancelError(message: WatchResponse, endpoint: string | null): ClientError {
+export function toCancelError(message: WatchResponse, endpoint: string | null): ClientError {
   const { compactRevision, cancelReason } = message;
   if (compactRevision > 0 || cancelReason === WATCH_REASONS.compacted)
     return new CompactedError(compactRevision, { endpoint });

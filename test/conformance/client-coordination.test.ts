@@ -67,11 +67,11 @@ function queueTests(): void {
     await eventually("the leader is told", () => leadership.lost.aborted);
   });
 
-  it("gives a holder whose lease is revoked the code that its next renewal would get", async () => {
+  it("gives a holder whose lease is revoked the error that its next renewal would get", async () => {
     const { key, lost } = await client.lock("door", LONG);
     await admin.leases.revoke((await admin.kv.get(key))?.lease ?? assert.fail());
     await eventually("the holder is told", () => lost.aborted);
-    assert.equal(lost.reason.code, "notFound");
+    assert.deepEqual([lost.reason.code, lost.reason.is("leaseNotFound")], ["notFound", true]);
   });
 
   it("tells a waiter whose key is deleted while the holder stays, and keeps the others in line", async () => {
@@ -155,6 +155,47 @@ function queueTests(): void {
   });
 }
 
+function waitErrorTests(): void {
+  it("matches both names if the waiter's lease is revoked", async () => {
+    const held = await admin.lock("door", LONG);
+    const rejected = assert.rejects(client.lock("door", LONG), (error: ClientError) => {
+      return error.is("leaseNotFound") && error.is("lockSessionExpired") && !error.is("noSpace");
+    });
+    await queued("door", 2);
+    const { rows } = await admin.kv.range({ prefix: "door/" });
+    await admin.leases.revoke(rows.find((row) => row.keyText !== held.key)?.lease ?? 0n);
+    await rejected;
+  });
+
+  it("names the key that is in the way, and comes although the client cannot leave the queue", async () => {
+    await admin.kv.put("jobs/7", "done");
+    const controller = new AbortController();
+    await using endless = new Client({
+      ...PATIENT,
+      endpoints: [proxy.endpoint],
+      timeoutMs: Infinity,
+    });
+    let error: ClientError | undefined;
+    endless.lock("jobs", { ...LONG, signal: controller.signal }).catch((each) => (error = each));
+    await eventually("the waiter watches", async () => (await watcherCount()) === 2);
+    await whileAway(async () => {
+      controller.abort();
+      await eventually("the wait ends", () => error !== undefined);
+    });
+    assert.match(error?.message ?? "", /aborted: the key jobs\/7 is ahead/);
+  });
+
+  it("names that key after `timeoutMs` too", async () => {
+    await admin.kv.put("jobs/7", "done");
+    // On a busy machine, the time may run out before the client has read the queue.
+    let timeoutMs = 100;
+    await eventually("the key is named", async () => {
+      const error = await client.lock("jobs", { timeoutMs: (timeoutMs *= 2) }).catch((e) => e);
+      return error.is("deadlineExceeded") && error.message.includes("jobs/7");
+    });
+  });
+}
+
 function guardTests(): void {
   it("has the results of ordinary writes while the lock is held", async () => {
     const { kv } = await client.lock("door", LONG);
@@ -187,7 +228,37 @@ function guardTests(): void {
       release();
       await assert.rejects(writing, { code: "aborted", outcomeUnknown: false });
       assert.deepEqual([await textOf("k"), lock.lost.aborted], ["old", true]);
+      assert.ok(lock.lost.reason.is("leaseNotFound"));
     }
+  });
+
+  it("keeps its guard as an operation, at any depth and in either branch", async () => {
+    const [from, to] = [await client.lock("from", LONG), await client.lock("to", LONG)];
+    const put = (value: string) => to.kv.txn().do(op.put("k", value)).asOp();
+    const { responses } = await from.kv.txn().do(put("held")).commit();
+    assert.equal(responses[0].succeeded, true);
+    const release = proxy.holdResponses();
+    await admin.kv.delete(to.key);
+    const deep = client.kv.txn().if(compare.missing("k")).else(put("lost")).asOp();
+    const writing = from.kv.txn().do(deep).commit();
+    await nextTurn();
+    release();
+    await assert.rejects(writing, { code: "aborted" });
+    await assert.rejects(admin.kv.txn().do(put("lost")).commit(), { code: "aborted" });
+    assert.deepEqual(
+      [await textOf("k"), from.lost.aborted, to.lost.aborted],
+      ["held", false, true],
+    );
+  });
+
+  it("fails an update of a former holder, even if it would change nothing", async () => {
+    const lock = await client.lock("door", LONG);
+    await admin.kv.delete(lock.key);
+    for (const result of [undefined, null])
+      await assert.rejects(
+        lock.kv.update("k", () => result),
+        { code: "aborted" },
+      );
   });
 }
 
@@ -330,6 +401,22 @@ function mirrorTests(): void {
     await equalsStore(mirror);
   });
 
+  it("waits for a revision, also of a deletion or of another key, but not beyond its limits", async () => {
+    await using mirror = await client.mirror({ prefix: "m/" });
+    await mirror.waitFor((await admin.kv.put("m/k", "1")).revision);
+    assert.equal(mirror.get("m/k")?.text, "1");
+    await mirror.waitFor((await admin.kv.delete("m/k")).revision);
+    assert.equal(mirror.get("m/k"), null);
+    const { revision } = await admin.kv.put("outside", "");
+    await mirror.waitFor(revision);
+    assert.equal(mirror.revision, revision);
+    const next = revision + 1;
+    await assert.rejects(mirror.waitFor(next, { timeoutMs: 100 }), { code: "deadlineExceeded" });
+    const cancelled = { code: "cancelled" };
+    await assert.rejects(mirror.waitFor(next, { signal: AbortSignal.timeout(100) }), cancelled);
+    await Promise.all([assert.rejects(mirror.waitFor(next), cancelled), mirror.close()]);
+  });
+
   it("notices a member that hangs", async () => {
     await using quick = new Client({
       endpoints: [proxy.endpoint],
@@ -386,6 +473,42 @@ function registrationTests(): void {
       return (await textOf("web")) === "second" && second.isRegistered;
     });
   });
+
+  it("is told that it was replaced, and then cannot change the value", async () => {
+    const errors: string[] = [];
+    const onError = ({ code }: ClientError): number => errors.push(code);
+    await using old = await client.register("web", "old", { ...LONG, onError });
+    const told: string[] = [];
+    const next = await admin.register("web", "new", { ...LONG, onError: (e) => told.push(e.code) });
+    await eventually("the old one is told", () => errors.length === 1);
+    await assert.rejects(old.setValue("late"), { code: "aborted" });
+    await next.unregister();
+    await eventually("the key is back", () => old.isRegistered);
+    assert.deepEqual([errors[0], told, await textOf("web")], ["alreadyExists", [], "old"]);
+  });
+
+  it("does not replace a key that was registered while it was away", async () => {
+    const errors: string[] = [];
+    const onError = ({ code }: ClientError): number => errors.push(code);
+    await using old = await client.register("web", "old", { ttl: 3, onError });
+    await whileAway(async () => {
+      await eventually("the key expires", async () => (await textOf("web")) === undefined);
+      await admin.register("web", "new", LONG);
+    });
+    await eventually("the old one is told", () => errors.includes("alreadyExists"));
+    assert.deepEqual([await textOf("web"), old.isRegistered], ["new", false]);
+  });
+
+  it("comes back with the value that was set last", async () => {
+    const registration = await client.register("web", "starting", LONG);
+    await registration.setValue("ready");
+    assert.equal(await textOf("web"), "ready");
+    await admin.kv.delete("web");
+    await eventually("the key is back", async () => (await textOf("web")) === "ready");
+    await registration.unregister();
+    await assert.rejects(registration.setValue("late"), { code: "aborted" });
+    assert.equal(await textOf("web"), undefined);
+  });
 }
 
 for (const product of ["quorate", "etcd"] as const)
@@ -406,6 +529,7 @@ for (const product of ["quorate", "etcd"] as const)
     });
 
     describe("the queue of locks and elections", queueTests);
+    describe("the error of a wait", waitErrorTests);
     describe("a guarded write", guardTests);
     describe("an update", updateTests);
     describe("a mirror", mirrorTests);

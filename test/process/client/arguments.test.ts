@@ -149,6 +149,8 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
   "Client.mirror": [range, options(CALL, "keysOnly", "serializable")],
   "Client.register": [bytes, bytes, write({ ttl: seconds, onError: callback })],
   "Mirror.get": [bytes],
+  "Mirror.waitFor": [integer, options(CALL, "serializable")],
+  "Registration.setValue": [bytes, options(CALL, "lease")],
   "GuardedKv.put": put,
   "GuardedKv.delete": remove,
   "GuardedKv.update": update,
