@@ -6,7 +6,8 @@
  * 2. When the leader has answered, the member waits until it has applied everything that is committed (`linearize`).
  * 3. Its data is now at least as new as the noted time. So the member needs only its own clock.
  *
- * Also ends watches after another cluster has taken over, because a watcher could not tell that the data now changes elsewhere.
+ * Also ends watches after another cluster has taken over, and while the data is too old for reads, because a watcher could not
+ * tell that it is missing changes.
  */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
@@ -39,6 +40,11 @@ export class Freshness {
   #finalError: ApiError | null = null;
   /** When `tick` first found that no more changes will arrive; Infinity while changes can arrive. */
   #cutOffAtMs = Number.POSITIVE_INFINITY;
+  /**
+   * Set only while `tick` ends the watches of data that is too old. New watches are not rejected for that, but end at the next
+   * tick. So they still get the history, and a client that reopens its watch at once does so only once a second.
+   */
+  #staleError: ApiError | null = null;
 
   /** `catchUp` asks the leader to fetch everything that the followed cluster has acknowledged. */
   constructor(context: FreshnessContext, catchUp: () => Promise<void>) {
@@ -61,12 +67,12 @@ export class Freshness {
   }
 
   /**
-   * The error with which watches must end because no more changes will arrive; null while changes arrive. This also applies to a
-   * cluster that is frozen.
+   * The error with which watches must end because no more changes will arrive, which also applies to a cluster that is frozen,
+   * or `#staleError`. Null while changes arrive.
    */
   get watchError(): ApiError | null {
     const isDue = performance.now() - this.#cutOffAtMs >= WATCH_GRACE_MS;
-    return isDue ? this.#cutOffError() : null;
+    return (isDue ? this.#cutOffError() : null) ?? this.#staleError;
   }
 
   /** Resolves once this cluster has everything that the followed one had acknowledged before the call. */
@@ -81,7 +87,9 @@ export class Freshness {
     if (this.#cutOffError() === null) this.#cutOffAtMs = Number.POSITIVE_INFINITY;
     else this.#cutOffAtMs = Math.min(this.#cutOffAtMs, performance.now());
     // A watch stream that is rechecked finds `watchError`, and ends with it.
+    this.#staleError = this.error;
     if (this.watchError !== null) authenticator.openStreams.recheck();
+    this.#staleError = null;
     this.#maybeMeasureAge();
   }
 

@@ -100,6 +100,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
     await until("all are ready", 30_000, async () =>
       (await Promise.all(replicas.members.map(isReady))).every(Boolean),
     );
+    await using mirror = await readers[0].mirror("k", { timeoutMs: 60_000 });
     signalTo(source.member(0), "SIGSTOP");
     try {
       await range(member, true);
@@ -113,6 +114,9 @@ describe("read replicas", { timeout: 300_000 }, () => {
       for (const each of replicas.members) await assert.rejects(range(each, true), stale);
       const { samples } = (await scrape(member.clientUrl)).get("quorate_follow_staleness_seconds");
       assert.ok(samples[0].value > 3, `${samples[0].value} s`);
+      await until("the mirror is stale", 30_000, () => mirror.stale !== null);
+      const cutOff = (await scrape(member.clientUrl)).get("quorate_follow_cut_off");
+      assert.equal(cutOff.samples[0].value, 0, "old data is no sign of a takeover");
     } finally {
       signalTo(source.member(0), "SIGCONT");
     }
@@ -121,6 +125,9 @@ describe("read replicas", { timeout: 300_000 }, () => {
     );
     await from.kv.put("k", "again");
     for (const each of readers) assert.equal((await each.kv.get("k"))?.text, "again");
+    await until("the mirror follows again", 60_000, () => {
+      return mirror.stale === null && mirror.get("k")?.text === "again";
+    });
   });
 
   it("cost their source the same, whether there are two or seven", async () => {
