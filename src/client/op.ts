@@ -42,7 +42,6 @@ import {
   optional,
 } from "./check.ts";
 import { ClientError } from "./error.ts";
-import type { Guard } from "./guard.ts";
 import { KeyValue, toKeyValue } from "./key-value.ts";
 
 /** An operation of a transaction. `Result` is the type of its result. */
@@ -52,8 +51,6 @@ export interface Op<Result> {
   readonly isRead: boolean;
   /** Converts the operation's part of the transaction's response to its result. */
   readonly read: (response: ResponseOp) => Result;
-  /** The locks and leaderships that must be held. A transaction with this operation checks them first. */
-  readonly guards?: readonly Guard[];
 }
 
 export interface GetOptions {

@@ -23,6 +23,9 @@ export interface Sender {
   readonly guards: readonly Guard[];
 }
 
+/** The guards of each nested transaction. They belong to its request, so that an operation that wraps another one keeps them. */
+const nestedGuards = new WeakMap<RequestOp, readonly Guard[]>();
+
 /** The results of the operations, in the same order. */
 export type Results<Ops extends readonly Op<unknown>[]> = {
   readonly [At in keyof Ops]: Ops[At] extends Op<infer Result> ? Result : never;
@@ -98,10 +101,11 @@ export class Txn<
 
   /** Makes this transaction an operation of another one. If it is a holder's, the other one runs only while that holds. */
   asOp(): Op<TxnResult<Done, Else>> {
+    const request: RequestOp = { request: { kind: "requestTxn", value: this.#request() } };
+    nestedGuards.set(request, this.#guards());
     return {
-      request: { request: { kind: "requestTxn", value: this.#request() } },
+      request,
       isRead: this.#isRead(),
-      guards: this.#guards(),
       read: ({ response }) => {
         if (response?.kind !== "responseTxn") throw mismatched();
         return this.#toResult(response.value);
@@ -110,7 +114,8 @@ export class Txn<
   }
 
   #guards(): Guard[] {
-    const nested = [...this.#doOps, ...this.#elseOps].flatMap(({ guards }) => guards ?? []);
+    const ops = [...this.#doOps, ...this.#elseOps];
+    const nested = ops.flatMap(({ request }) => nestedGuards.get(request) ?? []);
     return [...new Set([...this.#sender.guards, ...nested])];
   }
 
