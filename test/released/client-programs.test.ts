@@ -1,3 +1,4 @@
+// @needs etcd
 /** The examples and the manual's programs of each release since 0.3.0 compile and run unchanged with today's client library. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -28,8 +29,12 @@ export const row: KeyValue = {
   key: bytes, value: bytes, createRevision: 1, modRevision: 1, version: 1, lease: 0n, keyText: "", text: "", json: () => null,
 };`;
 
-for (const release of releasesSince("f4ed1419"))
-  describe(`of release ${release}`, () => {
+const CASES = releasesSince("f4ed1419").flatMap((release) =>
+  (["quorate", "etcd"] as const).map((product) => ({ release, product })),
+);
+
+for (const { release, product } of CASES)
+  describe(`of release ${release}, with ${product}`, () => {
     const folder = mkdtempSync(join(tmpdir(), "released-programs-"));
     const programs: string[] = [];
     let cluster: Cluster;
@@ -43,7 +48,7 @@ for (const release of releasesSince("f4ed1419"))
     }
 
     before(async () => {
-      cluster = await Cluster.start({ product: "quorate", members: 1 });
+      cluster = await Cluster.start({ product, members: 1 });
       // A package can import itself by its name.
       save(
         "package.json",
@@ -68,19 +73,21 @@ for (const release of releasesSince("f4ed1419"))
       rmSync(folder, { recursive: true });
     });
 
-    it("the programs compile", async () => {
-      const config = {
-        extends: join(ROOT, "src/client/examples/tsconfig.json"),
-        include: ["*.mjs", "fake-row.ts"],
-      };
-      save("tsconfig.json", JSON.stringify(config));
-      await succeed([
-        process.execPath,
-        join(ROOT, "node_modules/typescript/bin/tsc"),
-        "-p",
-        folder,
-      ]);
-    });
+    // The server makes no difference to the compiler.
+    if (product === "quorate")
+      it("the programs compile", async () => {
+        const config = {
+          extends: join(ROOT, "src/client/examples/tsconfig.json"),
+          include: ["*.mjs", "fake-row.ts"],
+        };
+        save("tsconfig.json", JSON.stringify(config));
+        await succeed([
+          process.execPath,
+          join(ROOT, "node_modules/typescript/bin/tsc"),
+          "-p",
+          folder,
+        ]);
+      });
 
     it("the programs run", async () => {
       for (const name of programs) {

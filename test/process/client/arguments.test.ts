@@ -243,6 +243,7 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
       signal,
     }),
   ],
+  "Log.keep": [record({ reader: text, fromIndex: integer, forMs: milliseconds })],
   "LogReader.ack": [integer],
 };
 
