@@ -412,9 +412,9 @@ function mirrorTests(): void {
     assert.equal(mirror.revision, revision);
     const next = revision + 1;
     await assert.rejects(mirror.waitFor(next, { timeoutMs: 100 }), { code: "deadlineExceeded" });
-    const cancelled = { code: "cancelled" };
-    await assert.rejects(mirror.waitFor(next, { signal: AbortSignal.timeout(100) }), cancelled);
-    await Promise.all([assert.rejects(mirror.waitFor(next), cancelled), mirror.close()]);
+    const aborted = { code: "cancelled" };
+    await assert.rejects(mirror.waitFor(next, { signal: AbortSignal.timeout(100) }), aborted);
+    await Promise.all([assert.rejects(mirror.waitFor(next), aborted), mirror.close()]);
   });
 
   it("notices a member that hangs", async () => {
