@@ -1,6 +1,7 @@
 /** No command of the manual overwrites a private key, whichever pages are followed in one directory, and however often. */
 import assert from "node:assert/strict";
-import { globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { globSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -39,4 +40,25 @@ it("the manual's commands keep the keys that exist", async (context) => {
     "kv-tls/tls.key",
   ])
     assert.ok(keys.has(path), `${path} was not created`);
+});
+
+it("the CA of three machines stays while its key is kept elsewhere", async (context) => {
+  const cwd = mkdtempSync(join(tmpdir(), "quorate-manual-keys-"));
+  context.after(() => rmSync(cwd, { recursive: true }));
+  const page = readFileSync(join(ROOT, "docs/three-machines.md"), "utf8");
+  const block = codeBlocks(page).find(({ code }) => WRITES_KEY.test(code));
+  assert.ok(block !== undefined);
+  const type = (first: string) =>
+    run(["bash", "-c", `${PRELUDE}${first}\n${block.code}`], { cwd, timeoutMs: 120_000 });
+  const read = (name: string) => new X509Certificate(readFileSync(join(cwd, `pki/${name}.pem`)));
+  await type("");
+  const ca = read("ca");
+
+  // A new machine can get no certificate without the key, and gets one once the key is back.
+  renameSync(join(cwd, "pki/ca.key"), join(cwd, "safe"));
+  await type("C=10.0.0.4");
+  assert.equal(read("ca").fingerprint256, ca.fingerprint256);
+  renameSync(join(cwd, "safe"), join(cwd, "pki/ca.key"));
+  await type("C=10.0.0.4");
+  assert.ok(read("10.0.0.4").verify(ca.publicKey));
 });
