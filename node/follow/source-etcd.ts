@@ -152,7 +152,11 @@ export class EtcdSource implements Source {
         }
       }
     } catch (error) {
-      throw error instanceof CompactedError ? compactedRevisionError(nextRevision, error) : error;
+      if (!(error instanceof CompactedError)) throw error;
+      // Quorate also answers "compacted" after a restore has lowered its revision. That must not lead to a new seed, because this
+      // cluster may have the only copy of some writes. `position` rejects then.
+      await this.position(signal);
+      throw compactedRevisionError(nextRevision, error);
     }
   }
 }

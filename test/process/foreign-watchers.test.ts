@@ -1,6 +1,9 @@
 /** Watches at future revisions, on a real member. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import type { Replica } from "../../node/consensus/replica.ts";
+import { EtcdSource } from "../../node/follow/source-etcd.ts";
+import { OtherHistoryError } from "../../node/follow/source.ts";
 import { BUMP_REVISION, minRevisionAt } from "../../src/api/bump-revision.ts";
 import { Client, CompactedError } from "../../src/client/client.ts";
 import { PATIENT } from "../support/patient.ts";
@@ -24,4 +27,18 @@ it("a watch from before a restore ends as compacted, and other future watches wa
       });
     }
     assert.deepEqual(ended, []);
+  }));
+
+it("a cluster that follows with a watch does not take a restore of its source for a compaction", (context) =>
+  withMembers(1, [], async ({ endpoints }) => {
+    await using client = new Client({ endpoints: [endpoints], ...PATIENT });
+    const revision = 2 * BUMP_REVISION;
+    // The first read finds the source as it was before the restore.
+    const before = { ...(await client.kv.range("k")), revision };
+    context.mock.method(client.kv, "range", () => Promise.resolve(before), { times: 1 });
+    const auth = await client.auth.status();
+    const machine = { store: { revision }, lessor: { list: () => [] }, auth };
+    const source = new EtcdSource({ machine } as unknown as Replica, client);
+    const log = { onReading: () => {}, add: async () => {}, drain: async () => {} };
+    await assert.rejects(source.read(log, AbortSignal.timeout(60_000)), OtherHistoryError);
   }));
