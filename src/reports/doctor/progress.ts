@@ -44,13 +44,17 @@ export async function findStandstills(
   // The other members have findings of their own, and may have another history.
   const serving = all.filter(({ member: { status } }) => status?.hasLeader && !status.sidelined);
   const newestIndex = Math.max(...serving.map(({ first }) => first.committedIndex));
-  const newestRevision = Math.max(...serving.map(({ first }) => first.revision));
+  // At least half of the members must have the revision. One member that is ahead of the others has wrong data itself.
+  const revisions = serving.map(({ first }) => first.revision).toSorted((a, b) => a - b);
+  const newestRevision = revisions[Math.floor(revisions.length / 2)] ?? 0;
   const found = serving.map(async ({ member: { name }, first, look }): Promise<Standstill[]> => {
     // The revision counts too, because a member that skips the changes in its entries still advances its index.
     const lacksAt = ({ appliedIndex, revision }: Position) => ({
       entries: appliedIndex === first.appliedIndex ? Math.max(0, newestIndex - appliedIndex) : 0,
       revisions:
-        appliedIndex >= newestIndex && revision === first.revision ? newestRevision - revision : 0,
+        appliedIndex >= newestIndex && revision === first.revision
+          ? Math.max(0, newestRevision - revision)
+          : 0,
     });
     for (let looks = 0, last = first; ; looks++) {
       const lacks = lacksAt(last);

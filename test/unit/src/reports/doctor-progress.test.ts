@@ -39,6 +39,14 @@ describe("a member", { concurrency: true }, () => {
     assert.deepEqual(await verdictOf(at(9, 5, 3), at(9, 5, 3), at(9, 6, 3)), []);
   });
 
+  it("that has the majority's revision is in order, although another has a higher one", async () => {
+    const all = Object.entries({ a: 7, b: 7, c: 8 }).map(([name, revision]) => {
+      const first = at(9, 9, revision);
+      return { member: healthy(name), first, look: async () => first };
+    });
+    assert.deepEqual(await findStandstills(all, []), []);
+  });
+
   it("that does not answer again is a gap", async () => {
     assert.match((await verdictOf(at(9, 8, 7), null)).join(), /^Could not tell whether b applies/);
   });
