@@ -51,6 +51,24 @@ export class CompactedError extends ClientError {
   }
 }
 
+/** An error for which `is` also accepts a name whose text differs from the message. */
+export class AliasedError extends ClientError {
+  readonly #alias: ApiErrorName;
+
+  constructor(code: ErrorCode, message: string, alias: ApiErrorName, details?: ClientErrorDetails) {
+    super(code, message, details);
+    this.#alias = alias;
+  }
+
+  override is(name: ApiErrorName): boolean {
+    return name === this.#alias || super.is(name);
+  }
+
+  copy(details: ClientErrorDetails): AliasedError {
+    return new AliasedError(this.code, this.message, this.#alias, details);
+  }
+}
+
 /**
  * The error for a call whose signal was aborted, or whose client was closed. Its `cause` is the signal's reason. If an earlier
  * attempt of the call has failed, `lastFailure` is that error, and its text is added to the message.
@@ -62,10 +80,9 @@ export function abortedError(
 ): ClientError {
   if (signal.reason instanceof ClientError) {
     // The reason may be the error of another call, whose outcome says nothing about this one.
-    const { code, message, cause, endpoint } = signal.reason;
     const outcomeUnknown = details.outcomeUnknown ?? false;
     if (outcomeUnknown === signal.reason.outcomeUnknown) return signal.reason;
-    return new ClientError(code, message, { cause, endpoint, outcomeUnknown });
+    return withOutcome(signal.reason, outcomeUnknown);
   }
   const why = lastFailure === null ? "" : `: ${lastFailure.message}`;
   return new ClientError("cancelled", `the call was aborted${why}`, {
@@ -80,8 +97,14 @@ export function unansweredError(endpoint: string): ClientError {
 }
 
 /** Returns the same error for a write that may have been applied. */
-export function withUnknownOutcome({ code, message, cause, endpoint }: ClientError): ClientError {
-  return new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });
+export function withUnknownOutcome(error: ClientError): ClientError {
+  return withOutcome(error, true);
+}
+
+function withOutcome(error: ClientError, outcomeUnknown: boolean): ClientError {
+  const details = { cause: error.cause, endpoint: error.endpoint, outcomeUnknown };
+  if (error instanceof AliasedError) return error.copy(details);
+  return new ClientError(error.code, error.message, details);
 }
 
 /** Returns a ClientError unchanged, and wraps any other value in one with the code "unknown". */

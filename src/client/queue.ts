@@ -13,13 +13,7 @@ import { type MemberCallOptions, SHARED_FIELDS, type SharedOptions } from "./cal
 import { type Rule, SECONDS, exactly, nullable, rule } from "./check.ts";
 import { compare } from "./compare.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
-import {
-  type ApiErrorName,
-  ClientError,
-  type ErrorCode,
-  abortedError,
-  toClientError,
-} from "./error.ts";
+import { AliasedError, ClientError, abortedError, toClientError } from "./error.ts";
 import { followKey, throwIfRejected } from "./follow.ts";
 import { GuardedKv } from "./guarded-kv.ts";
 import { DEFAULT_TTL_SECONDS, type KeptLease } from "./lease.ts";
@@ -144,20 +138,6 @@ export class Holder implements AsyncDisposable {
     } catch (thrown) {
       this.#lose(toClientError(thrown));
     }
-  }
-}
-
-/** An error for which `is` also accepts a name whose text differs from the message. */
-class AliasedError extends ClientError {
-  readonly #alias: ApiErrorName;
-
-  constructor(code: ErrorCode, message: string, alias: ApiErrorName) {
-    super(code, message);
-    this.#alias = alias;
-  }
-
-  override is(name: ApiErrorName): boolean {
-    return name === this.#alias || super.is(name);
   }
 }
 

@@ -167,6 +167,19 @@ function waitErrorTests(): void {
     await rejected;
   });
 
+  it("matches for a write that was under way when `lost` aborted it", async () => {
+    const { key, lost } = await admin.lock("door", LONG);
+    await client.kv.get("connected");
+    const release = proxy.holdResponses();
+    const rejected = assert.rejects(
+      client.kv.put("k", "sent", { signal: lost }),
+      (error: ClientError) => error.outcomeUnknown && error.is("leaseNotFound"),
+    );
+    await eventually("the write is applied", async () => (await textOf("k")) === "sent");
+    await admin.kv.delete(key);
+    await rejected.finally(release);
+  });
+
   it("names the key that is in the way, and comes although the client cannot leave the queue", async () => {
     await admin.kv.put("jobs/7", "done");
     const controller = new AbortController();
