@@ -25,6 +25,8 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   /** Null if the rows have changed since they were last sorted. */
   #sortedRows: readonly KeyValue[] | null = null;
   #revision = 0;
+  /** How often the whole range was read. */
+  #reads = 0;
   #stale: ClientError | null = null;
   #isOver = false;
   /** Resolved and replaced at each change. */
@@ -90,12 +92,17 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
     return this.#stale;
   }
 
-  /** Resolves when the copy has all changes up to this revision, such as that of a write. The write may be outside the range. */
+  /**
+   * Resolves when the copy has all changes up to this revision, such as that of a write. The write may be outside the range. A
+   * stale copy must read the range again first, because a restore may have given its revision to other changes.
+   */
   async waitFor(revision: number, options: CallOptions = {}): Promise<void> {
     check("revision", revision, INTEGER);
     check("options", options, CALL_OPTIONS);
     const deadline = this.#client.calls.deadline(options);
-    for (let round = 0; this.#revision < revision; round++) {
+    const reads = this.#reads;
+    const isInDoubt = (): boolean => this.#stale !== null && this.#reads === reads;
+    for (let round = 0; this.#revision < revision || isInDoubt(); round++) {
       if (this.#isOver) throw toClientError(this.#stale);
       deadline.check(this.#stale);
       await this.#awaitChange(deadline, retryPauseMs(round));
@@ -171,6 +178,7 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   #apply(step: Step<Listing>): void {
     this.#sortedRows = null;
     if (step.kind === "state") {
+      this.#reads++;
       this.#rowsByKey.clear();
       for (const row of step.state.rows) this.#keep(row);
       this.#revision = step.state.revision;

@@ -453,7 +453,10 @@ function mirrorTests(): void {
       await restore(cluster, snapshot);
       await admin.kv.get("reconnected");
       assert.equal((await admin.kv.put("m/k", "new")).revision, mirror.revision);
+      await assert.rejects(mirror.waitFor(mirror.revision, { timeoutMs: 100 }), /deadline/);
     });
+    await mirror.waitFor(mirror.revision);
+    assert.equal(mirror.get("m/k")?.text, "new");
     await equalsStore(mirror);
   });
 }
