@@ -26,11 +26,25 @@ export interface KeyWatchOptions {
 /** The streams of each client, by the option `endpoint`. */
 const streams = new WeakMap<Calls, Map<string | undefined, SharedStream>>();
 
+/** If a watch is not created within this time, those behind it get another stream. etcd's proxy never answers some requests. */
+const CREATION_MS = 1_000;
+
+function currentStream(calls: Calls, endpoint: string | undefined): SharedStream {
+  const own = streams.get(calls) ?? new Map<string | undefined, SharedStream>();
+  streams.set(calls, own);
+  const onRetired = (): void => void (own.get(endpoint) === stream && own.delete(endpoint));
+  const stream: SharedStream = own.get(endpoint) ?? new SharedStream(calls, endpoint, onRetired);
+  own.set(endpoint, stream);
+  return stream;
+}
+
 export class KeyWatch {
   readonly request: WatchRequest;
   /** Null until the member has created the watch. */
   id: bigint | null = null;
-  readonly #stream: SharedStream;
+  readonly #calls: Calls;
+  readonly #endpoint: string | undefined;
+  #stream: SharedStream;
   readonly #started: Deferred<void> = deferred();
   readonly #removeAbortListener: () => void;
   #wakeup: Deferred<void> | null = null;
@@ -42,11 +56,9 @@ export class KeyWatch {
     const value = watchCreateRequest({ key: toBytes(key), filters });
     this.request = { requestUnion: { kind: "createRequest", value } };
     this.#started.promise.catch(() => {});
-    const own = streams.get(calls) ?? new Map<string | undefined, SharedStream>();
-    streams.set(calls, own);
-    this.#stream =
-      own.get(endpoint) ?? new SharedStream(calls, endpoint, () => own.delete(endpoint));
-    own.set(endpoint, this.#stream);
+    this.#calls = calls;
+    this.#endpoint = endpoint;
+    this.#stream = currentStream(calls, endpoint);
     this.#stream.add(this);
     this.#removeAbortListener = calls
       .deadline({ signal })
@@ -72,6 +84,13 @@ export class KeyWatch {
     }
   }
 
+  /** Called if the stream takes no more watches, before the request was sent. */
+  move(): void {
+    this.#stream.remove(this);
+    this.#stream = currentStream(this.#calls, this.#endpoint);
+    this.#stream.add(this);
+  }
+
   onCreated(id: bigint): void {
     this.id = id;
     this.#started.resolve();
@@ -91,18 +110,20 @@ export class KeyWatch {
 
 /** Is open for as long as it has watches. */
 class SharedStream {
-  readonly #onEnded: () => void;
+  /** Called when the stream takes no more watches. */
+  readonly #onRetired: () => void;
   readonly #closer = new AbortController();
   readonly #watches = new Set<KeyWatch>();
   /** The watches whose requests have not been sent yet. */
   readonly #unsent = new Set<KeyWatch>();
   /** As in etcd's client, one watch is created at a time. etcd's proxy chooses the IDs itself, and may answer in any order. */
   #creating: KeyWatch | null = null;
+  #creationTimer: NodeJS.Timeout | undefined;
   readonly #watchesById = new Map<bigint, KeyWatch>();
   #stream: OpenStream<WatchRequest> | null = null;
 
-  constructor(calls: Calls, endpoint: string | undefined, onEnded: () => void) {
-    this.#onEnded = onEnded;
+  constructor(calls: Calls, endpoint: string | undefined, onRetired: () => void) {
+    this.#onRetired = onRetired;
     this.#open(calls, endpoint).catch((thrown: unknown) => this.#end(toClientError(thrown)));
   }
 
@@ -138,7 +159,13 @@ class SharedStream {
     if (next === undefined) return;
     this.#unsent.delete(next);
     this.#creating = next;
+    this.#creationTimer = setTimeout(() => this.#retire(), CREATION_MS).unref();
     this.#stream.send(next.request);
+  }
+
+  #retire(): void {
+    this.#onRetired();
+    for (const watch of this.#unsent) watch.move();
   }
 
   #cancel(watchId: bigint): void {
@@ -150,7 +177,10 @@ class SharedStream {
     const { created, canceled, watchId, events } = message;
     const watch = created ? this.#creating : this.#watchesById.get(watchId);
     if (!watch) return;
-    if (created) this.#creating = null;
+    if (created) {
+      this.#creating = null;
+      clearTimeout(this.#creationTimer);
+    }
     if (canceled) {
       const error = toCancelError(message, this.#stream?.endpoint.name ?? null);
       // A stream keeps the token with which it was opened, so only a new stream can replace one that has expired.
@@ -171,7 +201,8 @@ class SharedStream {
   #end(cause: ClientError | null): void {
     if (this.#closer.signal.aborted) return;
     this.#closer.abort();
-    this.#onEnded();
+    clearTimeout(this.#creationTimer);
+    this.#onRetired();
     this.#stream?.cancel();
     for (const watch of this.#watches) watch.fail(interruptedError(cause));
     this.#watches.clear();

@@ -142,14 +142,16 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   }
 
   /**
-   * Takes the cluster's revision if the range has no newer row and as many rows as the copy, because no event announces a write
-   * to other keys. A progress request would be cheaper, but etcd's proxy does not answer one, and an old etcd answers too early.
+   * Takes the cluster's revision if the range has the same versions of the same keys as the copy, because no event announces a
+   * write to other keys.
+   * A progress request would be cheaper, but etcd's proxy does not answer one, and an old etcd answers too early.
    */
   async #advanceIfUnchanged(options: CallOptions): Promise<void> {
     const before = this.#changed;
-    const newer = { minModRevision: this.#revision + 1, limit: 1, keysOnly: true };
-    const found = await this.#client.kv.range(this.#range, { ...options, ...newer });
-    const isSame = found.rows.length === 0 && found.count === this.#rowsByKey.size;
+    const found = await this.#client.kv.getAll(this.#range, { ...options, keysOnly: true });
+    const isKnown = ({ key, modRevision }: KeyValue): boolean =>
+      this.#rowsByKey.get(toKey(key))?.modRevision === modRevision;
+    const isSame = found.rows.length === this.#rowsByKey.size && found.rows.every(isKnown);
     if (isSame && this.#changed === before)
       this.#revision = Math.max(this.#revision, found.revision);
   }

@@ -115,7 +115,12 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   },
   {
     paths: ["src/client"],
-    adds: ["process/client", "conformance/client-coordination.test.ts"],
+    adds: [
+      "process/client",
+      ...["coordination", "detours", "shared-stream"].map(
+        (name) => `conformance/client-${name}.test.ts`,
+      ),
+    ],
   },
   {
     paths: ["src/client/examples"],
