@@ -100,7 +100,12 @@ it("a change to the chart or the Dockerfile adds its tests, and one to a member 
 
 it("a change to the client library adds its tests with real members and with etcd", () => {
   const added = addedBy(["src/client/update.ts"]);
-  assert.deepEqual(added, ["process/client", "conformance/client-coordination.test.ts"]);
+  assert.deepEqual(added, [
+    "process/client",
+    "conformance/client-coordination.test.ts",
+    "conformance/client-detours.test.ts",
+    "conformance/client-shared-stream.test.ts",
+  ]);
 });
 
 it("wrong arguments are rejected with the reason", () => {
