@@ -10,7 +10,7 @@ import { type Step, follow, throwIfRejected } from "./follow.ts";
 import { KeyValue } from "./key-value.ts";
 import type { Listing } from "./kv.ts";
 import { retryPauseMs } from "./retry.ts";
-import type { CallOptions, Deadline } from "./time.ts";
+import type { CallOptions } from "./time.ts";
 
 /**
  * A copy of a range in memory. It always shows the range as it was at one revision, so the writes of a transaction appear
@@ -31,8 +31,6 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   #isOver = false;
   /** Resolved and replaced at each change. */
   #changed: Deferred<void> = deferred();
-  /** Called at each change. A wait that times out can leave this set, but would stay attached to `#changed`. */
-  readonly #waiters = new Set<() => void>();
 
   private constructor(client: CoordinationClient, range: KeyRange, options: CallOptions) {
     this.#client = client;
@@ -56,7 +54,7 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
       while (mirror.#revision === 0) {
         if (mirror.#stale !== null) throwIfRejected(mirror.#stale);
         deadline.check(mirror.#stale);
-        await mirror.#awaitChange(deadline, Number.POSITIVE_INFINITY);
+        await deadline.wait(Number.POSITIVE_INFINITY, mirror.#changed.promise);
       }
     } catch (thrown) {
       await mirror.close();
@@ -105,7 +103,7 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
     for (let round = 0; this.#revision < revision || isInDoubt(); round++) {
       if (this.#isOver) throw toClientError(this.#stale);
       deadline.check(this.#stale);
-      await this.#awaitChange(deadline, retryPauseMs(round));
+      await deadline.wait(retryPauseMs(round), this.#changed.promise);
       if (this.#revision >= revision || this.#stale !== null) continue;
       deadline.check(null);
       await this.#advanceIfUnchanged({ ...options, timeoutMs: deadline.leftMs });
@@ -132,13 +130,6 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
       yield this;
       await changed;
     }
-  }
-
-  async #awaitChange(deadline: Deadline, ms: number): Promise<void> {
-    const { promise, resolve } = deferred<void>();
-    this.#waiters.add(resolve);
-    await deadline.wait(ms, promise);
-    this.#waiters.delete(resolve);
   }
 
   /**
@@ -208,6 +199,5 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
     this.#stale = stale;
     this.#changed.resolve();
     this.#changed = deferred();
-    for (const wake of this.#waiters) wake();
   }
 }
