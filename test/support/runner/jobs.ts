@@ -1,7 +1,7 @@
 /** Turns test files into jobs, by the `// @` lines at their top. test/README.md explains those lines. */
 import type { SourceFile } from "../../unit/conventions/scan.ts";
 import { FOLDER_NEEDS, NEEDS } from "./needs.ts";
-import { isAmong, QUICK_FOLDERS, suiteOf } from "./suites.ts";
+import { isAmong, suiteOf } from "./suites.ts";
 
 /** One run of one test file. */
 export interface Job {
@@ -29,6 +29,7 @@ const NEED = `(${NEEDS.join("|")})`;
 const TAGS: Readonly<Record<string, RegExp>> = {
   needs: new RegExp(`^${NEED}(, ${NEED})*$`),
   always: /^$/,
+  slow: /^$/,
   threads: /^$/,
   shares: /^$/,
   quiet: /^$/,
@@ -58,6 +59,10 @@ export function nameOf(path: string, env: Job["env"]): string {
   return [path, ...Object.entries(env).map((pair) => pair.join("="))].join(" ");
 }
 
+export function isRunByNpmTest(file: SourceFile): boolean {
+  return isAmong(file.path, ["unit"]) && !tagsOf(file).has("slow");
+}
+
 export function jobsOf(file: SourceFile): Job[] {
   const { path, text } = file;
   const tags = tagsOf(file);
@@ -65,12 +70,13 @@ export function jobsOf(file: SourceFile): Job[] {
   const needs = [...(FOLDER_NEEDS[folder] ?? []), ...(tags.get("needs")?.split(", ") ?? [])];
   const imports = (name: string): boolean =>
     new RegExp(`^import .*/support/${name}\\.ts";`, "m").test(text);
-  const isQuick = isAmong(path, QUICK_FOLDERS) && !imports("runs");
+  const isQuick = isRunByNpmTest(file) && !imports("runs");
   const turns = Number(tags.get("search") ?? (imports("(seed|runs)") ? 1 : 0));
   const nodes = { sharesNodes: tags.has("shares"), avoidsNodes: tags.has("quiet") };
+  const isAlways = tags.has("always") || isRunByNpmTest(file);
   const job = (env: Job["env"]): Job => {
     const isLong = "TEST_LONG" in env;
-    const suite = suiteOf(path, { isAlways: tags.has("always"), isLong });
+    const suite = suiteOf(path, { isAlways, isLong });
     const name = nameOf(path, env);
     return { name, path, env, needs, ...nodes, suite, isLong, isQuick, turns: 0 };
   };

@@ -2,10 +2,9 @@
 import { spawnSync } from "node:child_process";
 import { join, relative, resolve } from "node:path";
 import { ROOT, readTree } from "../../unit/conventions/scan.ts";
+import { isRunByNpmTest } from "./jobs.ts";
 import { testsFor } from "./selection.ts";
-import { QUICK_FOLDERS } from "./suites.ts";
 
-const QUICK = `test/{${QUICK_FOLDERS.join(",")}}/**/*.test.ts`;
 /** Options whose value may be the next argument. Any other value needs `=`. */
 const TAKES_VALUE = /^--test-(name-pattern|skip-pattern|concurrency|timeout|reporter|shard)$/;
 
@@ -25,10 +24,14 @@ const tests = paths.flatMap((path) => {
   return process.exit(2);
 });
 
+if (paths.length === 0)
+  for (const file of readTree(["test/unit"], /\.test\.ts$/))
+    if (isRunByNpmTest(file)) tests.push(file.path);
+
 // Node ignores options that follow the files.
 const { status } = spawnSync(
   process.execPath,
-  ["--test", "--test-concurrency=2", ...options, ...(tests.length > 0 ? new Set(tests) : [QUICK])],
+  ["--test", "--test-concurrency=2", ...options, ...new Set(tests)],
   {
     cwd: ROOT,
     stdio: "inherit",

@@ -3,7 +3,7 @@ import { basename, dirname } from "node:path";
 import { type SourceFile, importsOf, resolveImport } from "../../unit/conventions/scan.ts";
 
 /** The suites whose folders mirror those of the sources. Their tests load the code that they test. */
-const MIRRORED = /^test\/unit\/(?!conventions\/)(?:integration\/)?/;
+const MIRRORED = /^test\/unit\/(?!conventions\/)/;
 /** The suites that run a whole program, so that imports say nothing. Their files are named after topics. */
 const BY_TOPIC = /^test\/(?:process|model\/operator)\//;
 

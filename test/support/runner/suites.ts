@@ -1,24 +1,8 @@
 /** Declares which command runs which test files. Each entry is a folder or a file below `test`. */
 import { isIn } from "./selection.ts";
 
-/** The folders that `npm test` runs. */
-export const QUICK_FOLDERS: readonly string[] = [
-  "unit/conventions",
-  "unit/property",
-  "unit/src",
-  "unit/node",
-  "unit/operator",
-  "unit/test",
-];
-
-/** Every commit runs these, and the files that are tagged `@always`. */
-const ALWAYS: readonly string[] = [
-  ...QUICK_FOLDERS,
-  "unit/integration/changed-node.test.ts",
-  "unit/integration/node",
-  "unit/integration/src",
-  "released",
-];
+/** Every commit runs these, what `npm test` runs, and the files that are tagged `@always`. */
+const ALWAYS: readonly string[] = ["unit/node", "unit/src", "released"];
 
 /** Each key repeats a case at another size, with another program, or in another setup. Its value has that case in `all`. */
 export const VARIATIONS: Readonly<Record<string, string>> = {
@@ -38,8 +22,8 @@ export const VARIATIONS: Readonly<Record<string, string>> = {
   "conformance/kubernetes-overrides.test.ts": "conformance/kubernetes.test.ts",
   "conformance/kubernetes-stall.test.ts": "process/impaired.test.ts",
   "conformance/npm-etcd3.test.ts": "conformance/grpc-js.test.ts",
-  "conformance/operator/namespace-end.test.ts": "unit/integration/operator/namespace-end.test.ts",
-  "conformance/operator/reflector.test.ts": "unit/integration/operator/kube/reflector.test.ts",
+  "conformance/operator/namespace-end.test.ts": "unit/operator/namespace-end.test.ts",
+  "conformance/operator/reflector.test.ts": "unit/operator/kube/reflector.test.ts",
   "kubernetes/archive.test.ts": "model/operator/archive-restore.test.ts",
   "kubernetes/cert-manager.test.ts": "model/operator/trust.test.ts",
   "kubernetes/follow.test.ts": "model/operator/following.test.ts",
@@ -83,7 +67,7 @@ export const RELEASE_PARTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The long forms of these files belong to `sweep`. */
-const SWEEPS: readonly string[] = ["process/sweep", "unit/integration/src/backend/soak.test.ts"];
+const SWEEPS: readonly string[] = ["process/sweep", "unit/src/backend/soak.test.ts"];
 
 /** These files have no fixed case, and take too long for `.ci/run all`. */
 const SEARCH_ONLY: readonly string[] = ["kubernetes/chaos.test.ts"];
@@ -95,7 +79,7 @@ const SEARCH_ONLY: readonly string[] = ["kubernetes/chaos.test.ts"];
 export const CHANGES: readonly { paths: readonly string[]; adds: readonly string[] }[] = [
   {
     paths: ["operator", "test/model/operator"],
-    adds: ["model/operator", "unit/integration/operator", "model/mutants/operator.test.ts"],
+    adds: ["model/operator", "unit/operator", "model/mutants/operator.test.ts"],
   },
   {
     paths: ["operator", "charts", "manifests"],

@@ -105,7 +105,7 @@ export function noPrivatePath({ path, text }: SourceFile): string[] {
 export function deadFiles(files: readonly SourceFile[], entries: readonly string[]): string[] {
   const alive = new Set(entries);
   for (const { path, text } of files) {
-    if (/^test\/(unit\/(?!integration\/|property\/)|model\/operator\/)/.test(path)) continue;
+    if (/^test\/(unit\/(?!property\/)|model\/operator\/)/.test(path)) continue;
     for (const specifier of importsOf(text)) alive.add(resolveImport(path, specifier));
   }
   return files

@@ -6,13 +6,7 @@ import { describe, it } from "node:test";
 import { readOrder } from "../../support/runner/command-line.ts";
 import { jobsOf } from "../../support/runner/jobs.ts";
 import { Search } from "../../support/runner/search.ts";
-import {
-  addedBy,
-  CHANGES,
-  isAmong,
-  QUICK_FOLDERS,
-  VARIATIONS,
-} from "../../support/runner/suites.ts";
+import { addedBy, CHANGES, isAmong, VARIATIONS } from "../../support/runner/suites.ts";
 import { ROOT, readTree } from "../conventions/scan.ts";
 
 const PATH = "test/new-folder/a.test.ts";
@@ -24,7 +18,6 @@ describe("the tests of this repository", () => {
   const selected = (...words) => readOrder(words, everyJob).jobs;
   const regression = new Set([...selected("all"), ...selected("release")]);
   const searched = selected("search", "--minutes=60");
-  const isRunByNpmTest = (job) => job.isQuick && isAmong(job.path, QUICK_FOLDERS);
 
   it("are all where the runner finds them", () => {
     const files = readTree(["src", "node", "operator", "test"], /\.(test|spec)\.[cm]?[jt]sx?$/);
@@ -36,7 +29,7 @@ describe("the tests of this repository", () => {
   });
 
   it("belong to `all` or `release`, except for the random faults on Kubernetes, which the search runs", () => {
-    const others = everyJob.filter((job) => !regression.has(job) && !isRunByNpmTest(job));
+    const others = everyJob.filter((job) => !regression.has(job) && !job.isQuick);
     assert.deepEqual(
       others.map(({ name }) => name),
       ["test/kubernetes/chaos.test.ts"],

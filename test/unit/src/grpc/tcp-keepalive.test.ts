@@ -1,0 +1,39 @@
+// @slow
+// @threads
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import { it } from "node:test";
+import { loadKoffi } from "../../../../src/base/koffi.ts";
+import { listenOn } from "../../../../src/grpc/accept.ts";
+import { keepAlive } from "../../../../src/grpc/tcp-keepalive.ts";
+
+/** TCP_KEEPIDLE, TCP_KEEPINTVL, and TCP_KEEPCNT, as the kernel has them. */
+function probesOf(socket: Socket): unknown[] {
+  const get = loadKoffi().load(null).func("int getsockopt(int, int, int, void *, void *)");
+  const { fd } = Reflect.get(socket, "_handle") as { fd: number };
+  return [4, 5, 6].map((option) => {
+    const value = Int32Array.of(0);
+    assert.equal(get(fd, 6, option, value, Int32Array.of(4)), 0);
+    return value[0];
+  });
+}
+
+for (const isOld of [false, true])
+  it(`a connection gets etcd's TCP probes from ${isOld ? "a Node that cannot set them" : "this Node"}`, async (context) => {
+    const server = createServer();
+    const client = connect(
+      await listenOn(server, { host: "127.0.0.1", port: 0 }, "asGiven"),
+      "127.0.0.1",
+    );
+    const [socket] = (await once(server, "connection")) as [Socket];
+    context.after(() => {
+      for (const end of [client, socket]) end.destroy();
+      server.close();
+    });
+    const set = socket.setKeepAlive.bind(socket);
+    if (isOld)
+      Object.assign(socket, { setKeepAlive: (isOn: boolean, ms: number) => set(isOn, ms) });
+    keepAlive(socket);
+    assert.deepEqual(probesOf(socket), [30, 15, 9]);
+  });
