@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, globSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ControlPlane, type End } from "../conformance/support/kubernetes.ts";
+import { ControlPlane, type End } from "../support/control-plane.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { parseMetrics, valueOf } from "../support/scrape.ts";
 import { issue } from "../support/tls.ts";

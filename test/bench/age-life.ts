@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { End } from "../conformance/support/kubernetes.ts";
+import type { End } from "../support/control-plane.ts";
 import type { Sickness } from "../support/sickness.ts";
 import { OldClients } from "./age-clients.ts";
 import { QUOTA_MIB, type Setup, withAgingCluster } from "./age-cluster.ts";
@@ -13,7 +13,7 @@ import { measure } from "./age-measurement.ts";
 import type { Cycle, Step } from "./age-steps.ts";
 import { shorten, toTable } from "./figures.ts";
 import { type OfHeavyTenant, Tenant } from "./heavy-trial.ts";
-import { diskMiB } from "./usage.ts";
+import { diskMiB } from "../support/usage.ts";
 
 export interface Plan extends Setup, Cycle {
   readonly minutes: number;

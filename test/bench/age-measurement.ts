@@ -9,7 +9,7 @@ import { type Setup, TOKEN_SECONDS } from "./age-cluster.ts";
 import type { Measurement, MemberFigures, Round } from "./age-figures.ts";
 import { targetOf } from "./comparison.ts";
 import { MIB } from "./kubeload.ts";
-import { diskMiB, ownMemoryMiB, processorSeconds } from "./usage.ts";
+import { diskMiB, ownMemoryMiB, processorSeconds } from "../support/usage.ts";
 
 export interface Occasion {
   readonly minute: number;

@@ -13,7 +13,7 @@ import { mkdirSync, mkdtempDisposableSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { programAt } from "../conformance/support/kubernetes.ts";
+import { programAt } from "../support/control-plane.ts";
 import { Pki } from "../support/tls.ts";
 import { tool } from "../support/tools.ts";
 import { complaintsOf } from "./age-figures.ts";

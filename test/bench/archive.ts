@@ -11,7 +11,7 @@ import { Cluster, freePorts } from "../support/cluster.ts";
 import { Running, until } from "../support/tools.ts";
 import { median } from "./figures.ts";
 import { measure, type Target } from "./measure.ts";
-import { processorSeconds } from "./usage.ts";
+import { processorSeconds } from "../support/usage.ts";
 import { WORKLOADS, type Workload } from "./workloads.ts";
 
 const BUILD = fileURLToPath(new URL("../../dist/bin/", import.meta.url));

@@ -1,7 +1,7 @@
 /** Builds a release from the Git history, once for each machine. Its sources would be slower than what its users run. */
 import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../process/released-build.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 import { CACHE, succeed } from "../support/tools.ts";
 
 const BUILD_MS_MAX = 600_000;

@@ -9,7 +9,7 @@ import { type Figures, type Side, SIDES } from "./figures.ts";
 import { requestCosts } from "./kubernetes.ts";
 import type { EchoServer } from "./limits.ts";
 import { measure, type Target } from "./measure.ts";
-import { diskMiB, memoryMiB } from "./usage.ts";
+import { diskMiB, memoryMiB } from "../support/usage.ts";
 import type { Workload } from "./workloads.ts";
 
 export type Clusters = Readonly<Record<Side, Cluster>>;

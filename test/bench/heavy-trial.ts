@@ -6,7 +6,7 @@ import { Running, tool, until } from "../support/tools.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { startCluster } from "./comparison.ts";
 import { flagsOfLoad } from "./heavy-rows.ts";
-import { ownMemoryMiB, processorSeconds } from "./usage.ts";
+import { ownMemoryMiB, processorSeconds } from "../support/usage.ts";
 
 /** `kubeload/tenants.go` explains the fields. */
 interface OfBystander {

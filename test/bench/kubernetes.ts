@@ -1,6 +1,6 @@
 /** The processor time that a kube-apiserver's requests cost its store. */
-import { ControlPlane } from "../conformance/support/kubernetes.ts";
-import { processorSeconds } from "./usage.ts";
+import { ControlPlane } from "../support/control-plane.ts";
+import { processorSeconds } from "../support/usage.ts";
 
 const OBJECTS = 1_500;
 const PARALLEL = 16;

@@ -8,7 +8,7 @@ import { parseArgs } from "node:util";
 import { Client } from "../../src/client/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { run, Running, tool, until } from "../support/tools.ts";
-import { ownMemoryMiB } from "./usage.ts";
+import { ownMemoryMiB } from "../support/usage.ts";
 
 const MAIN = fileURLToPath(new URL("../../dist/bin/quorate.js", import.meta.url));
 const PRELOAD = fileURLToPath(new URL("./pauses-preload.ts", import.meta.url));

@@ -1,7 +1,7 @@
 /** Runs etcd's own load generator, `benchmark`, against a server. */
 import { run, tool } from "../support/tools.ts";
 import type { Measured } from "./figures.ts";
-import { processorSeconds } from "./usage.ts";
+import { processorSeconds } from "../support/usage.ts";
 import type { Workload } from "./workloads.ts";
 
 export interface Target {

@@ -15,7 +15,7 @@ import { commandOf, startCluster, targetOf } from "./comparison.ts";
 import type { Figures, Side } from "./figures.ts";
 import { MIB, runPhases } from "./kubeload.ts";
 import { MemoryLimit } from "./memory-limit.ts";
-import { diskMiB, mainThreadSeconds, ownMemoryMiB } from "./usage.ts";
+import { diskMiB, mainThreadSeconds, ownMemoryMiB } from "../support/usage.ts";
 
 export interface TrialOptions {
   readonly keys: number;

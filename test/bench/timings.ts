@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { TIMINGS } from "../support/timings.ts";
 
 const known: readonly string[] = [...new Set(Object.values(TIMINGS).map(({ test }) => test))];

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { Auth } from "../../src/api/gen/methods.ts";
 import type { Client } from "../../src/client/client.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../process/released-build.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 import { commandOf } from "../support/cluster.ts";
 import "../support/seed.ts";
 import { succeed, tool, until } from "../support/tools.ts";

@@ -3,9 +3,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ALERT_CASES, type AlertCase, type SeriesValues } from "./support/alert-cases.ts";
-import { ALERTS_FILE, readRules } from "./support/monitoring.ts";
-import { type RuleTest, type Series, type Suite, selector, testRules } from "./support/promtool.ts";
-import { plainMember, podMember } from "./support/scraped.ts";
+import { ALERTS_FILE, readRules } from "../support/monitoring.ts";
+import {
+  type RuleTest,
+  type Series,
+  type Suite,
+  selector,
+  testRules,
+} from "../support/promtool.ts";
+import { plainMember, podMember } from "../support/scraped.ts";
 import type { Labels } from "../support/pod-monitor.ts";
 import { run, tool } from "../support/tools.ts";
 

@@ -11,7 +11,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, STABLE } from "../process/support.ts";
+import { awaitLeader, STABLE } from "../support/members.ts";
 import { Archiver, currentMoment, type Moment } from "../support/archiver.ts";
 import { S3Server } from "./support/s3.ts";
 import { s3Arguments } from "./support/transfer.ts";

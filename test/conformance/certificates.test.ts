@@ -15,7 +15,7 @@ import {
 import { Cluster } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { type Finished, run, tool, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "conformance-certificates-"));
 after(() => rmSync(folder, { recursive: true }));

@@ -11,7 +11,7 @@ import {
   templateArguments,
 } from "../../operator/deploy/install-manifest.ts";
 import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalog.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { refusalsOf } from "../support/openshift.ts";
 import { CHART, type Rendered, helm, objectsOf, render, renderRelease } from "./support/helm.ts";
 

@@ -11,7 +11,7 @@ import {
   compare,
   op,
 } from "../../src/client/client.ts";
-import { TcpProxy } from "../process/client/support.ts";
+import { TcpProxy } from "../support/library-clients.ts";
 import { Cluster } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
 import { Client, ClientError, op } from "../../src/client/client.ts";
-import { awaitLeader } from "../process/support.ts";
+import { awaitLeader } from "../support/members.ts";
 import { Cluster, STABLE } from "../support/cluster.ts";
 import { Running, until } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { restore, saveSnapshot } from "./support/client-scenes.ts";
 
 const PREFIX = "examples/service/";

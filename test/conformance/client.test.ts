@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Lock as LockService } from "../../src/api/gen/methods.ts";
 import { Client, ClientError, CompactedError, compare, op } from "../../src/client/client.ts";
-import { TcpProxy } from "../process/client/support.ts";
+import { TcpProxy } from "../support/library-clients.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { withTwins } from "./support/twins.ts";
 

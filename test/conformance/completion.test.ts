@@ -5,7 +5,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, describe, it } from "node:test";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { run, tool } from "../support/tools.ts";
 import { Terminal } from "../support/terminal.ts";
 

@@ -7,8 +7,8 @@ import { encodeKeyValue } from "../../src/api/gen/mvcc.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { Client } from "../../src/client/client.ts";
 import type { UsageReport } from "../../src/reports/usage-report.ts";
-import { unpackReleasedBuild } from "../process/released-build.ts";
-import { awaitLeader } from "../process/support.ts";
+import { unpackReleasedBuild } from "../support/released-build.ts";
+import { awaitLeader } from "../support/members.ts";
 import { Cluster } from "../support/cluster.ts";
 import {
   region,

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Labels } from "../support/pod-monitor.ts";
-import { metricsOf, readDashboard } from "./support/monitoring.ts";
-import { type RuleTest, type Series, selector, testRules } from "./support/promtool.ts";
-import { plainMember, podMember } from "./support/scraped.ts";
+import { metricsOf, readDashboard } from "../support/monitoring.ts";
+import { type RuleTest, type Series, selector, testRules } from "../support/promtool.ts";
+import { plainMember, podMember } from "../support/scraped.ts";
 
 const { panels, templating } = readDashboard();
 const QUERIES = panels.flatMap(({ targets }) => (targets ?? []).map(({ expr }) => expr));

@@ -8,7 +8,7 @@ import { awaitFinding } from "../support/doctor.ts";
 import { PATIENT } from "../support/patient.ts";
 import { Sickness } from "../support/sickness.ts";
 import { Running, tool, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 
 /** etcd's status would wait for a commit of its database that hangs. */
 const WITHOUT_COMMITS = [...STABLE, "--backend-batch-interval=1h"];

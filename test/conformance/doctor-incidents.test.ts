@@ -14,13 +14,13 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Finding } from "../../src/reports/doctor-report.ts";
-import { mountSmall } from "../process/small-disk.ts";
+import { mountSmall } from "../support/small-disk.ts";
 import { assertUnchecked, doctor, isAbout, type Verdict } from "../support/doctor.ts";
 import { IS_LONG, partOf } from "../support/parts.ts";
 import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
-import { type Scene, STABLE, type Staged, WAIT_MS } from "./support/incidents/scene.ts";
-import { COMMON, GROUPS } from "./support/incidents/table.ts";
+import { type Scene, STABLE, type Staged, WAIT_MS } from "../support/incidents/scene.ts";
+import { COMMON, GROUPS } from "../support/incidents/table.ts";
 
 // The members get a network, a resolver, and disks that only this process sees.
 if (process.env["HAS_OWN_NETWORK"] === undefined) {

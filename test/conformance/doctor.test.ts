@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { STABLE } from "../process/support.ts";
+import { STABLE } from "../support/members.ts";
 import { Cluster } from "../support/cluster.ts";
 import { assertUnchecked, awaitFinding, doctor, named } from "../support/doctor.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 
 const MIB = 1024 * 1024;
 

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { request } from "node:https";
 import { createInterface } from "node:readline";
 import { describe, it } from "node:test";
-import { TcpProxy } from "../process/client/support.ts";
+import { TcpProxy } from "../support/library-clients.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientOf, startStandby, switchTo } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { PatientClient } from "./support/deployments.ts";
-import { ControlPlane, TOKEN } from "./support/kubernetes.ts";
+import { ControlPlane, TOKEN } from "../support/control-plane.ts";
 
 const MAPS = "/api/v1/namespaces/default/configmaps";
 

@@ -11,7 +11,7 @@ import { type Client, op } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { SEED } from "../support/seed.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 
 /** Overwrites and compacts, so that new pages fill the holes. The file is several times as large as the reader's cache. */
 async function fragment(client: Client): Promise<void> {

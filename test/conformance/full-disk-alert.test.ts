@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { MemberAdminPool } from "../../operator/members/client.ts";
 import { Client } from "../../src/client/client.ts";
-import { mountSmall } from "../process/small-disk.ts";
+import { mountSmall } from "../support/small-disk.ts";
 import { Cluster } from "../support/cluster.ts";
 import { succeed, until } from "../support/tools.ts";
 import { Prometheus } from "./support/prometheus.ts";
-import { podMember, rulesOf } from "./support/scraped.ts";
+import { podMember, rulesOf } from "../support/scraped.ts";
 
 const KV = { namespace: "data", name: "kv" };
 const WAIT_MS = 120_000;

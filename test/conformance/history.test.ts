@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Client } from "../../src/client/client.ts";
 import { withArchiver } from "../support/archiver.ts";
-import { withLibrary } from "../process/client/support.ts";
+import { withLibrary } from "../support/library-clients.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { HistoryCommand, outline } from "../support/history.ts";
 import { succeed, tool, until } from "../support/tools.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 import { withTwins } from "./support/twins.ts";
 
 const OBJECTS = `

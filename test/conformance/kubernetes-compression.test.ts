@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { command } from "../support/command-io.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 
 const CONFIG = {
   apiVersion: "apiserver.config.k8s.io/v1alpha1",

@@ -8,9 +8,9 @@ import { it, type TestContext } from "node:test";
 import { Cluster } from "../support/cluster.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { PatientClient } from "./support/deployments.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 
 const WIDGETS = "/apis/example.com/v1/namespaces/default/widgets";
 const PODS = "/api/v1/namespaces/default/pods";

@@ -15,13 +15,13 @@ import { suppliedCertificateProblem } from "../../operator/cluster/model/externa
 import type { Secret } from "../../operator/cluster/model/kube-types.ts";
 import { CLIENT_PORT, clusterNames } from "../../operator/cluster/model/names.ts";
 import { buildArguments } from "../../operator/cluster/objects/arguments.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { Cluster } from "../support/cluster.ts";
 import { codeBlocks, sectionOf } from "../support/markdown.ts";
 import { Pki } from "../support/tls.ts";
 import { succeed, tool, until } from "../support/tools.ts";
-import { observedStateOf, PINNED } from "../unit/operator/cluster/observed.ts";
-import { apiServerFlags, ControlPlane } from "./support/kubernetes.ts";
+import { observedStateOf, PINNED } from "../support/fixtures/observed.ts";
+import { apiServerFlags, ControlPlane } from "../support/control-plane.ts";
 
 interface Pod {
   readonly containers: readonly [

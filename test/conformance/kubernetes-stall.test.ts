@@ -16,7 +16,7 @@ import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { Pki } from "../support/tls.ts";
 import { percentile, until } from "../support/tools.ts";
 import { PatientClient } from "./support/deployments.ts";
-import { ControlPlane, TOKEN } from "./support/kubernetes.ts";
+import { ControlPlane, TOKEN } from "../support/control-plane.ts";
 
 /** At least this long, which is longer than a member lets a request wait. */
 const STALL_MS = timedSize(60_000, 10_000);

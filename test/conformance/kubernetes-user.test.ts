@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parse } from "yaml";
 import type { QuorateUser } from "../../operator/api/gen/types.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { Cluster } from "../support/cluster.ts";
 import { codeBlocks, sectionOf } from "../support/markdown.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { run, tool } from "../support/tools.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 
 const PAGE = readFileSync(join(ROOT, "docs/kubernetes-applications.md"), "utf8");
 const [manifest = "", flagLines = ""] = codeBlocks(sectionOf(PAGE, "kube-apiserver")).map(

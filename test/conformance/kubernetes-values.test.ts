@@ -17,8 +17,8 @@ import { type Fields, fieldsAt } from "../../src/reports/kubernetes/tree.ts";
 import { applicableForm, showValue } from "../../src/reports/value.ts";
 import { Cluster } from "../support/cluster.ts";
 import { run, tool, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { command } from "../support/command-io.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 import { IS_LONG } from "../support/parts.ts";
 
 const OBJECTS = readFileSync(new URL("support/objects.yaml", import.meta.url), "utf8");

@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { hashes } from "../support/client.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { PatientClient, lifecycle } from "./support/deployments.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 import { doctor } from "../support/doctor.ts";
 import { scrape } from "../support/scrape.ts";
 import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";

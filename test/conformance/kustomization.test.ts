@@ -8,7 +8,7 @@ import { type TestContext, describe, it } from "node:test";
 import { parse } from "yaml";
 import { DEFAULT_REPOSITORY } from "../../operator/runtime/config.ts";
 import { succeed, tool } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { operatorImageOf } from "./support/operator-image.ts";
 
 const BASE = join(ROOT, "manifests");

@@ -5,14 +5,14 @@ import { Holders } from "../../src/api/gen/methods.ts";
 import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { readLocks } from "../../src/reports/locks.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
-import { signalTo } from "../process/client/support.ts";
+import { signalTo } from "../support/library-clients.ts";
 import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "../process/lease-users.ts";
-import { unpackReleasedBuild } from "../process/released-build.ts";
-import { awaitLeader } from "../process/support.ts";
+import { unpackReleasedBuild } from "../support/released-build.ts";
+import { awaitLeader } from "../support/members.ts";
 import { Cluster, type ClusterOptions, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { Running, tool, until } from "../support/tools.ts";
-import { scratch } from "../unit/node/cli/offline/fixture.ts";
+import { scratch } from "../support/fixtures/offline.ts";
 
 async function withUsers(
   options: Omit<ClusterOptions, "flags">,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { codeBlocks } from "../support/markdown.ts";
 import { run } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 
 const WRITES_KEY = /openssl (?:req|gen|ecparam|rand .*>)|get secret .*>/;
 /** Programs that need a machine or a cluster do nothing. Each Secret that kubectl prints is another. */

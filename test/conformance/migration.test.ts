@@ -4,8 +4,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { putMany, withClient } from "../process/support.ts";
+import { command } from "../support/command-io.ts";
+import { putMany, withClient } from "../support/members.ts";
 import { MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import {

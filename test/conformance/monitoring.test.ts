@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 
 import { MemberClient } from "../support/client.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
-import { filledIn, readDashboard, readRules } from "./support/monitoring.ts";
+import { filledIn, readDashboard, readRules } from "../support/monitoring.ts";
 import { Prometheus } from "./support/prometheus.ts";
 import { run, Running, tool } from "../support/tools.ts";
 

@@ -11,7 +11,7 @@ import type { ClusterKey } from "../../operator/cluster/model/names.ts";
 import { Metrics } from "../../operator/metrics.ts";
 import { type Labels, type PodMonitor, labelsOfTarget } from "../support/pod-monitor.ts";
 import { type Rendered, objectsOf, render } from "./support/helm.ts";
-import { OPERATOR_ALERTS_FILE, readRules } from "./support/monitoring.ts";
+import { OPERATOR_ALERTS_FILE, readRules } from "../support/monitoring.ts";
 import {
   type ExpressionTest,
   type RuleGroup,
@@ -19,8 +19,8 @@ import {
   type Series,
   selector,
   testRules,
-} from "./support/promtool.ts";
-import { podMember, rulesOf } from "./support/scraped.ts";
+} from "../support/promtool.ts";
+import { podMember, rulesOf } from "../support/scraped.ts";
 
 const KV: ClusterKey = { namespace: "data", name: "kv" };
 const OTHERS: readonly ClusterKey[] = [

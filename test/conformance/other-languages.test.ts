@@ -8,7 +8,7 @@ import { after, before, it } from "node:test";
 import { commandOf, freePorts } from "../support/cluster.ts";
 import { codeBlocks, sectionOf } from "../support/markdown.ts";
 import { Running, succeed, tool, until } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 
 const read = (path) => readFileSync(join(ROOT, path), "utf8");
 const PAGE = read("docs/other-languages.md");

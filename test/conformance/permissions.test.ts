@@ -7,7 +7,7 @@ import { after, describe, it } from "node:test";
 import { Cluster, Lease, METHODS } from "../../src/api/gen/methods.ts";
 import type { AnyMethod } from "../../src/api/method.ts";
 import { Pki } from "../support/tls.ts";
-import { newLearner, ROWS, type Row } from "../unit/node/auth/matrix-rows.ts";
+import { newLearner, ROWS, type Row } from "../support/auth/matrix-rows.ts";
 import {
   type Caller,
   DELETED,

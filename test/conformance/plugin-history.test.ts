@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { Client } from "../../src/client/client.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { KubernetesStub, secret } from "../process/kubernetes-stub.ts";
 import { Pki } from "../support/tls.ts";
 import { type Finished, run, until } from "../support/tools.ts";

@@ -10,7 +10,7 @@ import { event, keyValue } from "../../src/api/gen/mvcc.ts";
 import { type WatchRequest, type WatchResponse, watchResponse } from "../../src/api/gen/watch.ts";
 import type { Client, Watch as ClientWatch, WatchBatch } from "../../src/client/client.ts";
 import { QUIET_MS } from "../../src/client/watch.ts";
-import { withLibrary } from "../process/client/support.ts";
+import { withLibrary } from "../support/library-clients.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";

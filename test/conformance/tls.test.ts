@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { STABLE } from "../process/support.ts";
+import { STABLE } from "../support/members.ts";
 import { Cluster } from "../support/cluster.ts";
 import { formats } from "./support/script.ts";
 import { issue, newAuthority, Pki, printed } from "../support/tls.ts";

@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { awaitLeader, putMany, withClient, withMembers } from "../process/support.ts";
+import { awaitLeader, putMany, withClient, withMembers } from "../support/members.ts";
 import { freePorts, type Member } from "../support/cluster.ts";
 import { run, Running, succeed, tool, until } from "../support/tools.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 
 /** A line of otlp-receiver/main.go. */
 interface Span {

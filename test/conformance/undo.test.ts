@@ -13,7 +13,7 @@ import { Client } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { succeed, tool, until } from "../support/tools.ts";
 import { contentOf, expectUndo, undo } from "../support/undo.ts";
-import { ControlPlane } from "./support/kubernetes.ts";
+import { ControlPlane } from "../support/control-plane.ts";
 import { withQuorate } from "./support/twins.ts";
 import { PATIENT } from "../support/patient.ts";
 

@@ -8,7 +8,7 @@ import type { UsageReport } from "../../src/reports/usage-report.ts";
 import { readUsage } from "../../src/reports/usage.ts";
 import { Cluster, type Product } from "../support/cluster.ts";
 import { succeed, tool } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const RESOURCES = ["pods", "minions", "example.com/widgets"];

@@ -14,7 +14,7 @@ import {
   SECURITY_CONTEXT_CONSTRAINTS,
 } from "../../operator/kube/resources.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { api, eventually } from "./support/api.ts";
 import { completed, makeBackup } from "./support/backups.ts";
 import { ClusterUnderTest, nodeNames } from "./support/cluster.ts";

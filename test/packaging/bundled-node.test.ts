@@ -17,7 +17,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { type Finished, run, succeed } from "../support/tools.ts";
 
 const NAME = `node-linux-${process.arch}`;

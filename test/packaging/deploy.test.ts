@@ -15,7 +15,7 @@ import {
 import type { QuorateUser } from "../../operator/api/gen/types.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
 import { buildTag } from "../../operator/deploy/tag.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { succeed, tool } from "../support/tools.ts";
 import { api, eventually } from "../kubernetes/support/api.ts";
 import { runInPod, runWithSecret } from "../kubernetes/support/application.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { before, it } from "node:test";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { run, succeed } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 
 const SCRIPTS = join(ROOT, "test/support/cluster");
 const BUILD = { timeoutMs: 840_000 };

@@ -13,7 +13,7 @@ import {
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientPrograms, isFiniteExample } from "../support/package.ts";
 import { succeed } from "../support/tools.ts";

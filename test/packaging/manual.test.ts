@@ -27,7 +27,7 @@ import {
 import { homedir, tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { KUBEADM_PAGE, PAGES } from "../support/kubernetes-pages.ts";
 import { type CodeBlock, codeBlocks, sectionOf } from "../support/markdown.ts";
 import { tool } from "../support/tools.ts";

@@ -8,7 +8,7 @@ import { it } from "node:test";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { run, succeed, tool } from "../support/tools.ts";
-import { STABLE } from "../process/support.ts";
+import { STABLE } from "../support/members.ts";
 
 it("members and commands work on the newest Node, with TLS to IP addresses", async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-newest-node-"));

@@ -17,7 +17,7 @@ import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { getCACertificates } from "node:tls";
 import { ETCD_VERSION, QUORATE_VERSION as VERSION } from "../../src/base/version.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { StandIns } from "../support/stand-ins.ts";
 import { run, succeed } from "../support/tools.ts";
 import { helm } from "../conformance/support/helm.ts";

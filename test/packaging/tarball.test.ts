@@ -20,12 +20,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { ETCD_VERSION, QUORATE_VERSION } from "../../src/base/version.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { Cluster, type Member, freePorts, refusingEndpoint } from "../support/cluster.ts";
 import { flip, largestTable, storeOf } from "../support/damage.ts";
 import { MANAGER } from "../support/service-manager.ts";
 import { Running, run, succeed, until } from "../support/tools.ts";
-import { putMany, readAll, withClient } from "../process/support.ts";
+import { putMany, readAll, withClient } from "../support/members.ts";
 
 const ARCHITECTURE = process.arch === "x64" ? "amd64" : process.arch;
 const TOP = `etcd-v${ETCD_VERSION}-linux-${ARCHITECTURE}`;

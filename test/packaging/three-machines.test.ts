@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { codeBlocks } from "../support/markdown.ts";
 import { succeed } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 
 const BUILD = "npm run tarball\n";
 

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { parse } from "yaml";
-import { ROOT, readTree } from "../unit/conventions/scan.ts";
+import { ROOT, readTree } from "../support/scan.ts";
 import { readOrder } from "../support/runner/command-line.ts";
 import { RELEASE_PARTS } from "../support/runner/suites.ts";
 import { StandIns } from "../support/stand-ins.ts";

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import type { Fields } from "../support/client.ts";
 import type { Member } from "../support/cluster.ts";
 import { tool, until } from "../support/tools.ts";
-import { withClient, withMembers } from "./support.ts";
+import { withClient, withMembers } from "../support/members.ts";
 
 const WAIT_MS = 60_000;
 const ODD_NAME = 'a"\n{b}';

@@ -14,11 +14,11 @@ import { leaseTimeToLiveRequest } from "../../src/api/gen/lease.ts";
 import { Auth, KV, Lease, Maintenance } from "../../src/api/gen/methods.ts";
 import { type Fields, MemberClient } from "../support/client.ts";
 import { type Cluster, type Member, refusingEndpoint } from "../support/cluster.ts";
-import { metadataOf, onPrefix } from "../unit/node/auth/auth-member.ts";
-import { TokenClient } from "../unit/node/auth/token-client.ts";
+import { metadataOf, onPrefix } from "../support/auth/auth-member.ts";
+import { TokenClient } from "../support/auth/token-client.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, changeMembers, STABLE, withMembers } from "./support.ts";
+import { awaitLeader, changeMembers, STABLE, withMembers } from "../support/members.ts";
 
 const SLOW_MS = 20;
 const ROUNDS = 20;

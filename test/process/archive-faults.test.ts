@@ -18,9 +18,9 @@ import { timeText } from "../../src/base/time-text.ts";
 import { until } from "../support/tools.ts";
 import { Archiver, putMany, withArchiver } from "../support/archiver.ts";
 import { StoredHistory } from "../support/stored-archive.ts";
-import { MachineFixture } from "../unit/src/state-machine/fixture.ts";
-import { withLibrary } from "./client/support.ts";
-import { withMembers } from "./support.ts";
+import { MachineFixture } from "../support/fixtures/state-machine.ts";
+import { withLibrary } from "../support/library-clients.ts";
+import { withMembers } from "../support/members.ts";
 
 const WITHIN_MS = 90_000;
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 import { Cluster, commandOf, OPERATOR } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { run, Running, until } from "../support/tools.ts";

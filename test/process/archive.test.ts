@@ -8,8 +8,8 @@ import { LogGoneError } from "../../src/client/client.ts";
 import { commandOf } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { putMany, withArchiver } from "../support/archiver.ts";
-import { withLibrary } from "./client/support.ts";
-import { changeMembers } from "./support.ts";
+import { withLibrary } from "../support/library-clients.ts";
+import { changeMembers } from "../support/members.ts";
 
 describe("an archiver", { concurrency: 2 }, () => {
   it("goes on where another one was killed, and keys come back that were deleted", async () => {

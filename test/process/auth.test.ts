@@ -16,9 +16,9 @@ import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { onPrefix } from "../unit/node/auth/auth-member.ts";
-import { TokenClient } from "../unit/node/auth/token-client.ts";
-import { awaitLeader, withMembers } from "./support.ts";
+import { onPrefix } from "../support/auth/auth-member.ts";
+import { TokenClient } from "../support/auth/token-client.ts";
+import { awaitLeader, withMembers } from "../support/members.ts";
 
 const COST = "--bcrypt-cost=4";
 

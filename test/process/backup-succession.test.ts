@@ -8,9 +8,9 @@ import { runTransfer } from "../../src/backup/transfer/transfer.ts";
 import { putMany } from "../support/archiver.ts";
 import { commandOf } from "../support/cluster.ts";
 import { captured } from "../support/transfer-commands.ts";
-import { scratch } from "../unit/node/cli/offline/fixture.ts";
-import { withLibrary } from "./client/support.ts";
-import { withMembers } from "./support.ts";
+import { scratch } from "../support/fixtures/offline.ts";
+import { withLibrary } from "../support/library-clients.ts";
+import { withMembers } from "../support/members.ts";
 
 it("the backup of an empty cluster names the earlier one, and a restore says whose data it has", async () => {
   using store = scratch();

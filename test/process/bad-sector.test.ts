@@ -6,7 +6,7 @@ import { it, type TestContext } from "node:test";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { firstValueFile, flip, storeOf } from "../support/damage.ts";
-import { putMany, readAll, withClient } from "./support.ts";
+import { putMany, readAll, withClient } from "../support/members.ts";
 
 const PRELOAD = `--import=${import.meta.resolve("../support/bad-sector-preload.ts")}`;
 const SERVING = "damaged, but still serving";

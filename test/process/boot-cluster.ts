@@ -6,7 +6,7 @@ import type { BootFile, BootPhase, BootReport, BootTicket } from "../../src/api/
 import { Cluster, freePorts, type Member } from "../support/cluster.ts";
 import type { Fields } from "../support/client.ts";
 import { until } from "../support/tools.ts";
-import { STABLE, withClient } from "./support.ts";
+import { STABLE, withClient } from "../support/members.ts";
 
 export class BootCluster {
   readonly folder: string;

@@ -8,7 +8,7 @@ import { DataDir } from "../../node/storage/data-dir.ts";
 import { readSeen } from "../../node/admission/runs.ts";
 import { until } from "../support/tools.ts";
 import { BootCluster, grow, ticket } from "./boot-cluster.ts";
-import { awaitCaughtUp, copyAtOnce, putMany, readAll, withClient } from "./support.ts";
+import { awaitCaughtUp, copyAtOnce, putMany, readAll, withClient } from "../support/members.ts";
 
 function force(cluster: BootCluster, at: number): void {
   const fence = { incarnation: 2, clusterId: null, memberId: null };

@@ -9,8 +9,15 @@ import type { Fields } from "../support/client.ts";
 import type { Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { addMember, BootCluster, grow, ticket } from "./boot-cluster.ts";
-import { withLibrary } from "./client/support.ts";
-import { awaitCaughtUp, putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
+import { withLibrary } from "../support/library-clients.ts";
+import {
+  awaitCaughtUp,
+  putMany,
+  STABLE,
+  readAll,
+  withClient,
+  withMembers,
+} from "../support/members.ts";
 
 function logOf(member: Member): string {
   return existsSync(member.logFile) ? readFileSync(member.logFile, "utf8") : "";

@@ -9,7 +9,7 @@ import { lockDirectory } from "../../src/backend/level.ts";
 import { until } from "../support/tools.ts";
 import { addMember, BootCluster, grow, ticket } from "./boot-cluster.ts";
 import { flip, largestTable, storeOf } from "../support/damage.ts";
-import { awaitCaughtUp, changeMembers, putMany, readAll, withClient } from "./support.ts";
+import { awaitCaughtUp, changeMembers, putMany, readAll, withClient } from "../support/members.ts";
 
 describe("a member whose last process still runs", () => {
   it("waits until that has ended", async () => {

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { succeed } from "../support/tools.ts";
 
 const SCRIPT = `. test/support/cluster/lib.sh

@@ -19,7 +19,7 @@ import {
   statusFields,
   withClient,
   withMembers,
-} from "./support.ts";
+} from "../support/members.ts";
 
 describe("three members as processes", () => {
   it("keep all acknowledged writes while each is killed in turn, and have the same data at the end", async () => {

@@ -9,7 +9,7 @@ import type { Cluster } from "../support/cluster.ts";
 import { SEED } from "../support/seed.ts";
 import { until } from "../support/tools.ts";
 import { CopyPair, FILLED_BYTES, hasLogged, MIB, WAIT_MS } from "./copy-pair.ts";
-import { mountSmall } from "./small-disk.ts";
+import { mountSmall } from "../support/small-disk.ts";
 
 const DISK_MIB = 256;
 /** More than a connection carries that has no snapshot. */

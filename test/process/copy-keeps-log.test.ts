@@ -10,9 +10,9 @@ import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followFlag } from "../support/following.ts";
 import { Running, until } from "../support/tools.ts";
 import { captured } from "../support/transfer-commands.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { fill, growLog, SHORT_LOG, WAIT_MS } from "./copy-pair.ts";
-import { withMembers } from "./support.ts";
+import { withMembers } from "../support/members.ts";
 
 /** Enough entries of 1 MiB for the store to be flushed, after which the log is released. */
 const FLUSHED_ENTRIES = 140;

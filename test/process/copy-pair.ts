@@ -6,8 +6,8 @@ import { Client, compare, op } from "../../src/client/client.ts";
 import { Cluster, type ClusterOptions, freePorts, type Member } from "../support/cluster.ts";
 import { type Link, PeerProxy } from "../support/peer-proxy.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { awaitCaughtUp, changeMembers, readAll, withClient } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { awaitCaughtUp, changeMembers, readAll, withClient } from "../support/members.ts";
 
 export const MIB: number = 1024 * 1024;
 export const WAIT_MS = 180_000;

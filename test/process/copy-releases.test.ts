@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { commandOf } from "../support/cluster.ts";
 import { CopyPair, FILLED_BYTES, hasLogged } from "./copy-pair.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 
 describe("a snapshot resumes after a cut, and is complete", { skip: NO_RELEASED_BUILD }, () => {
   for (const direction of ["from", "to"])

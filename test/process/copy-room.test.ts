@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { parseBootReport } from "../../operator/members/boot-report.ts";
 import { until } from "../support/tools.ts";
 import { CopyPair, growLog, hasLogged, SHORT_LOG, WAIT_MS } from "./copy-pair.ts";
-import { mountSmall } from "./small-disk.ts";
+import { mountSmall } from "../support/small-disk.ts";
 
 const DISK_MIB = 384;
 const GAVE_UP = /gave up a snapshot/;

@@ -19,7 +19,7 @@ import { divert } from "../support/damage.ts";
 import { clientOf } from "../support/following.ts";
 import { run, until } from "../support/tools.ts";
 import { captured } from "../support/transfer-commands.ts";
-import { withMembers } from "./support.ts";
+import { withMembers } from "../support/members.ts";
 
 const [RIGHT, WRONG] = ["balance=1000", "balance=1001"];
 const QUORATE = `--quorate=${commandOf("quorate").join(" ")}`;

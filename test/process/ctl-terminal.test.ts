@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Cluster, MAIN } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { Terminal } from "../support/terminal.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 
 const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";

@@ -12,7 +12,7 @@ import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
 import { AGAIN, Connection, outcomeOf } from "./bare-connection.ts";
 import { awaitState, putAt, watchAt, readiness, roles, THREE, VERDICT_MS } from "./sick-members.ts";
-import { idOf, readAll, withClient } from "./support.ts";
+import { idOf, readAll, withClient } from "../support/members.ts";
 
 const KEY = { key: Buffer.from("k") };
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { Fields } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
-import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
+import { command, type CommandOutcome } from "../support/command-io.ts";
 import {
   awaitLeader,
   copyAtOnce,
@@ -15,7 +15,7 @@ import {
   readAll,
   withClient,
   withMembers,
-} from "./support.ts";
+} from "../support/members.ts";
 
 const BUMP = 1_000_000;
 /** A member that stands still for a moment must not cause an election. */

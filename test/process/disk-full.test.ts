@@ -10,7 +10,7 @@ import { status } from "@grpc/grpc-js";
 import { segmentName } from "../../src/wal/format.ts";
 import type { MemberClient } from "../support/client.ts";
 import { until } from "../support/tools.ts";
-import { mountSmall } from "./small-disk.ts";
+import { mountSmall } from "../support/small-disk.ts";
 import { Cluster } from "../support/cluster.ts";
 import {
   awaitCaughtUp,
@@ -20,7 +20,7 @@ import {
   readAll,
   withClient,
   withMembers,
-} from "./support.ts";
+} from "../support/members.ts";
 
 const VALUE = Buffer.alloc(64 * 1024, 5);
 

@@ -11,8 +11,8 @@ import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { awaitFinding, doctor } from "../support/doctor.ts";
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { scratch } from "../unit/node/cli/offline/fixture.ts";
+import { command } from "../support/command-io.ts";
+import { scratch } from "../support/fixtures/offline.ts";
 
 const CLIENT_KINDS = new Set(["failingClient", "rejectedConnections"]);
 

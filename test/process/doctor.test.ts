@@ -12,17 +12,17 @@ import { Client } from "../../src/client/client.ts";
 import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
 import type { EventsReport } from "../../src/reports/events-report.ts";
 import { readLocks } from "../../src/reports/locks.ts";
-import { GROUPS, UNSTAGED_ALERTS } from "../conformance/support/incidents/table.ts";
-import { readRules } from "../conformance/support/monitoring.ts";
+import { GROUPS, UNSTAGED_ALERTS } from "../support/incidents/table.ts";
+import { readRules } from "../support/monitoring.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { assertUnchecked, awaitFinding, doctor } from "../support/doctor.ts";
 import { issue, newAuthority, Pki } from "../support/tls.ts";
 import { run, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { scratch } from "../unit/node/cli/offline/fixture.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
-import { mountSmall } from "./small-disk.ts";
-import { putMany, withClient, withMembers } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { scratch } from "../support/fixtures/offline.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
+import { mountSmall } from "../support/small-disk.ts";
+import { putMany, withClient, withMembers } from "../support/members.ts";
 
 /** With kinds or fields that release 743dfa22 does not know. */
 const NEWER_EVENTS: readonly NewEvent[] = [

@@ -12,7 +12,7 @@ import { commandOf, Cluster, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { succeed, until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { awaitLeader, withMembers, QUICK } from "./support.ts";
+import { awaitLeader, withMembers, QUICK } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 function clientOf({ members }: Cluster, name: string | null = null): Client {

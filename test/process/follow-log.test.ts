@@ -7,7 +7,7 @@ import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, QUICK, STABLE } from "./support.ts";
+import { awaitLeader, QUICK, STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 /** Starts two clusters, of which the second follows the first. */

@@ -12,8 +12,8 @@ import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { STABLE } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { STABLE } from "../support/members.ts";
 
 /** Starts a cluster, and another one with `members` that follows it. */
 async function withBoth(members, body, kind: "etcd" | "quorate" = "etcd") {

@@ -7,7 +7,7 @@ import { OtherHistoryError } from "../../node/follow/source.ts";
 import { BUMP_REVISION, minRevisionAt } from "../../src/api/bump-revision.ts";
 import { Client, CompactedError } from "../../src/client/client.ts";
 import { PATIENT } from "../support/patient.ts";
-import { withMembers } from "./support.ts";
+import { withMembers } from "../support/members.ts";
 
 it("a watch from before a restore ends as compacted, and other future watches wait", () =>
   withMembers(1, [], async ({ endpoints }) => {

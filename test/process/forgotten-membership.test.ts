@@ -7,7 +7,7 @@ import { surveyMembers } from "../../src/reports/members.ts";
 import { type Member } from "../support/cluster.ts";
 import { awaitFinding } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
-import { signalTo } from "./client/support.ts";
+import { signalTo } from "../support/library-clients.ts";
 import {
   changeMembers,
   copyAtOnce,
@@ -16,8 +16,8 @@ import {
   readAll,
   withClient,
   withMembers,
-} from "./support.ts";
-import { ADDS_AT_ONCE } from "./upgrade-cluster.ts";
+} from "../support/members.ts";
+import { ADDS_AT_ONCE } from "../support/upgrade-cluster.ts";
 import {
   awaitSeen,
   awaitSidelined,

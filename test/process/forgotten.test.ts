@@ -15,7 +15,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import { encodeCondemnRequest } from "../../src/api/gen/peer.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 import {
   awaitCaughtUp,
   copyAtOnce,
@@ -26,8 +26,8 @@ import {
   STABLE,
   withClient,
   withMembers,
-} from "./support.ts";
-import { ADDS_AT_ONCE } from "./upgrade-cluster.ts";
+} from "../support/members.ts";
+import { ADDS_AT_ONCE } from "../support/upgrade-cluster.ts";
 import {
   awaitSeen,
   awaitSidelined,

@@ -11,10 +11,10 @@ import { encodeWatchRequest, watchCreateRequest } from "../../src/api/gen/watch.
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { message } from "../unit/src/grpc/support/raw-client.ts";
+import { message } from "../support/raw-client.ts";
 import { Connection } from "./bare-connection.ts";
 import { counterOf, putAt, watchAt, roles, stall, CALM_THREE } from "./sick-members.ts";
-import { withClient } from "./support.ts";
+import { withClient } from "../support/members.ts";
 
 const KEY = Buffer.from("k");
 const LARGE = randomBytes(1_000_000);

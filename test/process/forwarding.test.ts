@@ -38,7 +38,7 @@ import {
   STALL,
   THREE,
 } from "./sick-members.ts";
-import { idOf, putMany, readAll, withClient } from "./support.ts";
+import { idOf, putMany, readAll, withClient } from "../support/members.ts";
 
 const bytes = (text) => Buffer.from(text);
 

@@ -7,7 +7,7 @@ import { connect as connectTcp } from "node:net";
 import { describe, it } from "node:test";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { withMembers } from "./support.ts";
+import { withMembers } from "../support/members.ts";
 
 const b64 = (text: string): string => Buffer.from(text).toString("base64");
 const key = b64("foo");

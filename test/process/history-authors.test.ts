@@ -11,8 +11,8 @@ import { readHistory } from "../../src/reports/history.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
-import { STABLE } from "./support.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
+import { STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const key = Buffer.from("config");

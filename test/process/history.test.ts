@@ -11,9 +11,9 @@ import { Cluster } from "../support/cluster.ts";
 import { HistoryCommand, outline } from "../support/history.ts";
 import { StoredHistory } from "../support/stored-archive.ts";
 import { until } from "../support/tools.ts";
-import { MachineFixture } from "../unit/src/state-machine/fixture.ts";
+import { MachineFixture } from "../support/fixtures/state-machine.ts";
 import { Archiver } from "../support/archiver.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const NOON = Date.parse("2026-12-19T12:00:00Z");

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { putMany, readAll, STABLE, statusFields, withClient } from "./support.ts";
+import { putMany, readAll, STABLE, statusFields, withClient } from "../support/members.ts";
 
 /** The command of a member that loads this file of `test/support`, with further environment variables. */
 function preloaded(file: string, ...variables: string[]): string[] {

@@ -26,7 +26,13 @@ import {
   THREE,
   VERDICT_MS,
 } from "./sick-members.ts";
-import { awaitLeader, moveLeaderTo, putMany, statusFields, withClient } from "./support.ts";
+import {
+  awaitLeader,
+  moveLeaderTo,
+  putMany,
+  statusFields,
+  withClient,
+} from "../support/members.ts";
 import { variation } from "../support/parts.ts";
 
 it("a sick leader gives up leadership and readiness, says why, and does not lead again when it has recovered", async () => {

@@ -7,7 +7,7 @@ import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { surveyMembers } from "../../src/reports/members.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 
 /** Seconds. A busy machine does not stall a member for a third of it. */
 export const TTL = 3;

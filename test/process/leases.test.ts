@@ -13,9 +13,9 @@ import { readWatchers } from "../../src/reports/watchers.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { signalTo } from "./client/support.ts";
+import { signalTo } from "../support/library-clients.ts";
 import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "./lease-users.ts";
-import { awaitLeader } from "./support.ts";
+import { awaitLeader } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 async function start(members: number): Promise<LeaseUsers> {

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { changeMembers, putMany, withClient } from "./support.ts";
+import { changeMembers, putMany, withClient } from "../support/members.ts";
 import { refusingEndpoint } from "../support/cluster.ts";
 
 const ELECTION_MS = 50;

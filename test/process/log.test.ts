@@ -7,8 +7,8 @@ import { type Client, LogGoneError, type LogBatch, type LogMark } from "../../sr
 import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { withLibrary } from "./client/support.ts";
-import { awaitLeader, changeMembers, STABLE, withMembers } from "./support.ts";
+import { withLibrary } from "../support/library-clients.ts";
+import { awaitLeader, changeMembers, STABLE, withMembers } from "../support/members.ts";
 
 const VALUE = Buffer.alloc(64 * 1024, 7);
 

@@ -10,7 +10,7 @@ import { listenOn } from "../../src/grpc/accept.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { Running, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { secured } from "./tls-migration.ts";
 
 describe("members that advertise a URL without TLS, one of them no other", () => {

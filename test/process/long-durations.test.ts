@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { FLAGS } from "../../node/config/flags.ts";
 import { Client } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 
 const YEAR = "8760h";
 

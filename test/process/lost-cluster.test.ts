@@ -12,7 +12,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 import { SEED } from "../support/seed.ts";
 
 const LOSSES = Number(process.env.LOSSES ?? 2);

@@ -4,8 +4,8 @@ import { it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { PATIENT } from "../support/patient.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { withMembers } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { withMembers } from "../support/members.ts";
 
 it("mirrors a revision that deletes a key and writes it again", () =>
   withMembers(1, [], async (cluster) => {

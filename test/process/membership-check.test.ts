@@ -13,7 +13,7 @@ import {
   statusFields,
   withClient,
   withMembers,
-} from "./support.ts";
+} from "../support/members.ts";
 
 const UNHEALTHY = /etcdserver: unhealthy cluster/;
 

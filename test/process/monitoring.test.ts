@@ -11,13 +11,13 @@ import {
   metricsOf,
   readDashboard,
   readRules,
-} from "../conformance/support/monitoring.ts";
-import { rulesOf } from "../conformance/support/scraped.ts";
+} from "../support/monitoring.ts";
+import { rulesOf } from "../support/scraped.ts";
 import { metricRow } from "../../node/dev/reference/metrics.ts";
 import { labelNames, type Metric, parseMetrics, scrape, valueOf } from "../support/scrape.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
-import { STABLE, withMembers } from "./support.ts";
+import { STABLE, withMembers } from "../support/members.ts";
 
 /** Removes the suffixes of histogram series. */
 function withoutSuffixes(names: readonly string[], known: ReadonlySet<string>): string[] {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { statusFields, withClient, withMembers, STABLE } from "./support.ts";
+import { statusFields, withClient, withMembers, STABLE } from "../support/members.ts";
 
 const WAIT_MS = 60_000;
 

@@ -21,9 +21,9 @@ import {
 } from "../support/following.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const ONE = { product: "quorate", members: 1, flags: STABLE } as const;

@@ -12,7 +12,7 @@ import { Company, NAMES } from "../model/operator/company.ts";
 import { at } from "../model/operator/problems.ts";
 import { Sandbox } from "../model/operator/sandbox.ts";
 import { MINUTE } from "../model/operator/settled.ts";
-import { OperatedMember, type Texts, textsOf } from "../support/operated-member.ts";
+import { OperatedMember, type Texts, textsOf } from "../model/operator/operated-member.ts";
 
 const DAY = 86_400_000;
 const VALID = {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { it } from "node:test";
 import { promisify } from "node:util";
-import { withMembers } from "./support.ts";
+import { withMembers } from "../support/members.ts";
 
 it("the peer port answers any number of PINGs on a connection without calls", async () => {
   await withMembers(1, [], async (cluster) => {

@@ -13,7 +13,7 @@ import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { installPackage } from "../support/package.ts";
 import { Pki, issue } from "../support/tls.ts";
 import { type Finished, run, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "../support/command-io.ts";
 import { Terminal } from "../support/terminal.ts";
 import { KubernetesStub, secret } from "./kubernetes-stub.ts";
 

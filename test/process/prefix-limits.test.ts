@@ -8,7 +8,7 @@ import { startStandby } from "../support/following.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, STABLE, withMembers } from "./support.ts";
+import { awaitLeader, STABLE, withMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const FLAGS = [...STABLE, "--prefix-limits=/jobs/=40KiB,/jobs/small/=1KiB"];

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import type { Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { withClient, withMembers } from "./support.ts";
+import { withClient, withMembers } from "../support/members.ts";
 
 const KEY = Buffer.from("a");
 /** A WatchCreateRequest for KEY, as a gRPC message. */

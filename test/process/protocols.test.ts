@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../node/peer/handshake.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { BootCluster, grow } from "./boot-cluster.ts";
-import { putMany, readAll, withClient } from "./support.ts";
+import { putMany, readAll, withClient } from "../support/members.ts";
 
 const PRELOAD = fileURLToPath(new URL("protocol-range.ts", import.meta.url));
 const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));

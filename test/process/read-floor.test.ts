@@ -7,9 +7,9 @@ import { status } from "@grpc/grpc-js";
 import { commandOf } from "../support/cluster.ts";
 import { Sickness } from "../support/sickness.ts";
 import { run, until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 import { awaitState, CALM_THREE, putAt, roles, stall, THREE, watchAt } from "./sick-members.ts";
-import { awaitCaughtUp, idOf, moveLeaderTo, withClient } from "./support.ts";
+import { awaitCaughtUp, idOf, moveLeaderTo, withClient } from "../support/members.ts";
 
 const KEY = Buffer.from("k");
 

@@ -11,8 +11,8 @@ import { Cluster } from "../support/cluster.ts";
 import { clientOf, startStandby } from "../support/following.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { signalTo } from "./client/support.ts";
-import { STABLE, withClient } from "./support.ts";
+import { signalTo } from "../support/library-clients.ts";
+import { STABLE, withClient } from "../support/members.ts";
 
 const PUTS = 2_000;
 const VALUE = Buffer.alloc(1_000);

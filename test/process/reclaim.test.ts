@@ -5,8 +5,8 @@ import { it } from "node:test";
 import type { Member } from "../support/cluster.ts";
 import { assertFormat1, awaitFormat } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
-import { mountSmall } from "./small-disk.ts";
-import { putMany, statusFields, withClient, withMembers } from "./support.ts";
+import { mountSmall } from "../support/small-disk.ts";
+import { putMany, statusFields, withClient, withMembers } from "../support/members.ts";
 
 const MIB = 1024 * 1024;
 

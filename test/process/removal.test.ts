@@ -6,7 +6,13 @@ import { FailoverClient, type Fields, MemberClient } from "../support/client.ts"
 import type { Cluster, Member } from "../support/cluster.ts";
 import { recordTiming } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, changeMembers, statusFields, withClient, withMembers } from "./support.ts";
+import {
+  awaitLeader,
+  changeMembers,
+  statusFields,
+  withClient,
+  withMembers,
+} from "../support/members.ts";
 
 /** Long, so that a pause for an election differs from one of a busy machine. */
 const ELECTION_MS = 2_000;

@@ -18,7 +18,7 @@ import {
   STABLE,
   withClient,
   withMembers,
-} from "./support.ts";
+} from "../support/members.ts";
 
 async function awaitRebuilt(
   cluster: Cluster,

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Fields } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, statusFields, withClient, withMembers } from "./support.ts";
+import { awaitLeader, statusFields, withClient, withMembers } from "../support/members.ts";
 
 const KEY = Buffer.from("key");
 const TIMEOUT_MS = 30_000;

@@ -6,13 +6,8 @@ import { describe, it } from "node:test";
 import { type RestoreOptions, runRestore } from "../../src/backup/transfer/restore.ts";
 import { TransferError } from "../../src/backup/transfer/result.ts";
 import { commandOf } from "../support/cluster.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import {
-  databaseOf,
-  exampleMachine,
-  scratch,
-  withDigest,
-} from "../unit/node/cli/offline/fixture.ts";
+import { command } from "../support/command-io.ts";
+import { databaseOf, exampleMachine, scratch, withDigest } from "../support/fixtures/offline.ts";
 
 const NONCE = "n1";
 const BUMP = 1_000;

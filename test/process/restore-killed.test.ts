@@ -6,12 +6,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import {
-  databaseOf,
-  exampleMachine,
-  scratch,
-  withDigest,
-} from "../unit/node/cli/offline/fixture.ts";
+import { databaseOf, exampleMachine, scratch, withDigest } from "../support/fixtures/offline.ts";
 import { MAIN } from "../support/cluster.ts";
 
 const URL_FLAGS = ["listen-client", "advertise-client", "listen-peer", "initial-advertise-peer"];

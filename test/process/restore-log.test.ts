@@ -10,8 +10,8 @@ import { segmentName } from "../../src/archive/segment-names.ts";
 import type { Index } from "../../src/raft/types.ts";
 import { MemberClient } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { putMany, STABLE, readAll, withClient, withMembers } from "../support/members.ts";
 
 /** Writes the log of a stopped member as one archived segment, and returns its folder. */
 function archive(folder: string, member: Member): string {

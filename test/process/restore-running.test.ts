@@ -10,7 +10,7 @@ import { MemberAdminPool } from "../../operator/members/client.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 
 const WAIT_MS_MAX = 60_000;
 

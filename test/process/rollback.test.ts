@@ -5,11 +5,11 @@ import { describe, it } from "node:test";
 import { putRequest } from "../../src/api/gen/kv.ts";
 import { KV } from "../../src/api/gen/methods.ts";
 import { Client, op, toBytes } from "../../src/client/client.ts";
-import { RELEASES } from "../released/releases.ts";
+import { RELEASES } from "../support/releases.ts";
 import { PATIENT } from "../support/patient.ts";
 import { until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD } from "./released-build.ts";
-import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
+import { NO_RELEASED_BUILD } from "../support/released-build.ts";
+import { UpgradeCluster, ADDS_AT_ONCE } from "../support/upgrade-cluster.ts";
 
 const ROOT = { name: "root", password: "r" };
 /** May write the key `k`, and read nothing. */

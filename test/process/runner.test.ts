@@ -4,17 +4,15 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { run, succeed, until } from "../support/tools.ts";
 
-const COPIED = ["unit/conventions/scan.ts", "support"];
 const IMPORTS = `import { describe, it } from "node:test"; import { spawn } from "node:child_process"; import fs from "node:fs";`;
 
 function repositoryWith(context, tests) {
   const root = mkdtempSync(join(tmpdir(), "runner-"));
   context.after(() => rmSync(root, { recursive: true, force: true }));
-  for (const path of COPIED)
-    cpSync(join(ROOT, "test", path), join(root, "test", path), { recursive: true });
+  cpSync(join(ROOT, "test/support"), join(root, "test/support"), { recursive: true });
   const write = (path, text) => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);

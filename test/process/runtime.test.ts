@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { it } from "node:test";
 import { Cluster, commandOf } from "../support/cluster.ts";
-import { putMany, withClient } from "./support.ts";
+import { putMany, withClient } from "../support/members.ts";
 
 it("V8 chooses no literal for the old generation, where dead objects would keep their values", async () => {
   const [node = "", ...script] = commandOf("quorate");

@@ -14,7 +14,14 @@ import type { Fields } from "../support/client.ts";
 import { type Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { divert, storeOf } from "../support/damage.ts";
 import { run, succeed, until } from "../support/tools.ts";
-import { awaitCaughtUp, idOf, moveLeaderTo, putMany, withClient, withMembers } from "./support.ts";
+import {
+  awaitCaughtUp,
+  idOf,
+  moveLeaderTo,
+  putMany,
+  withClient,
+  withMembers,
+} from "../support/members.ts";
 import { hasLogged, restart } from "./wrong-disks.ts";
 
 const QUORATE = commandOf("quorate");

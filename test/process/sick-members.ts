@@ -6,7 +6,7 @@ import type { Cluster, Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import type { Fault, Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, withClient } from "./support.ts";
+import { awaitLeader, withClient } from "../support/members.ts";
 
 export const THREE = { product: "quorate", members: 3 } as const;
 /** The pauses of a busy machine cause no election here, and a test has the time to act before a member notices its stall. */

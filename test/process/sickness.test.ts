@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Fault, Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, STABLE, withClient } from "./support.ts";
+import { awaitLeader, STABLE, withClient } from "../support/members.ts";
 
 const HELD_MS = 300;
 const VALUE_BYTES = 20_000;

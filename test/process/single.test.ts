@@ -10,7 +10,7 @@ import { describe, it } from "node:test";
 import { type Fields, MemberClient } from "../support/client.ts";
 import { commandOf, freePorts, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { putMany, readAll, withClient, withMembers } from "./support.ts";
+import { putMany, readAll, withClient, withMembers } from "../support/members.ts";
 
 interface Ended {
   readonly code: number | null;

@@ -1,7 +1,7 @@
 /** Members with disks that can become slow while they run. */
 import { rmSync, writeFileSync } from "node:fs";
 import type { Cluster, Member } from "../support/cluster.ts";
-import { withMembers } from "./support.ts";
+import { withMembers } from "../support/members.ts";
 
 const PRELOAD = new URL("../support/slow-disk-preload.ts", import.meta.url);
 

@@ -7,7 +7,7 @@ import type { MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, withClient, withMembers } from "./support.ts";
+import { awaitLeader, withClient, withMembers } from "../support/members.ts";
 
 /** Shorter than the election timeout, so that the cluster keeps its leader. */
 const STALL_MS = 600;

@@ -20,8 +20,8 @@ import { Pki } from "../support/tls.ts";
 import { run } from "../support/tools.ts";
 import { SnapshotFile } from "../../node/cli/offline/snapshot-file.ts";
 import { crc32c } from "../../src/base/checksum.ts";
-import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
-import { putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
+import { command, type CommandOutcome } from "../support/command-io.ts";
+import { putMany, STABLE, readAll, withClient, withMembers } from "../support/members.ts";
 
 /** Together larger than the buffers of a client that does not read. */
 const KEYS = 300;

@@ -6,8 +6,8 @@ import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CompareTarget } from "../../src/api/gen/kv.ts";
 import { Sickness } from "../support/sickness.ts";
-import { withLibrary } from "./client/support.ts";
-import { statusFields, withClient } from "./support.ts";
+import { withLibrary } from "../support/library-clients.ts";
+import { statusFields, withClient } from "../support/members.ts";
 
 const OPTIONS = { product: "quorate", members: 1 } as const;
 const [key, value] = [Buffer.from("k"), Buffer.alloc(64 * 1024, 7)];

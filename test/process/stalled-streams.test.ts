@@ -16,7 +16,7 @@ import {
   CALM_THREE,
   watchAt,
 } from "./sick-members.ts";
-import { awaitCaughtUp, idOf, withClient } from "./support.ts";
+import { awaitCaughtUp, idOf, withClient } from "../support/members.ts";
 
 const KEY = { key: Buffer.from("k") };
 

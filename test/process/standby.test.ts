@@ -18,7 +18,7 @@ import {
 } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 
 const SWITCHES = Number(process.env.STANDBY_SWITCHES ?? 2);
 const MEMBERS = Number(process.env.STANDBY_MEMBERS ?? 1);

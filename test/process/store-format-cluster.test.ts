@@ -11,8 +11,8 @@ import { Cluster, type Member } from "../support/cluster.ts";
 import { PATIENT } from "../support/patient.ts";
 import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD } from "./released-build.ts";
-import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
+import { NO_RELEASED_BUILD } from "../support/released-build.ts";
+import { UpgradeCluster, ADDS_AT_ONCE } from "../support/upgrade-cluster.ts";
 
 const PRELOAD = fileURLToPath(new URL("quick-settle.ts", import.meta.url));
 const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));

@@ -11,11 +11,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
 import { offlineHash, quorate } from "../released/programs.ts";
-import { FORMAT_1_RELEASES } from "../released/releases.ts";
+import { FORMAT_1_RELEASES } from "../support/releases.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
 import { run, until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD, type ReleasedBuild, unpackReleasedBuild } from "./released-build.ts";
+import {
+  NO_RELEASED_BUILD,
+  type ReleasedBuild,
+  unpackReleasedBuild,
+} from "../support/released-build.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const KILLS = Number(process.env["FORMAT_KILLS"] ?? 2);

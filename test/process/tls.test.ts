@@ -11,7 +11,7 @@ import { MemberClient } from "../support/client.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { newAuthority, Pki, printed } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { STABLE } from "./support.ts";
+import { STABLE } from "../support/members.ts";
 
 /** Sends requests to all members, over persistent and over new connections, and records every failure. */
 class Load {

@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 import { putRequest, rangeRequest, requestOp, txnRequest } from "../../src/api/gen/kv.ts";
 import { leaseGrantRequest, leaseTimeToLiveRequest } from "../../src/api/gen/lease.ts";
 import { KV, Lease } from "../../src/api/gen/methods.ts";
-import { TokenClient } from "../unit/node/auth/token-client.ts";
-import { awaitLeader, withMembers } from "./support.ts";
+import { TokenClient } from "../support/auth/token-client.ts";
+import { awaitLeader, withMembers } from "../support/members.ts";
 
 const COUNT = 40;
 const places = Array.from({ length: COUNT }, (_, at) => at);

@@ -13,7 +13,7 @@ import { MemberClient } from "../support/client.ts";
 import { Cluster, freePorts, type Member, refusingEndpoint } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { putMany, STABLE, withClient, withMembers } from "./support.ts";
+import { putMany, STABLE, withClient, withMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 /** A long election timeout leaves room for the pause of a profile. */

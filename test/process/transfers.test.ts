@@ -13,7 +13,7 @@ import {
   statusFields,
   withClient,
   withMembers,
-} from "./support.ts";
+} from "../support/members.ts";
 
 /** A short log, and no needless elections: each new leader begins another snapshot. */
 const FLAGS = [

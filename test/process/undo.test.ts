@@ -13,8 +13,8 @@ import { HistoryCommand } from "../support/history.ts";
 import { Terminal } from "../support/terminal.ts";
 import { run, until } from "../support/tools.ts";
 import { contentOf, expectUndo, undo, type UndoReport } from "../support/undo.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { STABLE } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const VALUE = "a value that only a write sends";

@@ -10,8 +10,8 @@ import { DEPTH_MAX } from "../../src/api/reader.ts";
 import type { Fields, MemberClient } from "../support/client.ts";
 import { type Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { withClient, withMembers } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { withClient, withMembers } from "../support/members.ts";
 
 const ALL = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const NAMES = ["\0", "a/../b", "\n", "é".repeat(16_384), "é".repeat(16_385), "n".repeat(1_000_000)];

@@ -6,9 +6,9 @@ import { Client, compare, op } from "../../src/client/client.ts";
 import { Status } from "../../src/grpc/service.ts";
 import { until } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
-import { NO_RELEASED_BUILD } from "./released-build.ts";
-import { withClient } from "./support.ts";
-import { type Build, UpgradeCluster } from "./upgrade-cluster.ts";
+import { NO_RELEASED_BUILD } from "../support/released-build.ts";
+import { withClient } from "../support/members.ts";
+import { type Build, UpgradeCluster } from "../support/upgrade-cluster.ts";
 
 const SERVED: Readonly<Record<Build, string>> = { released: "3.6.8", current: "3.7.4" };
 

@@ -13,8 +13,8 @@ import { readUsage } from "../../src/reports/usage.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { awaitCaughtUp, awaitLeader, withMembers } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { awaitCaughtUp, awaitLeader, withMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 type Figures = Record<string, [keys: number, live: number, history: number | null]>;

@@ -4,7 +4,7 @@ import { renameSync, rmSync } from "node:fs";
 import { it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { Writer } from "../support/writer.ts";
-import { copyAtOnce, withMembers } from "./support.ts";
+import { copyAtOnce, withMembers } from "../support/members.ts";
 
 it("the writer finds the writes and the lease that a member loses with an older copy of its disk", async () => {
   await withMembers(1, [], async (cluster) => {

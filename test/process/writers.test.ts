@@ -16,8 +16,8 @@ import { readWriters } from "../../src/reports/writers.ts";
 import { Cluster } from "../support/cluster.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { awaitLeader, STABLE, withMembers } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { awaitLeader, STABLE, withMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const WIDGETS = "/registry/example.com/widgets/";

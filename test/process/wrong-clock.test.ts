@@ -10,8 +10,8 @@ import { readEvents } from "../../src/reports/events.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { until } from "../support/tools.ts";
-import { command } from "../unit/node/cli/command-io.ts";
-import { STABLE } from "./support.ts";
+import { command } from "../support/command-io.ts";
+import { STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const PRELOAD = new URL("../support/wrong-clock-preload.ts", import.meta.url).href;

@@ -7,7 +7,7 @@ import { readSeen } from "../../node/admission/runs.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { AGAIN, Connection } from "./bare-connection.ts";
-import { changeMembers, withClient } from "./support.ts";
+import { changeMembers, withClient } from "../support/members.ts";
 
 /** Waits until the member runs without serving, for that reason. */
 export async function awaitSidelined(member: Member, reason: string): Promise<void> {

@@ -17,7 +17,7 @@ import {
 } from "./adopted.ts";
 import { stateOf } from "./copies.ts";
 import { type Place, quorate, startAll } from "./programs.ts";
-import { jsonOf, releasesSince, unpack } from "./releases.ts";
+import { jsonOf, releasesSince, unpack } from "../support/releases.ts";
 
 for (const release of releasesSince("c00d1e95"))
   describe(`a directory that release ${release} has adopted from etcd`, () => {

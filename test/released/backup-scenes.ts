@@ -12,7 +12,7 @@ import {
 import type { Sandbox } from "../model/operator/sandbox.ts";
 import { lineageOf, MINUTE, started } from "../model/operator/settled.ts";
 import { backUp } from "../model/operator/users.ts";
-import { at, BackupSandbox, backupSpec, RESULT } from "../unit/operator/backup/sandbox.ts";
+import { at, BackupSandbox, backupSpec, RESULT } from "../model/operator/backup-sandbox.ts";
 
 /** The ID of a cluster that has used the bucket before. */
 const EARLIER = "abc";

@@ -8,8 +8,8 @@ import { after, before, describe, it } from "node:test";
 import { Cluster } from "../support/cluster.ts";
 import { codeBlocks } from "../support/markdown.ts";
 import { run, succeed } from "../support/tools.ts";
-import { ROOT } from "../unit/conventions/scan.ts";
-import { type Release, releasesSince } from "./releases.ts";
+import { ROOT } from "../support/scan.ts";
+import { type Release, releasesSince } from "../support/releases.ts";
 
 const PROGRAM_COUNTS: Partial<Record<Release, number>> = { f4ed1419: 8, "64cfac89": 10 };
 const LOCAL_ENDPOINTS = /\["127\.0\.0\.1:2379".*?\]/;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { run } from "../support/tools.ts";
-import { RELEASES, unpack } from "./releases.ts";
+import { RELEASES, unpack } from "../support/releases.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 

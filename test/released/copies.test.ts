@@ -15,7 +15,7 @@ import {
   stateOf,
 } from "./copies.ts";
 import { quorate, startAll } from "./programs.ts";
-import { jsonOf, LATER_RELEASES, unpack } from "./releases.ts";
+import { jsonOf, LATER_RELEASES, unpack } from "../support/releases.ts";
 
 for (const release of LATER_RELEASES)
   describe(`copies of release ${release}`, () => {

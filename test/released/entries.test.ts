@@ -24,14 +24,14 @@ import {
   NO_RELEASED_BUILD,
   type ReleasedBuild,
   unpackReleasedBuild,
-} from "../process/released-build.ts";
-import { anyCommand } from "../unit/property/state-machine/commands.ts";
+} from "../support/released-build.ts";
+import { anyCommand } from "../support/fixtures/commands.ts";
 import { deadline } from "../support/deadline.ts";
 import { MemoryBackend } from "../support/memory-backend.ts";
 import { runs } from "../support/runs.ts";
-import { testScheduler } from "../unit/src/mvcc/fixture.ts";
-import { text } from "../unit/src/state-machine/fixture.ts";
-import { type Release, RELEASES } from "./releases.ts";
+import { testScheduler } from "../support/fixtures/mvcc.ts";
+import { text } from "../support/fixtures/state-machine.ts";
+import { type Release, RELEASES } from "../support/releases.ts";
 
 type MachineClass = Pick<typeof StateMachine, "open">;
 

@@ -6,7 +6,7 @@ import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
 import { releasesOf } from "../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import { readTree } from "../unit/conventions/scan.ts";
+import { readTree } from "../support/scan.ts";
 
 const FORMATS_OF_0_2 = [
   'author-file.ts: MAGIC = Buffer.from("QAUTHOR1", "latin1")',

@@ -6,7 +6,7 @@ import { isSearching, revised } from "../../operator/cluster/model/journal.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { unusedRevisionOf } from "../../operator/cluster/plan/restore/reached-revision.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
-import { jsonOf, RELEASES } from "./releases.ts";
+import { jsonOf, RELEASES } from "../support/releases.ts";
 
 /** Paths with another value now. Added fields do not count. */
 function changed(stored: unknown, now: unknown, path: string): string[] {

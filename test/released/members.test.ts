@@ -9,7 +9,7 @@ import { Client, ClientError } from "../../src/client/client.ts";
 import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
 import { type History, KEYS, LARGE, LEASE, READER, ROOT_USER, startMembers } from "./members.ts";
 import { offlineHash, quorate } from "./programs.ts";
-import { fileOf, FORMAT_1_RELEASES, jsonOf, RELEASES, unpack } from "./releases.ts";
+import { fileOf, FORMAT_1_RELEASES, jsonOf, RELEASES, unpack } from "../support/releases.ts";
 
 for (const release of RELEASES)
   describe(`data of release ${release}`, () => {

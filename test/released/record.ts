@@ -5,7 +5,7 @@
 import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "../support/scan.ts";
 import { recordAdopted } from "./adopted.ts";
 import { recordCopies } from "./copies.ts";
 import { recordMembers } from "./members.ts";

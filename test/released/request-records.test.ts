@@ -12,7 +12,7 @@ import {
 import { at } from "../model/operator/problems.ts";
 import { MINUTE, settled } from "../model/operator/settled.ts";
 import { backUp, restoreBackup } from "../model/operator/users.ts";
-import { jsonOf, releasesSince } from "./releases.ts";
+import { jsonOf, releasesSince } from "../support/releases.ts";
 import { type RequestRecords, runBackup } from "./request-records.ts";
 
 /** The object as a backup tool creates it again: without its UID and its status. */

@@ -6,7 +6,7 @@ import type { Claim } from "../../operator/cluster/model/kube-types.ts";
 import { DISMISSED_ANNOTATION } from "../../operator/cluster/model/lineage.ts";
 import { asCreated } from "../../operator/cluster/model/proven-volumes.ts";
 import { isDismissed } from "../../src/api/dismissal.ts";
-import { jsonOf, LATER_RELEASES, releasesSince } from "./releases.ts";
+import { jsonOf, LATER_RELEASES, releasesSince } from "../support/releases.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 for (const release of LATER_RELEASES)

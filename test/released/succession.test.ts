@@ -11,7 +11,7 @@ import { readNotes } from "../../src/backup/succession-notes.ts";
 import { archiveIn, openStore } from "../../src/backup/transfer/options.ts";
 import { transferOptions } from "../support/transfer-commands.ts";
 import { archiveFlags, restoredHash } from "./copies.ts";
-import { jsonOf, releasesSince, unpack } from "./releases.ts";
+import { jsonOf, releasesSince, unpack } from "../support/releases.ts";
 import { backupFlags, type Successors } from "./succession.ts";
 
 const { signal } = new AbortController();

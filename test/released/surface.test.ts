@@ -1,7 +1,7 @@
 /** Names that users rely on stay available. A renamed one keeps its old name as an alias. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
-import { jsonOf, RELEASES, releasesSince } from "./releases.ts";
+import { jsonOf, RELEASES, releasesSince } from "../support/releases.ts";
 import { type Names, type Surface, surface } from "./surface.ts";
 
 function missing(released: Names, now: Names): string[] {

@@ -14,8 +14,8 @@ import { Metrics } from "../../operator/metrics.ts";
 import { helpText as pluginHelp } from "../../operator/plugin/arguments.ts";
 import { labelNames, type Metric, scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { readTree } from "../unit/conventions/scan.ts";
-import { withMembers } from "../process/support.ts";
+import { readTree } from "../support/scan.ts";
+import { withMembers } from "../support/members.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 

@@ -7,7 +7,7 @@ import { it } from "node:test";
 import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
 import { clientOf, stateOf } from "./copies.ts";
 import { startAll } from "./programs.ts";
-import { jsonOf, releasesSince, unpack } from "./releases.ts";
+import { jsonOf, releasesSince, unpack } from "../support/releases.ts";
 import { eventsOf, OBJECTS, soloPlace, type Stored, usageOf, valueOf } from "./value-files.ts";
 
 for (const release of releasesSince("743dfa22"))

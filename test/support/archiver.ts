@@ -14,8 +14,8 @@ import type { Logger } from "../../src/base/ports.ts";
 import type { Client } from "../../src/client/client.ts";
 import { type Cluster, commandOf, freePorts, OPERATOR } from "./cluster.ts";
 import { run, Running, until, type Finished } from "./tools.ts";
-import { withLibrary } from "../process/client/support.ts";
-import { withMembers } from "../process/support.ts";
+import { withLibrary } from "./library-clients.ts";
+import { withMembers } from "./members.ts";
 
 const QUORATE = `--quorate=${commandOf("quorate").join(" ")}`;
 const LIFETIME_MS = 600_000;

@@ -5,7 +5,7 @@ import "../../node/cli/ctl/commands.ts";
 import "../../node/cli/ctl/ctl.ts";
 import "../../src/reports/doctor.ts";
 import type { Diagnosis, Finding, FindingKind } from "../../src/reports/doctor-report.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "./command-io.ts";
 
 export interface Verdict extends Diagnosis {
   readonly code: number;

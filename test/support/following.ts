@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { FollowStatusResponse, FollowSwitchResponse } from "../../src/api/gen/follow.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { Client } from "../../src/client/client.ts";
-import { command } from "../unit/node/cli/command-io.ts";
+import { command } from "./command-io.ts";
 import { Cluster, stabilized } from "./cluster.ts";
 import { until } from "./tools.ts";
 

@@ -1,7 +1,7 @@
 /** Runs `quorate ctl history` in this process. */
 import assert from "node:assert/strict";
 import type { HistoryReport } from "../../src/reports/history-report.ts";
-import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
+import { command, type CommandOutcome } from "./command-io.ts";
 
 export class HistoryCommand {
   readonly #flags: readonly string[];

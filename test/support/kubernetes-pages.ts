@@ -1,7 +1,7 @@
 /** The pages with commands for Kubernetes, in reading order. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "./scan.ts";
 import { codeBlocks, sectionOf } from "./markdown.ts";
 
 /** A whole page, or one section of a page whose other commands are for machines. */

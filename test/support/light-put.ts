@@ -8,7 +8,7 @@ import { decodePutResponse, encodePutRequest, putRequest } from "../../src/api/g
 import { codeOfStatus } from "../../src/api/api-errors.ts";
 import { isOutcomeUnknown } from "../../src/client/retry.ts";
 import { MESSAGE_PREFIX_BYTES } from "../../src/grpc/frame.ts";
-import { message } from "../unit/src/grpc/support/raw-client.ts";
+import { message } from "./raw-client.ts";
 import type { WriterOptions } from "./writer.ts";
 
 const HEADERS = {

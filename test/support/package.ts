@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ROOT } from "../unit/conventions/scan.ts";
+import { ROOT } from "./scan.ts";
 import { codeBlocks } from "./markdown.ts";
 import { succeed } from "./tools.ts";
 

@@ -14,8 +14,8 @@ import {
   UNKNOWN_HASH,
 } from "../../src/archive/segment.ts";
 import { SegmentBuilder } from "../../src/archive/segment-builder.ts";
-import { databaseOf, withDigest } from "../unit/node/cli/offline/fixture.ts";
-import { entryData, type MachineFixture } from "../unit/src/state-machine/fixture.ts";
+import { databaseOf, withDigest } from "./fixtures/offline.ts";
+import { entryData, type MachineFixture } from "./fixtures/state-machine.ts";
 import { freezeId } from "../../src/api/freeze-alarm.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { putRequest } from "../../src/api/gen/kv.ts";

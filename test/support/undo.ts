@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { UndoPlan, UndoResult } from "../../node/cli/ctl/undo/report.ts";
 import type { Client } from "../../src/client/client.ts";
-import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
+import { command, type CommandOutcome } from "./command-io.ts";
 
 export type UndoReport = UndoPlan & { readonly result: UndoResult | null };
 

@@ -8,7 +8,7 @@ import { inspect } from "node:util";
 import { loadConfig } from "../../node/config/config.ts";
 import { Credentials } from "../../operator/kube/credentials.ts";
 import { systemTime } from "../../src/process/time.ts";
-import { scratch } from "./node/cli/offline/fixture.ts";
+import { scratch } from "../support/fixtures/offline.ts";
 
 const withoutSecret =
   (expected: RegExp) =>

@@ -32,9 +32,9 @@ import { Credentials } from "../../../operator/kube/credentials.ts";
 import { MemberAdminPool } from "../../../operator/members/client.ts";
 import { systemTime } from "../../../src/process/time.ts";
 import { Cluster, freePorts } from "../../support/cluster.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 import { run, tool, until } from "../../support/tools.ts";
-import { IMAGE, NAMESPACE, RESULT, at, backupSpec } from "../../unit/operator/backup/sandbox.ts";
+import { IMAGE, NAMESPACE, RESULT, at, backupSpec } from "../../model/operator/backup-sandbox.ts";
 
 const CRDS = join(import.meta.dirname, "../../../manifests/crd");
 

@@ -12,7 +12,7 @@ import { Credentials } from "../../../operator/kube/credentials.ts";
 import type { CallReport } from "../../../operator/kube/transport.ts";
 import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 import { until } from "../../support/tools.ts";
 import { contract } from "../../model/operator/contract/contract.ts";
 import { DEFINED } from "../../model/operator/contract/defaulting.ts";

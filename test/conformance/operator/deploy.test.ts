@@ -12,11 +12,11 @@ import { buildTag } from "../../../operator/deploy/tag.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { StandIns } from "../../support/stand-ins.ts";
 import { Running, succeed, tool, until } from "../../support/tools.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 
 const LOCAL = `localhost/quorate:${buildTag()}`;
 const PUSHED = `registry.example/team/quorate:${buildTag(["--platform=linux/s390x"])}`;

@@ -11,7 +11,7 @@ import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { BLOCKS } from "../../support/kubernetes-pages.ts";
 import { run, tool } from "../../support/tools.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { ApiServer } from "./crd/server.ts";
 
 /**

@@ -16,9 +16,9 @@ import {
 } from "../../../operator/kube/resources.ts";
 import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 import { run, tool, until } from "../../support/tools.ts";
-import { backupSpec } from "../../unit/operator/backup/sandbox.ts";
+import { backupSpec } from "../../model/operator/backup-sandbox.ts";
 import { OperatorProcess } from "./process.ts";
 
 const CRDS = join(import.meta.dirname, "../../../manifests/crd");

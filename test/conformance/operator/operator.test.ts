@@ -12,7 +12,7 @@ import { Events } from "../../../operator/kube/events.ts";
 import { systemTime } from "../../../src/process/time.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import { Cluster } from "../../support/cluster.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 import { until } from "../../support/tools.ts";
 import { configMap, present } from "../../model/operator/contract/subject.ts";
 import { recordTiming } from "../../support/timings.ts";

@@ -13,7 +13,7 @@ import { systemTime } from "../../../src/process/time.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Cluster } from "../../support/cluster.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 import { until } from "../../support/tools.ts";
 import { configMap } from "../../model/operator/contract/subject.ts";
 import { WIDGETS, WIDGET_DEFINITION } from "../../model/operator/contract/widgets.ts";

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { ROOT } from "../../unit/conventions/scan.ts";
-import { fileOf, RELEASES } from "../../released/releases.ts";
+import { ROOT } from "../../support/scan.ts";
+import { fileOf, RELEASES } from "../../support/releases.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { type Finished, run, tool } from "../../support/tools.ts";
 import { CHART, helm } from "../support/helm.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 
 const NAME = "quorate-operator";
 const OWNER =

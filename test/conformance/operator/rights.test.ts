@@ -23,7 +23,7 @@ import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";
 import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
-import { ControlPlane } from "../support/kubernetes.ts";
+import { ControlPlane } from "../../support/control-plane.ts";
 import { until } from "../../support/tools.ts";
 import { OperatorProcess } from "./process.ts";
 

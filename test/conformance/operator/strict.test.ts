@@ -17,7 +17,7 @@ import {
   STATEFUL_SET,
   apiVersion,
 } from "../../../operator/kube/resources.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { installKind } from "../../support/kinds.ts";
 import { DEMANDED_LABELS, demand } from "../../support/strict-policies.ts";
 import { until } from "../../support/tools.ts";

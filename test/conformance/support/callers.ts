@@ -12,7 +12,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import type { KeyPair } from "../../../src/x509/authority.ts";
 import { Cluster, freePorts, type Product } from "../../support/cluster.ts";
 import { issue, type Pki } from "../../support/tls.ts";
-import { BARE_LEASE, LEASE } from "../../unit/node/auth/matrix-rows.ts";
+import { BARE_LEASE, LEASE } from "../../support/auth/matrix-rows.ts";
 import { awaitHealthyAt } from "./listeners.ts";
 import { bytesOf, type Fields, metadataOf, Wire } from "./twin-client.ts";
 

@@ -1,6 +1,6 @@
 /** A typical load for a kube-apiserver: Deployments are created, scaled and deleted, and failed requests repeated. */
 import assert from "node:assert/strict";
-import type { Answer } from "./kubernetes.ts";
+import type { Answer } from "../../support/control-plane.ts";
 import { until } from "../../support/tools.ts";
 
 const APPS = "/apis/apps/v1/namespaces/default/deployments";

@@ -1,7 +1,7 @@
 /** Runs helm, which checks and renders the chart. */
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { type Finished, run, tool } from "../../support/tools.ts";
 
 export const CHART: string = join(ROOT, "charts/quorate-operator");

@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { Cluster, freePorts } from "../../support/cluster.ts";
 import { Running, run, succeed, tool, until } from "../../support/tools.ts";
 import type { ApiServer } from "../operator/crd/server.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { freePorts } from "../../support/cluster.ts";
 import type { Labels } from "../../support/pod-monitor.ts";
 import { Running, tool, until } from "../../support/tools.ts";
-import type { RuleGroup } from "./promtool.ts";
+import type { RuleGroup } from "../../support/promtool.ts";
 
 interface QueryResult {
   readonly metric: Readonly<Record<string, string>>;

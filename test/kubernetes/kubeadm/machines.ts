@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { CACHE, Running, succeed, tool } from "../../support/tools.ts";
 
 const NAME = "q8s-kubeadm";

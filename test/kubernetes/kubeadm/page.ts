@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { KUBEADM_PAGE } from "../../support/kubernetes-pages.ts";
 import { codeBlocks, sectionOf } from "../../support/markdown.ts";
 import { type Machine, QUORATE } from "./machines.ts";

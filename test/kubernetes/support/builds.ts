@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../node/peer/handshake.ts";
-import type { Release } from "../../released/releases.ts";
+import type { Release } from "../../support/releases.ts";
 import { IMAGE, type ImageName, parseImage } from "./image.ts";
 
 const FOLDER = process.env["QUORATE_E2E_BUILDS"];

@@ -1,7 +1,7 @@
 /** The image under test. Its tag must be the package's version, because the operator gives it to members as theirs. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 
 export interface ImageName {
   /** The complete name, as in a pod. */

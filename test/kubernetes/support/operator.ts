@@ -1,7 +1,7 @@
 /** Installs the operator under test with its chart. */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { type Finished, run, tool, until } from "../../support/tools.ts";
 import {
   LEASE,

@@ -7,7 +7,7 @@ import { findCondition } from "../../../operator/api/conditions.ts";
 import { buildTag } from "../../../operator/deploy/tag.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { codeBlocks } from "../../support/markdown.ts";
 import { run } from "../../support/tools.ts";
 import { ClusterUnderTest } from "./cluster.ts";

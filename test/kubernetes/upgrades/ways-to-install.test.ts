@@ -6,7 +6,7 @@ import { join, relative } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { DEFAULT_REPOSITORY } from "../../../operator/runtime/config.ts";
 import { until } from "../../support/tools.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { ClusterUnderTest } from "../support/cluster.ts";
 import { IMAGE } from "../support/image.ts";
 import { kubectl } from "../support/kubectl.ts";

@@ -64,8 +64,8 @@ import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { readRevocationList } from "../../../src/x509/revocation.ts";
 import { issueRevocationList } from "../../../src/x509/revocation-list.ts";
 import { LogDisk, MemoryLogDevice } from "../simulation/log-device.ts";
-import { readFile, writeFile } from "../../unit/src/bbolt/fixture.ts";
-import { append, METADATA, openOn, run, state } from "../../unit/src/wal/harness.ts";
+import { readFile, writeFile } from "../../support/fixtures/bbolt.ts";
+import { append, METADATA, openOn, run, state } from "../simulation/wal-harness.ts";
 
 export interface Target {
   readonly samples: () => Promise<readonly Buffer[]>;

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { MUTANTS, type Mutant } from "./operator-mutants.ts";
 import { type Swept, sweep as sweepOf } from "../operator/sweep.ts";
 import { IS_LONG, partOf } from "../../support/parts.ts";

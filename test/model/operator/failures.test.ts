@@ -25,7 +25,7 @@ import { Operator } from "../../../operator/operator.ts";
 import { userController } from "../../../operator/users/controller.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { BackupSandbox, RESULT, backupSpec } from "../../unit/operator/backup/sandbox.ts";
+import { BackupSandbox, RESULT, backupSpec } from "./backup-sandbox.ts";
 import type { Call } from "./fake-api/faults.ts";
 import { customKind } from "./fake-api/kinds.ts";
 import { Sandbox } from "./sandbox.ts";

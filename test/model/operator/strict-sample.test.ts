@@ -13,7 +13,7 @@ import {
   SERVICE,
   STATEFUL_SET,
 } from "../../../operator/kube/resources.ts";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { Sandbox } from "./sandbox.ts";
 import { MINUTE } from "./settled.ts";
 import { NAMESPACE } from "./world.ts";

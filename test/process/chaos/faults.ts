@@ -1,7 +1,7 @@
 /** Faults of processes, disks and links, one after the other and at the same time. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "../../../src/base/prng.ts";
-import { exponential, pick } from "../../model/simulation/random.ts";
+import { exponential, pick } from "../../support/random.ts";
 import type { Machine } from "./machines.ts";
 
 /** Each run has a mean pause between two faults of its own, from quiet to hopeless. */

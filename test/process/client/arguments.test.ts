@@ -9,9 +9,9 @@ import { KV } from "../../../src/api/gen/methods.ts";
 import * as library from "../../../src/client/client.ts";
 import { Cluster, refusingEndpoint } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
-import { STABLE } from "../support.ts";
+import { STABLE } from "../../support/members.ts";
 import { type Argument, either, given, optional, record } from "./argument-values.ts";
-import { withLibrary } from "./support.ts";
+import { withLibrary } from "../../support/library-clients.ts";
 
 const { Client, ClientError, compare, op } = library;
 

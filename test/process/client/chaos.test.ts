@@ -6,8 +6,8 @@ import { Prng } from "../../../src/base/prng.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
-import { STABLE } from "../support.ts";
-import { TcpProxy } from "./support.ts";
+import { STABLE } from "../../support/members.ts";
+import { TcpProxy } from "../../support/library-clients.ts";
 import { SEED } from "../../support/seed.ts";
 
 const ATTEMPT_MS = 300;

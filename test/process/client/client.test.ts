@@ -15,8 +15,8 @@ import {
   compare,
   op,
 } from "../../../src/client/client.ts";
-import { STABLE } from "../support.ts";
-import { TcpProxy, withLibrary } from "./support.ts";
+import { STABLE } from "../../support/members.ts";
+import { TcpProxy, withLibrary } from "../../support/library-clients.ts";
 
 let cluster: Cluster;
 let proxy: TcpProxy;

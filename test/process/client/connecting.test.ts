@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { REDIRECTED } from "../../../src/api/impairments.ts";
 import { Client, type ClientOptions } from "../../../src/client/client.ts";
 import { refusingEndpoint } from "../../support/cluster.ts";
-import { ScriptedMember, TcpProxy } from "./support.ts";
+import { ScriptedMember, TcpProxy } from "../../support/library-clients.ts";
 
 const PATIENCE_MS = 60_000;
 const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };

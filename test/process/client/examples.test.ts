@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { isFiniteExample } from "../../support/package.ts";
 import { Running, until } from "../../support/tools.ts";
-import { awaitLeader, STABLE } from "../support.ts";
+import { awaitLeader, STABLE } from "../../support/members.ts";
 
 const FOLDER = join(ROOT, "src/client/examples");
 

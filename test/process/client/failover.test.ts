@@ -5,7 +5,13 @@ import { Cluster, type Member, refusingEndpoint } from "../../support/cluster.ts
 import { findLeader } from "../../support/client.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { recordTiming } from "../../support/timings.ts";
-import { ScriptedMember, TcpProxy, signalTo, timed, withLibrary } from "./support.ts";
+import {
+  ScriptedMember,
+  TcpProxy,
+  signalTo,
+  timed,
+  withLibrary,
+} from "../../support/library-clients.ts";
 
 const ATTEMPT_MS = 600;
 /** A call that waited for this timeout would outlast its test. */

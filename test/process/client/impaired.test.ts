@@ -10,7 +10,7 @@ import { scrape, valueOf } from "../../support/scrape.ts";
 import { type Bout, Sickness } from "../../support/sickness.ts";
 import { until } from "../../support/tools.ts";
 import { counterOf } from "../sick-members.ts";
-import { awaitLeader, idOf } from "../support.ts";
+import { awaitLeader, idOf } from "../../support/members.ts";
 
 const THREE = { product: "quorate", members: 3 } as const;
 const PATIENCE_MS = 60_000;

@@ -11,8 +11,8 @@ import { defaultLimits } from "../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../src/grpc/server.ts";
 import type { Method } from "../../../src/grpc/service.ts";
 import { freePorts } from "../../support/cluster.ts";
-import { AuthMember } from "../../unit/node/auth/auth-member.ts";
-import { TcpProxy, withLibrary } from "./support.ts";
+import { AuthMember } from "../../support/auth/auth-member.ts";
+import { TcpProxy, withLibrary } from "../../support/library-clients.ts";
 
 const KEYS = 6_000;
 const PREFIX = { prefix: "k/" };

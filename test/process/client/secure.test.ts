@@ -8,8 +8,8 @@ import { Cluster, refusingEndpoint } from "../../support/cluster.ts";
 import { newAuthority, Pki } from "../../support/tls.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError, type TlsOptions } from "../../../src/client/client.ts";
-import { STABLE, withMembers } from "../support.ts";
-import { TcpProxy, withLibrary } from "./support.ts";
+import { STABLE, withMembers } from "../../support/members.ts";
+import { TcpProxy, withLibrary } from "../../support/library-clients.ts";
 
 describe("a client under mutual TLS", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-client-tls-"));

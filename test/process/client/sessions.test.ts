@@ -6,8 +6,8 @@ import { Cluster } from "../../support/cluster.ts";
 import { scrape, valueOf } from "../../support/scrape.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
-import { QUICK } from "../support.ts";
-import { ScriptedMember, TcpProxy, withLibrary } from "./support.ts";
+import { QUICK } from "../../support/members.ts";
+import { ScriptedMember, TcpProxy, withLibrary } from "../../support/library-clients.ts";
 
 let cluster: Cluster;
 let proxy: TcpProxy;

@@ -9,7 +9,7 @@ import { Client } from "../../../src/client/client.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { Pki } from "../../support/tls.ts";
 import { until } from "../../support/tools.ts";
-import { TcpProxy } from "./support.ts";
+import { TcpProxy } from "../../support/library-clients.ts";
 
 const PATIENCE_MS = 60_000;
 const ROOT = { name: "root", password: "secret" };

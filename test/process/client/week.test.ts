@@ -6,7 +6,7 @@ import { getHeapSpaceStatistics, queryObjects } from "node:v8";
 import { Client } from "../../../src/client/client.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
-import { TcpProxy } from "./support.ts";
+import { TcpProxy } from "../../support/library-clients.ts";
 
 const MINUTE_MS = 60_000;
 /** The client's times are stretched, so that a day takes a few hundred steps. */

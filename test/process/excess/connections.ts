@@ -1,7 +1,7 @@
 /** Many connections to one member, with nothing but the greeting of HTTP/2 on them. */
 import { connect, type Socket } from "node:net";
 import { CLIENT_PREFACE } from "../../../src/grpc/frame.ts";
-import { settings } from "../../unit/src/grpc/support/raw-client.ts";
+import { settings } from "../../support/raw-client.ts";
 
 /**
  * The ports that connections begin at. Tests that run at the same time choose theirs from those that the system hands out, which

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { encodeFields } from "../../../src/grpc/hpack.ts";
-import { type RawClient, requestBlock } from "../../unit/src/grpc/support/raw-client.ts";
+import { type RawClient, requestBlock } from "../../support/raw-client.ts";
 import { connectRaw, data, headerFrames, headers, rawOutcome } from "./raw-requests.ts";
 import { type Refusal, withScene } from "./scene.ts";
 

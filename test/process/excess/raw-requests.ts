@@ -1,7 +1,7 @@
 /** Requests frame by frame, for what client libraries refuse to send. */
 import { status } from "@grpc/grpc-js";
 import { FRAME_PAYLOAD_BYTES_MAX, FrameType, readUint32 } from "../../../src/grpc/frame.ts";
-import { frame, message, RawClient, requestBlock } from "../../unit/src/grpc/support/raw-client.ts";
+import { frame, message, RawClient, requestBlock } from "../../support/raw-client.ts";
 import type { Refusal } from "./scene.ts";
 
 const END_STREAM = 1;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
-import { processorSeconds } from "../../bench/usage.ts";
+import { processorSeconds } from "../../support/usage.ts";
 import { MemberClient, statusOf } from "../../support/client.ts";
 import { Cluster, type Member, commandOf } from "../../support/cluster.ts";
 import { recordTiming } from "../../support/timings.ts";

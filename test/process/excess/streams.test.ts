@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { FrameType } from "../../../src/grpc/frame.ts";
-import { frame, type RawClient } from "../../unit/src/grpc/support/raw-client.ts";
+import { frame, type RawClient } from "../../support/raw-client.ts";
 import { connectRaw, data, headers, rawOutcome } from "./raw-requests.ts";
 import { inParallel, withScene } from "./scene.ts";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { FRAME_PAYLOAD_BYTES_MAX, FrameType } from "../../../src/grpc/frame.ts";
-import { frame, type RawClient } from "../../unit/src/grpc/support/raw-client.ts";
+import { frame, type RawClient } from "../../support/raw-client.ts";
 import { until } from "../../support/tools.ts";
 import { connectRaw, data, headers, rawOutcome } from "./raw-requests.ts";
 import { withScene } from "./scene.ts";

@@ -22,7 +22,7 @@ import {
   settings,
   uint32,
   windowUpdate,
-} from "../../unit/src/grpc/support/raw-client.ts";
+} from "../../support/raw-client.ts";
 import { type Ending, type Exchange, type Halt, LEFT, type Line, type Route } from "./line.ts";
 
 const END_STREAM = 1;

@@ -3,7 +3,7 @@ import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { hashKvrequest } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import { pick } from "../../model/simulation/random.ts";
+import { pick } from "../random.ts";
 import type { Client, Endpoint } from "./client.ts";
 import { History } from "./history.ts";
 import { LeaseHolders } from "./leases.ts";

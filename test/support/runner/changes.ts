@@ -1,6 +1,6 @@
 /** Asks Git what the checkout has changed. */
 import { spawnSync } from "node:child_process";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../scan.ts";
 
 /** Null if it fails, as in a copy of the sources without their history. */
 function git(...words: readonly string[]): string | null {

@@ -1,7 +1,7 @@
 /** Reads the runner's arguments, and selects the jobs that they ask for. */
 import { relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../scan.ts";
 import { changedPaths } from "./changes.ts";
 import type { Job } from "./jobs.ts";
 import { isIn } from "./selection.ts";

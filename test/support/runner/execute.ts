@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../scan.ts";
 import { killTree } from "../process-tree.ts";
 
 export interface Command {

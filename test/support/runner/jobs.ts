@@ -1,5 +1,5 @@
 /** Turns test files into jobs, by the `// @` lines at their top. test/README.md explains those lines. */
-import type { SourceFile } from "../../unit/conventions/scan.ts";
+import type { SourceFile } from "../scan.ts";
 import { FOLDER_NEEDS, NEEDS } from "./needs.ts";
 import { isAmong, suiteOf } from "./suites.ts";
 

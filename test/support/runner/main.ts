@@ -1,7 +1,7 @@
 /** The runner behind `.ci/run`. It finds every test file; test/README.md explains which of them it runs. */
 import { setMaxListeners } from "node:events";
 import { join } from "node:path";
-import { ROOT, readTree } from "../../unit/conventions/scan.ts";
+import { ROOT, readTree } from "../scan.ts";
 import { commitName } from "./changes.ts";
 import { type Order, readOrder, USAGE } from "./command-line.ts";
 import { INTERRUPTED, type Result } from "./execute.ts";

@@ -1,7 +1,7 @@
 /** `npm test -- [OPTION…] [PATH…]`: runs the quick tests, or the tests for each path. The options are those of `node --test`. */
 import { spawnSync } from "node:child_process";
 import { join, relative, resolve } from "node:path";
-import { ROOT, readTree } from "../../unit/conventions/scan.ts";
+import { ROOT, readTree } from "../scan.ts";
 import { isRunByNpmTest } from "./jobs.ts";
 import { testsFor } from "./selection.ts";
 

@@ -1,7 +1,7 @@
 /** The files that the runner keeps between runs: how long each job takes, and what has passed in the last run of a command. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ROOT } from "../../unit/conventions/scan.ts";
+import { ROOT } from "../scan.ts";
 
 const DURATIONS = new URL("durations.tsv", import.meta.url);
 /** The order of shorter jobs does not matter, so they are not recorded. */

@@ -1,6 +1,6 @@
 /** Finds the tests for a source file or folder, from the imports. */
 import { basename, dirname } from "node:path";
-import { type SourceFile, importsOf, resolveImport } from "../../unit/conventions/scan.ts";
+import { type SourceFile, importsOf, resolveImport } from "../scan.ts";
 
 /** The suites whose folders mirror those of the sources. Their tests load the code that they test. */
 const MIRRORED = /^test\/unit\/(?!conventions\/)/;

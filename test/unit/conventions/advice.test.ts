@@ -1,7 +1,7 @@
 /** The operator gives only advice that test/model/operator/remedies.test.ts has followed. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { readTree } from "./scan.ts";
+import { readTree } from "../../support/scan.ts";
 
 /** A sentence or clause in the imperative. One that only says where to look is no remedy. */
 const ADVICE =

@@ -1,7 +1,7 @@
 /** Only one file deletes from an archive, and it asks `reasonToKeep`. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readTree, withoutComments } from "./scan.ts";
+import { readTree, withoutComments } from "../../support/scan.ts";
 
 const CLEANUP = "src/backup/archiver/cleanup.ts";
 

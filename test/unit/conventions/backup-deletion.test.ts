@@ -1,7 +1,7 @@
 /** A QuorateBackup may be the last copy of a cluster's data, so one function decides before any is deleted. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readTree } from "./scan.ts";
+import { readTree } from "../../support/scan.ts";
 
 it("the operator deletes backups in one place, which asks reasonToKeep", () => {
   const deletion = /\.delete(?:<\w+>)?\(\s*(?:QUORATE_BACKUP|VOLUME_SNAPSHOT)\b/g;

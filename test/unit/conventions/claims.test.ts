@@ -1,7 +1,7 @@
 /** Only one function can delete a member's claim, and it asks `reasonToKeep`. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { readTree } from "./scan.ts";
+import { readTree } from "../../support/scan.ts";
 
 function placesOf(pattern: RegExp): string[] {
   return readTree(["operator"], /\.ts$/).flatMap(({ path, text }) =>

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { STALLED_REASONS } from "../../../operator/api/reasons.ts";
 import { GUARDS, REPORTS } from "../../kubernetes/support/guards.ts";
-import { ROOT } from "./scan.ts";
+import { ROOT } from "../../support/scan.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 

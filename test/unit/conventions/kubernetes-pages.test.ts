@@ -11,7 +11,7 @@ import { RETRY_ANNOTATION } from "../../../operator/cluster/plan/rollout/rollout
 import { clusterNames } from "../../../operator/cluster/model/names.ts";
 import { readArguments } from "../../../operator/plugin/arguments.ts";
 import { BLOCKS, TEXT } from "../../support/kubernetes-pages.ts";
-import { ROOT, readTree } from "./scan.ts";
+import { ROOT, readTree } from "../../support/scan.ts";
 
 const LINES = BLOCKS.flatMap((code) =>
   code.split("\n").map((line) => line.replace(/\s+# .*$/, "")),

@@ -1,7 +1,7 @@
 /** Declares which folders may import which, and checks every import. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type SourceFile, importsOf, readTree, resolveImport } from "./scan.ts";
+import { type SourceFile, importsOf, readTree, resolveImport } from "../../support/scan.ts";
 
 /** The key-value store's interface, without LevelDB behind it. */
 const BACKEND_INTERFACE = [
@@ -217,6 +217,20 @@ const PROGRAMS: readonly (readonly [root: string, program: Program])[] = [
   ["operator/", OPERATOR],
 ];
 
+/** Each suite may import those before it. The tests of `mutants` and `unit` also test the tools of the other suites. */
+const SUITES = [
+  "support/",
+  "model/",
+  "released/",
+  "process/",
+  "bench/",
+  "conformance/",
+  "kubernetes/",
+  "packaging/",
+  "model/mutants/",
+  "unit/",
+];
+
 /** One sentence for each import that violates the order. */
 export function violations(files: readonly SourceFile[]): string[] {
   const found: string[] = [];
@@ -281,6 +295,18 @@ describe("layering", () => {
     const files = readTree(["src", "node", "operator"], /\.[cm]?[jt]sx?$/);
     assert.ok(files.length > 10, "the sources were found");
     assert.deepEqual(violations(files), []);
+  });
+
+  it("no suite of tests imports a later one", () => {
+    const place = (path: string): number =>
+      SUITES.indexOf(longest(SUITES.filter((suite) => path.startsWith(`test/${suite}`))) ?? "");
+    const found = readTree(["test"], /\.ts$/).flatMap(({ path, text }) =>
+      importsOf(text)
+        .map((specifier) => resolveImport(path, specifier))
+        .filter((target) => place(target) > place(path))
+        .map((target) => `${path} may not import ${target}`),
+    );
+    assert.deepEqual(found, []);
   });
 
   it("nothing outside test imports test", () => {

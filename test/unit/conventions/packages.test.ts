@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { dirname, join, matchesGlob } from "node:path";
 import { it } from "node:test";
-import { ROOT, readTree } from "./scan.ts";
+import { ROOT, readTree } from "../../support/scan.ts";
 
 interface Manifest {
   readonly version: string;

@@ -1,7 +1,7 @@
 /** The data that a restore sets aside may be the last copy of some writes. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readTree, withoutComments } from "./scan.ts";
+import { readTree, withoutComments } from "../../support/scan.ts";
 
 it("only one place deletes the previous data of a restore, and it asks reasonToKeep", () => {
   const files = readTree(["src", "node", "operator"], /\.ts$/)

@@ -1,7 +1,13 @@
 /** The conventions of docs/development.md as functions. Each takes a file and returns one sentence for each violation. */
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { ROOT, type SourceFile, importsOf, resolveImport, withoutComments } from "./scan.ts";
+import {
+  ROOT,
+  type SourceFile,
+  importsOf,
+  resolveImport,
+  withoutComments,
+} from "../../support/scan.ts";
 
 export type Rule = (file: SourceFile) => string[];
 

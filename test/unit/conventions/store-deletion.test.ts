@@ -1,7 +1,7 @@
 /** A member deletes its stores in one place, which asks whether the copies that remain contain them. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { readTree } from "./scan.ts";
+import { readTree } from "../../support/scan.ts";
 
 const GATE = "node/storage/discard-store.ts";
 /** How often other files delete a whole directory, and why that is never a store that has served. */

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import * as rules from "./rules.ts";
-import { ROOT, type SourceFile, readTree } from "./scan.ts";
+import { ROOT, type SourceFile, readTree } from "../../support/scan.ts";
 
 const PRODUCT = ["src", "node", "operator"];
 const CODE = readTree([...PRODUCT, "test"], /\.[cm]?[jt]sx?$/);

@@ -1,7 +1,7 @@
 /** Files that users bring are read by src/base/user-file.ts, which knows their encodings and pipes. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readTree, withoutComments } from "./scan.ts";
+import { readTree, withoutComments } from "../../support/scan.ts";
 
 /** Folders and files that read only what Quorate, its build, etcd or the system wrote. */
 const OWN_FILES: readonly string[] = [

@@ -6,7 +6,7 @@ import { outdatedCopies } from "../../../node/dev/copy-version.ts";
 import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { BUILD_INPUTS } from "../../../src/process/commit.ts";
-import { ROOT, readTree } from "./scan.ts";
+import { ROOT, readTree } from "../../support/scan.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { ownTag, readConfig } from "../../../operator/runtime/config.ts";
 import { QUORATE_VERSION, versionInTag } from "../../../src/base/version.ts";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 
 const FILES = [
   ".gitattributes",

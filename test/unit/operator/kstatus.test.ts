@@ -15,7 +15,7 @@ import type { Sandbox } from "../../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../../model/operator/settled.ts";
 import { NAMESPACE } from "../../model/operator/world.ts";
 import { type Kstatus, kstatusOf } from "../../support/kstatus.ts";
-import { BackupSandbox, at, backupSpec } from "./backup/sandbox.ts";
+import { BackupSandbox, at, backupSpec } from "../../model/operator/backup-sandbox.ts";
 
 const TASK: ObjectRef = { namespace: NAMESPACE, name: "once" };
 

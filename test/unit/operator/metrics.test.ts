@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { METRICS_REFERENCE, renderMetricsReference } from "../../../operator/metrics-reference.ts";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 
 describe(METRICS_REFERENCE, () => {
   const page = readFileSync(join(ROOT, METRICS_REFERENCE), "utf8");

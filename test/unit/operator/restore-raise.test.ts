@@ -8,9 +8,9 @@ import { attachRaise } from "../../../operator/backup/jobs/raise.ts";
 import { commandOf } from "../../support/cluster.ts";
 import { StoredHistory } from "../../support/stored-archive.ts";
 import { succeed } from "../../support/tools.ts";
-import { ROOT } from "../conventions/scan.ts";
-import { scratch } from "../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../src/state-machine/fixture.ts";
+import { ROOT } from "../../support/scan.ts";
+import { scratch } from "../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../support/fixtures/state-machine.ts";
 
 const MINIMUM = 6_307_200_000_000;
 /** As in releases before 0.4.0, whose help and parser lack the flag. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../../support/scan.ts";
 import { MUTANTS as MEMBER_MUTANTS } from "../../model/simulation/service/mutants.ts";
 import { MUTANTS as SWEEP_MUTANTS } from "../../process/sweep/mutants.ts";
 import { MUTANTS } from "../../model/mutants/operator-mutants.ts";

@@ -7,7 +7,7 @@ import { readOrder } from "../../support/runner/command-line.ts";
 import { jobsOf } from "../../support/runner/jobs.ts";
 import { Search } from "../../support/runner/search.ts";
 import { addedBy, CHANGES, isAmong, VARIATIONS } from "../../support/runner/suites.ts";
-import { ROOT, readTree } from "../conventions/scan.ts";
+import { ROOT, readTree } from "../../support/scan.ts";
 
 const PATH = "test/new-folder/a.test.ts";
 const SEEDED = 'import { SEED } from "../support/seed.ts";\n';

@@ -9,7 +9,7 @@ import { systemTime } from "../../../../src/process/time.ts";
 import { apiVersion } from "../../../../operator/kube/resources.ts";
 import type { Json, JsonObject } from "../../../../operator/api/schema/node.ts";
 import { Cluster } from "../../../support/cluster.ts";
-import { type Answer, ControlPlane, type End, programAt } from "../../support/kubernetes.ts";
+import { type Answer, ControlPlane, type End, programAt } from "../../../support/control-plane.ts";
 import { type Finished, run, tool } from "../../../support/tools.ts";
 
 const MANIFESTS = join(import.meta.dirname, "../../../../manifests");

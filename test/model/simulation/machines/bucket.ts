@@ -1,7 +1,7 @@
 /** The bucket of an object store. It has a clock of its own, and its requests take time, fail, or lose their replies. */
 import type { Prng } from "../../../../src/base/prng.ts";
 import type { Schedule } from "../clock.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import { EPOCH_MS, type Machine } from "./machine.ts";
 
 /** Mean time of a request, and of its reply, while the store is well. */

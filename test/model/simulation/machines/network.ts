@@ -4,7 +4,7 @@
  */
 import type { Prng } from "../../../../src/base/prng.ts";
 import type { Schedule } from "../clock.ts";
-import { exponential } from "../random.ts";
+import { exponential } from "../../../support/random.ts";
 
 /** One end of a pipe. */
 export interface PipeEnd {

@@ -6,7 +6,7 @@ import {
 } from "../../../../src/api/gen/cluster.ts";
 import { Cluster as ClusterService } from "../../../../src/api/gen/methods.ts";
 import type { Prng } from "../../../../src/base/prng.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import type { Client } from "../../../support/history/client.ts";
 import type { Member } from "./member.ts";
 

@@ -1,6 +1,6 @@
 /** What may go wrong with an archiver and its store. */
 import { BUCKET_DELAY_MS, type Bucket } from "../machines/bucket.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { Archiver } from "./archiver.ts";
 import type { FaultContext, Kind } from "./fault-kinds.ts";
 

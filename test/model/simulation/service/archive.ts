@@ -12,7 +12,7 @@ import { check } from "../../../support/history/violation.ts";
 import type { Workload } from "../../../support/history/workload.ts";
 import { Bucket } from "../machines/bucket.ts";
 import { EPOCH_MS } from "../machines/machine.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import { archiveFaultKinds, DAMAGED } from "./archive-faults.ts";
 import { ArchiveOracle, LATER_PREFIX, type Successor, TOLERANCE_MS } from "./archive-oracle.ts";
 import { type ArchiveProgram, Archiver } from "./archiver.ts";

@@ -20,7 +20,7 @@ import type { History } from "../../../support/history/history.ts";
 import { bytes, prefixRange } from "../../../support/history/requests.ts";
 import { check } from "../../../support/history/violation.ts";
 import type { Machine } from "../machines/machine.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import { SimulatedClient } from "./client.ts";
 import type { Member } from "./member.ts";
 import { User } from "./user.ts";

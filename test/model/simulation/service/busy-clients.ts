@@ -2,7 +2,7 @@
  * In a calm cluster with the default timeouts, a voter with busy clients gets a slow disk, and at another time a stalled one.
  * While it forwards their calls, its stand-in goes down, links are cut, and it goes down itself, in any order.
  */
-import { pick, shuffled } from "../random.ts";
+import { pick, shuffled } from "../../../support/random.ts";
 import { BusyLoad } from "./busy-load.ts";
 import { BusyWatches } from "./busy-watches.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";

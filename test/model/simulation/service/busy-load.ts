@@ -2,7 +2,7 @@
 import { LIST_FORMS, readList } from "../../../support/history/lists.ts";
 import { check } from "../../../support/history/violation.ts";
 import { WINDOW_BYTES } from "../machines/calls.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import { type BusyWatches, PREFIXES } from "./busy-watches.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";

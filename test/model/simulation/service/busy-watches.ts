@@ -1,7 +1,7 @@
 /** Many watches whose clients cannot resume. Only the end of its own member's process may end the stream of one. */
 import { PlainWatch } from "../../../support/history/plain-watch.ts";
 import { check } from "../../../support/history/violation.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";
 

@@ -9,7 +9,7 @@ import { Workload } from "../../../support/history/workload.ts";
 import { Machine } from "../machines/machine.ts";
 import { ProcessEnded } from "../machines/process.ts";
 import { World } from "../machines/world.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import { Administrator } from "./administrator.ts";
 import { Archive } from "./archive.ts";
 import type { ArchiveProgram } from "./archiver.ts";

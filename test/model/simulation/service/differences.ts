@@ -7,7 +7,7 @@ import { alarmRequest, AlarmType } from "../../../../src/api/gen/maintenance.ts"
 import { KV, Maintenance } from "../../../../src/api/gen/methods.ts";
 import { bytes, prefixRange } from "../../../support/history/requests.ts";
 import { check } from "../../../support/history/violation.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import { KeptWrites, valueOf } from "./kept-writes.ts";
 import type { Member } from "./member.ts";
 import type { ResetsParts } from "./resets.ts";

@@ -7,7 +7,7 @@ import { Lease, Maintenance } from "../../../../src/api/gen/methods.ts";
 import { renewOnce } from "../../../support/history/leases.ts";
 import { check } from "../../../support/history/violation.ts";
 import { FAST } from "../machines/network.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";
 

@@ -1,7 +1,7 @@
 /** What may go wrong on the machines and between them. */
 import type { Prng } from "../../../../src/base/prng.ts";
 import { FAST, type Network } from "../machines/network.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { FaultTarget } from "./faults.ts";
 import type { Member } from "./member.ts";
 import type { Settings } from "./settings.ts";

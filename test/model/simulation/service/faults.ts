@@ -1,7 +1,7 @@
 /** The faults of a run. Each kind is on or off in a seed, and has its own frequency. */
 import type { Prng } from "../../../../src/base/prng.ts";
 import type { World } from "../machines/world.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import { faultKinds, type Kind } from "./fault-kinds.ts";
 import type { Member } from "./member.ts";
 import type { Settings } from "./settings.ts";

@@ -14,7 +14,7 @@ import { bytes } from "../../../support/history/requests.ts";
 import { areSame, toRow } from "../../../support/history/state.ts";
 import { check } from "../../../support/history/violation.ts";
 import type { World } from "../machines/world.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import { Faults } from "./faults.ts";
 import type { Member } from "./member.ts";
 import type { Settings } from "./settings.ts";

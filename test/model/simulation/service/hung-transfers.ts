@@ -6,7 +6,7 @@ import { Maintenance } from "../../../../src/api/gen/methods.ts";
 import type { Prng } from "../../../../src/base/prng.ts";
 import type { Workload } from "../../../support/history/workload.ts";
 import type { World } from "../machines/world.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { SimulatedClient } from "./client.ts";
 import type { Member } from "./member.ts";
 

@@ -15,7 +15,7 @@ import type { Client } from "../../../support/history/client.ts";
 import { check } from "../../../support/history/violation.ts";
 import type { Workload } from "../../../support/history/workload.ts";
 import { copyDirectory, Directory } from "../machines/disk.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { Member } from "./member.ts";
 
 const MISTAKES = [

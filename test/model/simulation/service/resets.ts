@@ -8,7 +8,7 @@ import type { Prng } from "../../../../src/base/prng.ts";
 import type { Client } from "../../../support/history/client.ts";
 import { check } from "../../../support/history/violation.ts";
 import { copyDirectory, Directory } from "../machines/disk.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { Faults } from "./faults.ts";
 import { Ledger } from "./ledger.ts";
 import type { Member } from "./member.ts";

@@ -4,7 +4,7 @@
  */
 import type { Prng } from "../../../../src/base/prng.ts";
 import type { WorkloadOptions } from "../../../support/history/workload.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 
 const LONG_MS = 20_000;
 /** Members accept changes only once they have been connected for five seconds. */

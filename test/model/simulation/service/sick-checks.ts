@@ -4,7 +4,7 @@ import { Lease, Maintenance } from "../../../../src/api/gen/methods.ts";
 import { renewOnce } from "../../../support/history/leases.ts";
 import { check } from "../../../support/history/violation.ts";
 import { Watcher } from "../../../support/history/watcher.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";
 

@@ -3,7 +3,7 @@ import { memberAddRequest } from "../../../../src/api/gen/cluster.ts";
 import { Cluster } from "../../../../src/api/gen/methods.ts";
 import { check } from "../../../support/history/violation.ts";
 import { copyDirectory } from "../machines/disk.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";
 import { SEEN_MS } from "./mistakes.ts";

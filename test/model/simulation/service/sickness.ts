@@ -4,7 +4,7 @@
  */
 import { check } from "../../../support/history/violation.ts";
 import { FAST } from "../machines/network.ts";
-import { pick } from "../random.ts";
+import { pick } from "../../../support/random.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";
 import { CALM_MS, REQUEST_MS_MAX, SickChecks } from "./sick-checks.ts";

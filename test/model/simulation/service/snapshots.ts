@@ -12,7 +12,7 @@ import {
 } from "../../../support/history/snapshot-revision.ts";
 import { areSame, toRow } from "../../../support/history/state.ts";
 import { check } from "../../../support/history/violation.ts";
-import { exponential } from "../random.ts";
+import { exponential } from "../../../support/random.ts";
 import type { Member } from "./member.ts";
 
 /** A pause may be eight times as long, and has to end soon after the faults. */

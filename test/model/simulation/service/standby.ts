@@ -8,7 +8,7 @@ import { Follow, KV, Watch } from "../../../../src/api/gen/methods.ts";
 import { watchCreateRequest } from "../../../../src/api/gen/watch.ts";
 import { bytes } from "../../../support/history/requests.ts";
 import { check } from "../../../support/history/violation.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import {
   FollowingCluster,
   type FollowingParts,

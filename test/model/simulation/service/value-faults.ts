@@ -3,7 +3,7 @@
  * the few milliseconds between two steps of a rewrite or a start.
  */
 import { Maintenance } from "../../../../src/api/gen/methods.ts";
-import { exponential, pick } from "../random.ts";
+import { exponential, pick } from "../../../support/random.ts";
 import type { Faults, FaultTarget } from "./faults.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";

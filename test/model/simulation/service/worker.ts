@@ -2,7 +2,7 @@
 import { realpathSync } from "node:fs";
 import { queryObjects } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../../../process/released-build.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../../../support/released-build.ts";
 import { Program, type SourceChange } from "../machines/program.ts";
 import { World } from "../machines/world.ts";
 import { type Outcome, type RunOptions, simulate } from "./cluster.ts";

@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { Auth, Cluster, KV, Lease } from "../../../../src/api/gen/methods.ts";
 import { putRequest, rangeRequest, requestOp, txnRequest } from "../../../../src/api/gen/kv.ts";
 import { until } from "../../../support/tools.ts";
-import { ANONYMOUS, AuthMember, bearer } from "./auth-member.ts";
+import { ANONYMOUS, AuthMember, bearer } from "../../../support/auth/auth-member.ts";
 
 const KEY = Buffer.from("right/key");
 

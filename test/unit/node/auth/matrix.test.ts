@@ -20,8 +20,14 @@ import {
   certified,
   metadataOf,
   ROOT_PASSWORD,
-} from "./auth-member.ts";
-import { BARE_LEASE, LEASE, ROWS, type Row, type Served } from "./matrix-rows.ts";
+} from "../../../support/auth/auth-member.ts";
+import {
+  BARE_LEASE,
+  LEASE,
+  ROWS,
+  type Row,
+  type Served,
+} from "../../../support/auth/matrix-rows.ts";
 
 /** Null if the call succeeded, else the text of its status. */
 type Answer = string | null;

@@ -48,7 +48,7 @@ import {
   certified,
   onPrefix,
   ROOT_PASSWORD,
-} from "./auth-member.ts";
+} from "../../../support/auth/auth-member.ts";
 
 const DENIED = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const INVALID = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";

@@ -30,8 +30,8 @@ import { type Opened, openMember } from "../../../../node/boot/open-member.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { EntryKind, type Index, makeEntry, type Term } from "../../../../src/raft/types.ts";
-import { entryData } from "../../src/state-machine/fixture.ts";
-import { mountSmall } from "../../../process/small-disk.ts";
+import { entryData } from "../../../support/fixtures/state-machine.ts";
+import { mountSmall } from "../../../support/small-disk.ts";
 
 const KEYS = 20;
 const NOBODY = 65_534;

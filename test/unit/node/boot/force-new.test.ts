@@ -30,8 +30,8 @@ import {
   type MemberId,
   type Term,
 } from "../../../../src/raft/types.ts";
-import { entryData } from "../../src/state-machine/fixture.ts";
-import { mountSmall } from "../../../process/small-disk.ts";
+import { entryData } from "../../../support/fixtures/state-machine.ts";
+import { mountSmall } from "../../../support/small-disk.ts";
 
 const CLUSTER = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
 const TICKET: ForceOptions = { nonce: "force-1", fenceIncarnation: 2 };

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { alignLogWithStore } from "../../../../node/boot/open-member.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
-import { append, openOn, run, state } from "../../src/wal/harness.ts";
+import { append, openOn, run, state } from "../../../model/simulation/wal-harness.ts";
 
 describe("aligning the log with the store", () => {
   it("keeps the log entries after the end of the store", async () => {

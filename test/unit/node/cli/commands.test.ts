@@ -8,7 +8,7 @@ import { helpText } from "../../../../node/cli/help.ts";
 import { QUORATE_VERSION } from "../../../../node/runtime/version.ts";
 import * as plugin from "../../../../operator/plugin/arguments.ts";
 import { GLOBAL_FLAGS } from "../../../../operator/plugin/command.ts";
-import { command } from "./command-io.ts";
+import { command } from "../../../support/command-io.ts";
 
 describe("commands", () => {
   it("a command may follow its flags, and the value of a member's flag is no command", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SCRIPTS } from "../../../../node/cli/base/completion-scripts.ts";
-import { command } from "./command-io.ts";
+import { command } from "../../../support/command-io.ts";
 
 /** The words that can follow `line`, whose last word is being typed. */
 async function next(line: string): Promise<string[]> {

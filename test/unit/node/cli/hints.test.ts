@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { helpText } from "../../../../node/cli/help.ts";
-import { command } from "./command-io.ts";
+import { command } from "../../../support/command-io.ts";
 
 describe("a natural first try", () => {
   it("fails with the command that was meant, or without a guess", async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { collectGarbage } from "../../../../src/process/collect-garbage.ts";
 import { id, index, term } from "../../src/raft/member.ts";
-import { state } from "../../src/wal/harness.ts";
+import { state } from "../../../model/simulation/wal-harness.ts";
 import { Cluster, type Member } from "./loop-member.ts";
 
 /** The follower has missed twelve large entries, and gets all of them with the next ticks. */

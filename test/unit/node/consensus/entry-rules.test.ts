@@ -11,7 +11,7 @@ import { NO_FENCE } from "../../../../node/storage/data-dir.ts";
 import { FollowAction, followChange, storedMember } from "../../../../src/api/gen/command.ts";
 import { freezeId } from "../../../../src/api/freeze-alarm.ts";
 import { AlarmAction, AlarmType } from "../../../../src/api/gen/maintenance.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const identity = { clusterId: 9n, memberId: 1n, idSeed: 1n, ...NO_FENCE };
 

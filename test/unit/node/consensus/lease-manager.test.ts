@@ -14,7 +14,7 @@ import { encodeLeaseGrantRequest } from "../../../../src/api/gen/lease.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { CommandField } from "../../../../src/state-machine/command.ts";
 import type { MemberId } from "../../../../src/raft/types.ts";
-import { deletion, PREFIX, text } from "../../src/state-machine/fixture.ts";
+import { deletion, PREFIX, text } from "../../../support/fixtures/state-machine.ts";
 import { Cluster, type Member } from "./loop-member.ts";
 
 const ELECTION_MS = 1_000;

@@ -22,9 +22,9 @@ import {
 } from "../../../../src/raft/types.ts";
 import type { Wal } from "../../../../src/wal/wal.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
-import { entryData, PREFIX, text } from "../../src/state-machine/fixture.ts";
-import { testScheduler } from "../../src/mvcc/fixture.ts";
-import { openOn } from "../../src/wal/harness.ts";
+import { entryData, PREFIX, text } from "../../../support/fixtures/state-machine.ts";
+import { testScheduler } from "../../../support/fixtures/mvcc.ts";
+import { openOn } from "../../../model/simulation/wal-harness.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 
 export const TIMEOUT_MS = 7_000;

@@ -8,7 +8,7 @@ import { Log } from "../../../../src/raft/log.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { Cluster } from "./loop-member.ts";
-import { append, entry, openOn, reset, run, state } from "../../src/wal/harness.ts";
+import { append, entry, openOn, reset, run, state } from "../../../model/simulation/wal-harness.ts";
 
 const at = (index: number): Index => index as Index;
 

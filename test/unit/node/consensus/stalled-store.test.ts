@@ -15,7 +15,7 @@ import { deferred, type Deferred } from "../../../../src/base/deferred.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { Executor } from "../../../../src/state-machine/txn.ts";
 import { Cluster, type Member, TIMEOUT_MS } from "./loop-member.ts";
-import { op, showRecord, text } from "../../src/state-machine/fixture.ts";
+import { op, showRecord, text } from "../../../support/fixtures/state-machine.ts";
 
 const KEEP = putRequest({ key: text("k0"), ignoreValue: true, prevKv: true });
 const put = (value: string) =>

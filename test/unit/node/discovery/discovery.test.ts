@@ -12,7 +12,7 @@ import { type Dns, findByDns } from "../../../../node/discovery/dns.ts";
 import { namesToTry } from "../../../../node/discovery/srv.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Client } from "../../../../src/client/client.ts";
-import { AuthMember } from "../auth/auth-member.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
 
 function member(at: number, ...flags: readonly string[]): Config {
   const url = `http://10.0.0.${at}:2380`;

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { encodeFields } from "../../../../node/etcd-database/fields.ts";
 import { translate } from "../../../../node/etcd-database/requests.ts";
 import { EntryType } from "../../../../node/etcd-database/wal.ts";
-import { MachineFixture, text } from "../../src/state-machine/fixture.ts";
+import { MachineFixture, text } from "../../../support/fixtures/state-machine.ts";
 
 const { machine } = await MachineFixture.open();
 for (const name of ["root", "ann"]) machine.auth.addUser(name, text(""), true);

@@ -7,8 +7,8 @@ import { Scrub } from "../../../../node/integrity/scrub.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";
 import { DataDir } from "../../../../node/storage/data-dir.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
-import { openOn } from "../../src/wal/harness.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
+import { openOn } from "../../../model/simulation/wal-harness.ts";
 
 it("the scrub hurries while a conversion to format 2 may wait for its view", async ({ mock }) => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-scrub-"));

@@ -9,8 +9,8 @@ import { silentLogger } from "../../../../src/base/ports.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { until } from "../../../support/tools.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
-import { entryData, MachineFixture, text } from "../../src/state-machine/fixture.ts";
-import { append, entry, openOn, SMALL_SEGMENT } from "../../src/wal/harness.ts";
+import { entryData, MachineFixture, text } from "../../../support/fixtures/state-machine.ts";
+import { append, entry, openOn, SMALL_SEGMENT } from "../../../model/simulation/wal-harness.ts";
 
 const VALUE = Buffer.alloc(1_000, 7);
 const SEGMENTS_MAX = 8;

@@ -5,7 +5,7 @@ import type { Identity } from "../../../../node/storage/data-dir.ts";
 import { MembershipChangeKind, storedMember } from "../../../../src/api/gen/command.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { id } from "../../src/raft/member.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 /** The first of four members. */
 async function open() {

@@ -11,7 +11,7 @@ import { type ChangeAuthor, ChangeCause } from "../../../../src/api/gen/history.
 import { crc32 } from "../../../../src/base/checksum.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { Index, Term } from "../../../../src/raft/types.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const by = (user: string): ChangeAuthor => ({ user, cause: ChangeCause.request });
 

@@ -13,7 +13,7 @@ import {
 import { ChangeCause } from "../../../../src/api/gen/history.ts";
 import { putRequest, type RequestOp, txnRequest } from "../../../../src/api/gen/kv.ts";
 import { keyValue } from "../../../../src/api/gen/mvcc.ts";
-import { deletion, MachineFixture, op } from "../../src/state-machine/fixture.ts";
+import { deletion, MachineFixture, op } from "../../../support/fixtures/state-machine.ts";
 
 const PUT = op({ kind: "requestPut", value: putRequest({}) });
 const OF_KEY = op({ kind: "requestDeleteRange", value: deletion("k") });

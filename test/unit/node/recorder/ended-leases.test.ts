@@ -5,7 +5,7 @@ import { EndedLeases, type ExplainedEnd } from "../../../../node/recorder/ended-
 import { EventRecord } from "../../../../node/recorder/event-record.ts";
 import { clientInfo, leaseEnd, leaseInfo } from "../../../../src/api/gen/holders.ts";
 import type { EndReason } from "../../../../src/api/lease-ends.ts";
-import { scratch } from "../cli/offline/fixture.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
 
 function endOf(number: number, reason: EndReason): ExplainedEnd {
   const lease = leaseInfo({

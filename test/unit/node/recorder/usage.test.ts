@@ -7,7 +7,7 @@ import { Usage } from "../../../../node/recorder/usage.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { until } from "../../../support/tools.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 async function open(t: TestContext, quotaBytes: number) {
   const folder = mkdtempSync(join(tmpdir(), "quorate-usage-"));

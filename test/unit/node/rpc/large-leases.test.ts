@@ -17,7 +17,7 @@ import type { Key } from "../../../../src/base/bytes.ts";
 import { type Method, Status } from "../../../../src/grpc/service.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
 
 let member: AuthMember;
 let client: MemberClient;

@@ -7,7 +7,7 @@ import { encodeRangeRequest, rangeRequest } from "../../../../src/api/gen/kv.ts"
 import { KV } from "../../../../src/api/gen/methods.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
 
 const KEYS = 8_000;
 /** Too small for value files, so a reply has all its rows in memory. */

@@ -9,9 +9,9 @@ import { systemScheduler } from "../../../../node/runtime/scheduler.ts";
 import { connectRaw } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
-import { frame, type RawClient, uint32, unaryRequest } from "../../src/grpc/support/raw-client.ts";
-import { op } from "../../src/state-machine/fixture.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
+import { frame, type RawClient, uint32, unaryRequest } from "../../../support/raw-client.ts";
+import { op } from "../../../support/fixtures/state-machine.ts";
 
 const BUDGET_BYTES = 4 * 1024 * 1024;
 const CANCEL = 8;

@@ -15,8 +15,8 @@ import { FrameType, MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { connectRaw, data, headers } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
-import { unaryRequest, windowUpdate } from "../../src/grpc/support/raw-client.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
+import { unaryRequest, windowUpdate } from "../../../support/raw-client.ts";
 
 const KEYS = 5_000;
 /** Too small for value files, so a reply has all its rows in memory. Together, they exceed the response budget. */

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { type Fields, MemberClient, pauseAfterFirst } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
 
 const KEYS = 2_000;
 const VALUE_BYTES = 4_000;

@@ -6,7 +6,7 @@ import { authRoleRevokePermissionRequest } from "../../../../src/api/gen/auth-se
 import { putRequest, rangeRequest, type RangeResponse } from "../../../../src/api/gen/kv.ts";
 import { Auth, KV } from "../../../../src/api/gen/methods.ts";
 import type { Caller } from "../../../../node/rpc/local-call.ts";
-import { ANONYMOUS, AuthMember, bearer } from "../auth/auth-member.ts";
+import { ANONYMOUS, AuthMember, bearer } from "../../../support/auth/auth-member.ts";
 
 const KEY = Buffer.from("right/key");
 /** The member expects replies of 1 MiB after its start, and reads 8 MiB at a time. */

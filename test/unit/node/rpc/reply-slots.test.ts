@@ -19,7 +19,7 @@ import type { MethodSpec } from "../../../../src/api/method.ts";
 import { EMPTY } from "../../../../src/base/bytes.ts";
 import { Status, type UnaryCall } from "../../../../src/grpc/service.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember, certified } from "../auth/auth-member.ts";
+import { AuthMember, certified } from "../../../support/auth/auth-member.ts";
 
 const RITA = certified("rita");
 const ROOT = { ...certified("root"), remoteAddress: "192.0.2.1:6" };

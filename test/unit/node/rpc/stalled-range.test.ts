@@ -12,8 +12,8 @@ import { FrameType, MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { connectRaw } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
-import { type RawClient, unaryRequest, windowUpdate } from "../../src/grpc/support/raw-client.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
+import { type RawClient, unaryRequest, windowUpdate } from "../../../support/raw-client.ts";
 
 const KEYS = 200;
 const VALUE_BYTES = 10_000;

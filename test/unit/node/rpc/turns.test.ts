@@ -19,7 +19,7 @@ import { Status } from "../../../../src/grpc/service.ts";
 import { STEP_SLOTS } from "../../../../src/mvcc/range.ts";
 import { Leaf } from "../../../../src/mvcc/tree-node.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember, certified } from "../auth/auth-member.ts";
+import { AuthMember, certified } from "../../../support/auth/auth-member.ts";
 
 const RITA = certified("rita");
 const WALT = { ...certified("walt"), remoteAddress: "192.0.2.1:6" };

@@ -14,8 +14,8 @@ import { FrameType, MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { connectRaw, data, headers } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
-import { frame, type RawClient, windowUpdate } from "../../src/grpc/support/raw-client.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
+import { frame, type RawClient, windowUpdate } from "../../../support/raw-client.ts";
 
 const MIB = 1024 * 1024;
 /** One client gets half of the budget, and may exceed that by one response. */

@@ -16,8 +16,8 @@ import { BACKPRESSURE_BYTES } from "../../../../src/grpc/limits.ts";
 import { connectRaw, data, headers } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
-import { AuthMember } from "../auth/auth-member.ts";
-import { frame, type RawClient, windowUpdate } from "../../src/grpc/support/raw-client.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
+import { frame, type RawClient, windowUpdate } from "../../../support/raw-client.ts";
 
 const MIB = 1024 * 1024;
 const RESPONSE_BUDGET_BYTES = 4 * MIB;

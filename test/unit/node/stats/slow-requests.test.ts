@@ -23,7 +23,7 @@ import { putRequest, requestOp, txnRequest } from "../../../../src/api/gen/kv.ts
 import { toKey } from "../../../../src/base/bytes.ts";
 import { Status, type ServerCall } from "../../../../src/grpc/service.ts";
 import { plainQuery } from "../../../../src/mvcc/range.ts";
-import { entryData, text } from "../../src/state-machine/fixture.ts";
+import { entryData, text } from "../../../support/fixtures/state-machine.ts";
 import "../../../support/seed.ts";
 import "../../../support/seed.ts";
 

@@ -13,7 +13,7 @@ import { toRecordValue } from "../../../../src/backend/record.ts";
 import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
-import { mountSmall } from "../../../process/small-disk.ts";
+import { mountSmall } from "../../../support/small-disk.ts";
 import { until } from "../../../support/tools.ts";
 
 function put(main) {

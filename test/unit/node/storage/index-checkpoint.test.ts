@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { checkpointPath, IndexCheckpoints } from "../../../../node/storage/index-checkpoint.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { until } from "../../../support/tools.ts";
-import { entryData, MachineFixture } from "../../src/state-machine/fixture.ts";
+import { entryData, MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 /** So many that the next checkpoint is not due before another 30,000. */
 const RECORDS = 215_000;

@@ -13,7 +13,7 @@ import { collectGarbage } from "../../../../src/process/collect-garbage.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { Wal } from "../../../../src/wal/wal.ts";
-import { append, contents, METADATA, run, state } from "../../src/wal/harness.ts";
+import { append, contents, METADATA, run, state } from "../../../model/simulation/wal-harness.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { until } from "../../../support/tools.ts";
 

@@ -3,7 +3,7 @@ import { writeSync } from "node:fs";
 import { FileLogDevice } from "../../../../node/storage/log-device.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Wal } from "../../../../src/wal/wal.ts";
-import { METADATA, run, state } from "../../src/wal/harness.ts";
+import { METADATA, run, state } from "../../../model/simulation/wal-harness.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 
 const directory = process.argv[2] ?? "";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { DiskSpace } from "../../../../node/storage/disk-space.ts";
 import { StoreSpace } from "../../../../node/storage/store-size.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 describe("the size of the store", () => {
   it("covers all records before the files are measured for the first time", async () => {

@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { PlaintextUse } from "../../../../node/tls/plaintext.ts";
 import { until } from "../../../support/tools.ts";
-import { RawClient } from "../../src/grpc/support/raw-client.ts";
+import { RawClient } from "../../../support/raw-client.ts";
 import { Scene } from "./fixture.ts";
 
 let scene: Scene;

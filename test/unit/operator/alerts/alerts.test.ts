@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { ALERTS_MANIFEST, renderAlertsManifest } from "../../../../operator/alerts-manifest.ts";
 import { clusterRules } from "../../../../operator/alerts/alerts.ts";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../../support/scan.ts";
 
 describe("the list of alerts", () => {
   it(`is what ${ALERTS_MANIFEST} has; if not, run \`npm run generate\``, () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { Node } from "../../../../operator/api/schema/node.ts";
-import { readTree } from "../../conventions/scan.ts";
+import { readTree } from "../../../support/scan.ts";
 
 /** Fields that only need to be present, that the API server checks, or that have a single value. */
 const UNREAD: ReadonlySet<string> = new Set(["operatorCA", "evenReplicas", "onQuorumLoss"]);

@@ -6,7 +6,7 @@ import { POD, QUORATE_CLUSTER, STATEFUL_SET } from "../../../../operator/kube/re
 import { buildArguments } from "../../../../operator/cluster/objects/arguments.ts";
 import type { Transport } from "../../../../operator/cluster/model/transport.ts";
 import type { KubeObject } from "../../../../operator/kube/api.ts";
-import { BackupSandbox, at } from "./sandbox.ts";
+import { BackupSandbox, at } from "../../../model/operator/backup-sandbox.ts";
 
 /** The pod of a member that serves like this. */
 function podOf(name: string, transport: Transport): KubeObject & { spec: object } {

@@ -16,7 +16,12 @@ import {
 } from "../../../../operator/kube/resources.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
-import { BackupSandbox, NAMESPACE, at, backupSpec } from "./sandbox.ts";
+import {
+  BackupSandbox,
+  NAMESPACE,
+  at,
+  backupSpec,
+} from "../../../model/operator/backup-sandbox.ts";
 
 const HOUR = 3_600_000;
 const JOB = "kv-exists";

@@ -18,7 +18,13 @@ import type { OperatorContext } from "../../../../operator/runtime/context.ts";
 import { Runner } from "../../../../operator/kube/runner.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { BackupSandbox, NAMESPACE, RESULT, at, backupSpec } from "./sandbox.ts";
+import {
+  BackupSandbox,
+  NAMESPACE,
+  RESULT,
+  at,
+  backupSpec,
+} from "../../../model/operator/backup-sandbox.ts";
 
 const HOUR = 3_600_000;
 

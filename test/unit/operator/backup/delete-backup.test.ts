@@ -11,7 +11,13 @@ import {
 } from "../../../../operator/kube/resources.ts";
 import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "../../../../operator/backup/names.ts";
 import { reconcileBackup } from "../../../../operator/backup/reconcile-backup.ts";
-import { BackupSandbox, GARBAGE_MS, NAMESPACE, at, begun } from "./sandbox.ts";
+import {
+  BackupSandbox,
+  GARBAGE_MS,
+  NAMESPACE,
+  at,
+  begun,
+} from "../../../model/operator/backup-sandbox.ts";
 
 const MINUTE = 60_000;
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateBackup, QuorateBackupSchedule } from "../../../../operator/api/gen/types.ts";
 import { backupHealth } from "../../../../operator/backup/health.ts";
-import { backupSpec } from "./sandbox.ts";
+import { backupSpec } from "../../../model/operator/backup-sandbox.ts";
 
 function backup(
   time: string,

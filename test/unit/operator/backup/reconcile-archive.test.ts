@@ -22,7 +22,7 @@ import { reconcileArchive } from "../../../../operator/backup/reconcile-archive.
 import type { KubeObject } from "../../../../operator/kube/api.ts";
 import { Archives } from "../../../model/operator/archives.ts";
 import { strandPod } from "../../../model/operator/jobs.ts";
-import { BackupSandbox, at } from "./sandbox.ts";
+import { BackupSandbox, at } from "../../../model/operator/backup-sandbox.ts";
 
 const HOUR = 3_600_000;
 

@@ -16,7 +16,14 @@ import type { Job } from "../../../../operator/backup/objects.ts";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { encodeResult } from "../../../../src/backup/transfer/result.ts";
 import { strandPod } from "../../../model/operator/jobs.ts";
-import { BackupSandbox, IMAGE, NAMESPACE, RESULT, at, begun } from "./sandbox.ts";
+import {
+  BackupSandbox,
+  IMAGE,
+  NAMESPACE,
+  RESULT,
+  at,
+  begun,
+} from "../../../model/operator/backup-sandbox.ts";
 
 const MINUTE = 60_000;
 /** A container that a service mesh injects into every pod. */

@@ -18,7 +18,13 @@ import { DISMISSED_ANNOTATION } from "../../../../operator/cluster/model/lineage
 import { BACKUP_UID_ANNOTATION } from "../../../../operator/backup/names.ts";
 import { reconcileSchedule } from "../../../../operator/backup/reconcile-schedule.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { BackupSandbox, NAMESPACE, RESULT, at, backupSpec } from "./sandbox.ts";
+import {
+  BackupSandbox,
+  NAMESPACE,
+  RESULT,
+  at,
+  backupSpec,
+} from "../../../model/operator/backup-sandbox.ts";
 import { SEED } from "../../../support/seed.ts";
 
 const MINUTE = 60_000;

@@ -7,7 +7,7 @@ import { findCondition } from "../../../../operator/api/conditions.ts";
 import type { Probe, ProbeTarget } from "../../../../operator/backup/probe.ts";
 import { reconcileStore } from "../../../../operator/backup/reconcile-store.ts";
 import { StoreError, type StoreErrorKind } from "../../../../src/backup/store.ts";
-import { BackupSandbox, at } from "./sandbox.ts";
+import { BackupSandbox, at } from "../../../model/operator/backup-sandbox.ts";
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const KEYS = { AWS_ACCESS_KEY_ID: base64("id\n"), AWS_SECRET_ACCESS_KEY: base64("secret") };

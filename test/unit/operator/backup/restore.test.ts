@@ -14,7 +14,13 @@ import { BackupService } from "../../../../operator/backup/backup-service.ts";
 import { leavesDataAlone } from "../../../../operator/cluster/plan/restore/restore-failure.ts";
 import { findSnapshot } from "../../../../operator/backup/find-snapshot.ts";
 import type { SnapshotLocation } from "../../../../operator/cluster/model/backup-port.ts";
-import { BackupSandbox, IMAGE, NAMESPACE, RESULT, at } from "./sandbox.ts";
+import {
+  BackupSandbox,
+  IMAGE,
+  NAMESPACE,
+  RESULT,
+  at,
+} from "../../../model/operator/backup-sandbox.ts";
 
 describe("findSnapshot", () => {
   async function complete(): Promise<BackupSandbox> {

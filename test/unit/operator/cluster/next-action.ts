@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Action } from "../../../../operator/cluster/model/action.ts";
 import type { Operation } from "../../../../operator/cluster/model/journal.ts";
 import { plan } from "../../../../operator/cluster/plan/plan.ts";
-import { type Sketch, observedStateOf } from "./observed.ts";
+import { type Sketch, observedStateOf } from "../../../support/fixtures/observed.ts";
 
 export function next(sketch: Sketch): Action {
   return plan(observedStateOf(sketch));

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { chartFiles } from "../../../../operator/deploy/chart-files.ts";
 import { INSTALL_PATH, refreshedManifest } from "../../../../operator/deploy/install-manifest.ts";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../../support/scan.ts";
 
 describe("the chart's files", () => {
   const made = chartFiles(ROOT);

@@ -9,7 +9,7 @@ import {
   INSTALL_PATH,
   withImage,
 } from "../../../../operator/deploy/install-manifest.ts";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../../support/scan.ts";
 
 const MANIFEST = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
 const OWN = imageIn("registry.example/quorate", "1.0.0");

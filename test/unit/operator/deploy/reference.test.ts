@@ -11,7 +11,7 @@ import {
 } from "../../../../operator/api/reasons.ts";
 import * as resourceReasons from "../../../../operator/api/resource-reasons.ts";
 import { REFERENCE_PATH, renderReference } from "../../../../operator/deploy/reference.ts";
-import { ROOT, readTree } from "../../conventions/scan.ts";
+import { ROOT, readTree } from "../../../support/scan.ts";
 
 const CODE = readTree(["operator"], /\.ts$/)
   .filter(({ path }) => !path.startsWith("operator/api/") || path.endsWith("/conditions.ts"))

@@ -11,7 +11,7 @@ import { metadataOf } from "../../../../operator/cluster/objects/owned.ts";
 import type { ConfigMap } from "../../../../operator/cluster/model/kube-types.ts";
 import { CONFIG_MAP, QUORATE_CLUSTER, QUORATE_TASK } from "../../../../operator/kube/resources.ts";
 import { until } from "../../../support/tools.ts";
-import { NOW, ROLLING, observedStateOf } from "../cluster/observed.ts";
+import { NOW, ROLLING, observedStateOf } from "../../../support/fixtures/observed.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
 describe("kubectl quorate cancel", () => {

@@ -29,7 +29,7 @@ import type { KeyPair } from "../../../../src/x509/authority.ts";
 import { FakeApi } from "../../../model/operator/fake-api/fake-api.ts";
 import { customKind } from "../../../model/operator/fake-api/kinds.ts";
 import { VirtualTime } from "../../../model/operator/virtual-time.ts";
-import { STABLE } from "../../../process/support.ts";
+import { STABLE } from "../../../support/members.ts";
 import { Cluster } from "../../../support/cluster.ts";
 import { Pki, issue, newAuthority } from "../../../support/tls.ts";
 

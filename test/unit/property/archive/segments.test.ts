@@ -7,8 +7,8 @@ import { decodeSegment, UNKNOWN_HASH } from "../../../../src/archive/segment.ts"
 import { SegmentBuilder } from "../../../../src/archive/segment-builder.ts";
 import { parseSegmentName, pathAfter, segmentName } from "../../../../src/archive/segment-names.ts";
 import { runs } from "../../../support/runs.ts";
-import { entryData, MachineFixture } from "../../src/state-machine/fixture.ts";
-import { anyCommand } from "../state-machine/commands.ts";
+import { entryData, MachineFixture } from "../../../support/fixtures/state-machine.ts";
+import { anyCommand } from "../../../support/fixtures/commands.ts";
 
 const CLUSTER = 7n;
 const START = { index: 0, term: 0, hash: UNKNOWN_HASH };

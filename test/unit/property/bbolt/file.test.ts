@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { ELEMENT_BYTES, PAGE_BYTES } from "../../../../src/bbolt/format.ts";
 import { BoltWriter } from "../../../../src/bbolt/writer.ts";
-import { type Content, planOf, readFile, writeFile } from "../../src/bbolt/fixture.ts";
+import { type Content, planOf, readFile, writeFile } from "../../../support/fixtures/bbolt.ts";
 import { runs } from "../../../support/runs.ts";
 
 /** The rows of a bucket: few or many, with values between nothing and several pages. */

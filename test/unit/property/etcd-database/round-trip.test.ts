@@ -5,8 +5,8 @@ import fc from "fast-check";
 import { encodeStoredLease } from "../../../../src/api/gen/command.ts";
 import { leaseGrantRequest } from "../../../../src/api/gen/lease.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
-import { MachineFixture } from "../../src/state-machine/fixture.ts";
-import { databaseOf, machineFrom } from "../../node/cli/offline/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
+import { databaseOf, machineFrom } from "../../../support/fixtures/offline.ts";
 import { runs } from "../../../support/runs.ts";
 
 type Step =

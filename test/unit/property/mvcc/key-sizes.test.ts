@@ -6,7 +6,7 @@ import { encodeKeyValue, keyValue } from "../../../../src/api/gen/mvcc.ts";
 import type { CheckpointSource } from "../../../../src/mvcc/load-checkpoint.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
 import { runs } from "../../../support/runs.ts";
-import { bytes, Fixture, k } from "../../src/mvcc/fixture.ts";
+import { bytes, Fixture, k } from "../../../support/fixtures/mvcc.ts";
 import { type Entry, Model } from "./model.ts";
 
 type Sizes = Record<string, [live: number, history: number, writes: number]>;

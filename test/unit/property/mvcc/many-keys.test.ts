@@ -5,7 +5,7 @@ import fc from "fast-check";
 import type { RangeQuery } from "../../../../src/mvcc/range.ts";
 import { runs } from "../../../support/runs.ts";
 import { openValueFiles } from "../../../support/value-files.ts";
-import { bytes, Fixture, k, showOutcome } from "../../src/mvcc/fixture.ts";
+import { bytes, Fixture, k, showOutcome } from "../../../support/fixtures/mvcc.ts";
 import { Model } from "./model.ts";
 
 const KEYS = 500;

@@ -22,7 +22,7 @@ import {
   showOutcome,
   takeAll,
   whole,
-} from "../../src/mvcc/fixture.ts";
+} from "../../../support/fixtures/mvcc.ts";
 import { type Entry, Model, showEntry, within } from "./model.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { runs } from "../../../support/runs.ts";

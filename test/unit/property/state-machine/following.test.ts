@@ -15,9 +15,9 @@ import {
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { decodeKeyValue, event, EventType } from "../../../../src/api/gen/mvcc.ts";
 import { FOLLOW_ERRORS } from "../../../../src/api/follow-errors.ts";
-import { entryData, MachineFixture } from "../../src/state-machine/fixture.ts";
+import { entryData, MachineFixture } from "../../../support/fixtures/state-machine.ts";
 import { runs } from "../../../support/runs.ts";
-import { anyCommand } from "./commands.ts";
+import { anyCommand } from "../../../support/fixtures/commands.ts";
 
 const step = fc.record({
   command: anyCommand,

@@ -13,12 +13,12 @@ import { plainQuery } from "../../../../src/mvcc/range.ts";
 import type { Version } from "../../../../src/mvcc/version.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
 import { deadline } from "../../../support/deadline.ts";
-import { entryData, MachineFixture, showRecord } from "../../src/state-machine/fixture.ts";
-import { anyCommand } from "./commands.ts";
+import { entryData, MachineFixture, showRecord } from "../../../support/fixtures/state-machine.ts";
+import { anyCommand } from "../../../support/fixtures/commands.ts";
 import { NaiveMachine, type Shown } from "./naive-machine.ts";
 import { runs } from "../../../support/runs.ts";
 import { SEED } from "../../../support/seed.ts";
-import { rangeAt } from "../../src/mvcc/fixture.ts";
+import { rangeAt } from "../../../support/fixtures/mvcc.ts";
 
 type Step =
   | { readonly kind: "command"; readonly command: CommandKind; readonly waits: boolean }

@@ -12,7 +12,7 @@ import {
   openOn,
   reset,
   state,
-} from "../../src/wal/harness.ts";
+} from "../../../model/simulation/wal-harness.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { runs } from "../../../support/runs.ts";
 

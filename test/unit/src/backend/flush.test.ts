@@ -13,7 +13,7 @@ import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { LevelBackend } from "../../../../src/backend/level.ts";
 import { Flusher } from "../../../../src/backend/level/flush.ts";
-import { mountSmall } from "../../../process/small-disk.ts";
+import { mountSmall } from "../../../support/small-disk.ts";
 import { put } from "./contract.ts";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-flush-"));

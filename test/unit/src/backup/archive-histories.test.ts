@@ -19,8 +19,8 @@ import { findNewestArchived } from "../../../../src/backup/transfer/newest.ts";
 import { TransferError } from "../../../../src/backup/transfer/result.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { StoredHistory } from "../../../support/stored-archive.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
 const { signal } = new AbortController();

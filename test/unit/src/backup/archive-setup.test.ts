@@ -10,9 +10,9 @@ import { SealedStore } from "../../../../src/backup/sealed-store.ts";
 import { commandOf, freePorts } from "../../../support/cluster.ts";
 import { StoredHistory } from "../../../support/stored-archive.ts";
 import { run } from "../../../support/tools.ts";
-import { command } from "../../node/cli/command-io.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { command } from "../../../support/command-io.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 describe("quorate archive", () => {
   const folder = scratch();

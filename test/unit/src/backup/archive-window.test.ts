@@ -20,8 +20,8 @@ import type { Lineage } from "../../../../src/backup/succession.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { StoredHistory } from "../../../support/stored-archive.ts";
 import { captured } from "../../../support/transfer-commands.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
 const WEEK_SECONDS = 7 * 86_400;

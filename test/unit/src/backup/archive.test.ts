@@ -14,9 +14,9 @@ import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { commandOf } from "../../../support/cluster.ts";
 import { StoredHistory } from "../../../support/stored-archive.ts";
-import { command } from "../../node/cli/command-io.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { command } from "../../../support/command-io.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
 

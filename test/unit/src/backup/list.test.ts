@@ -23,9 +23,9 @@ import { listBackups } from "../../../../src/backup/list-backups.ts";
 import { StoreError } from "../../../../src/backup/store.ts";
 import { StoredHistory, TieredStore } from "../../../support/stored-archive.ts";
 import { captured } from "../../../support/transfer-commands.ts";
-import { command } from "../../node/cli/command-io.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { command } from "../../../support/command-io.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
 const { signal } = new AbortController();

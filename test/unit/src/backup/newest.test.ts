@@ -16,8 +16,8 @@ import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { StoredHistory } from "../../../support/stored-archive.ts";
 import { captured } from "../../../support/transfer-commands.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
 const HOUR_MS = 3_600_000;

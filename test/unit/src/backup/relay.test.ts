@@ -9,7 +9,7 @@ import { after, describe, it } from "node:test";
 import { STORE_LIMITS } from "../../../../src/backup/bucket-store.ts";
 import { ClaimStore } from "../../../../src/backup/claim.ts";
 import { openRelay, startRelay } from "../../../../src/backup/relay.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
 
 const [KEY, LARGE] = [randomBytes(32), randomBytes(24 * 2 ** 20)];
 const LIMITS = { ...STORE_LIMITS, pauseMs: 1 };

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { readRootPasswords } from "../../../../src/backup/transfer/root-passwords.ts";
-import { scratch } from "../../node/cli/offline/fixture.ts";
+import { scratch } from "../../../support/fixtures/offline.ts";
 
 describe("the file of --root-passwords", () => {
   const folder = scratch();

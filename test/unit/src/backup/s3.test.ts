@@ -10,7 +10,7 @@ import { type S3Settings, openS3 } from "../../../../src/backup/s3.ts";
 import type { QuorateBackupStore } from "../../../../operator/api/gen/types.ts";
 import { reconcileStore } from "../../../../operator/backup/reconcile-store.ts";
 import { QUORATE_BACKUP_STORE, SECRET } from "../../../../operator/kube/resources.ts";
-import { BackupSandbox, at } from "../../operator/backup/sandbox.ts";
+import { BackupSandbox, at } from "../../../model/operator/backup-sandbox.ts";
 import { probeStore } from "../../../../operator/backup/probe.ts";
 import { type ObjectStore, StoreError, type StoreErrorKind } from "../../../../src/backup/store.ts";
 import { Amazon, type AmazonRules } from "./amazon.ts";

@@ -20,7 +20,7 @@ import { readCredentials } from "../../../../src/client/tls.ts";
 import { encodePem } from "../../../../src/x509/pem.ts";
 import { issueRevocationList } from "../../../../src/x509/revocation-list.ts";
 import { savedForms } from "../../../support/saved-forms.ts";
-import { command } from "../../node/cli/command-io.ts";
+import { command } from "../../../support/command-io.ts";
 import { HOUR_MS, Scene } from "../../node/tls/fixture.ts";
 import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 

@@ -11,7 +11,7 @@ import {
   PageFlags,
   writeU64,
 } from "../../../../src/bbolt/format.ts";
-import { type Content, readFile, writeFile } from "./fixture.ts";
+import { type Content, readFile, writeFile } from "../../../support/fixtures/bbolt.ts";
 
 const rows = Array.from({ length: 3000 }, (_, at) => {
   const key = Buffer.alloc(8);

@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../../../../src/client/client.ts";
 import { FrameType } from "../../../../src/grpc/frame.ts";
-import { frame, settings } from "../grpc/support/raw-client.ts";
+import { frame, settings } from "../../../support/raw-client.ts";
 
 it("repeats a read if the member is lost after it has asked clients to leave", async () => {
   let requests = 0;

@@ -10,7 +10,7 @@ import { watchResponse } from "../../../../src/api/gen/watch.ts";
 import { Client, type ClientOptions } from "../../../../src/client/client.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
-import { TcpProxy } from "../../../process/client/support.ts";
+import { TcpProxy } from "../../../support/library-clients.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const NEVER_MS = 3_600_000;

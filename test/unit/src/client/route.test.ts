@@ -22,8 +22,8 @@ import { Client, type ClientOptions } from "../../../../src/client/client.ts";
 import { commandOf, freePorts } from "../../../support/cluster.ts";
 import { issue, Pki } from "../../../support/tls.ts";
 import { succeed, until } from "../../../support/tools.ts";
-import { AuthMember } from "../../node/auth/auth-member.ts";
-import { command } from "../../node/cli/command-io.ts";
+import { AuthMember } from "../../../support/auth/auth-member.ts";
+import { command } from "../../../support/command-io.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-route-"));
 const pki = new Pki(folder);

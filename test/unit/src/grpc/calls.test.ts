@@ -14,7 +14,7 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "./support/raw-client.ts";
+} from "../../../support/raw-client.ts";
 
 const INITIAL_WINDOW = 4;
 let echo: EchoServer;

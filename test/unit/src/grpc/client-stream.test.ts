@@ -9,7 +9,7 @@ import { CLIENT_PREFACE, ErrorCode, Flag, FrameType } from "../../../../src/grpc
 import { encodeFields } from "../../../../src/grpc/hpack.ts";
 import { until } from "../../../support/tools.ts";
 import { startEcho } from "./support/echo-server.ts";
-import { frame, message } from "./support/raw-client.ts";
+import { frame, message } from "../../../support/raw-client.ts";
 
 /** A stream, with the messages that it received and the reasons of its end. */
 interface RecordedStream {

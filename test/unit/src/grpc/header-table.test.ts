@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { type EchoServer, startEcho } from "./support/echo-server.ts";
-import { message } from "./support/raw-client.ts";
+import { message } from "../../../support/raw-client.ts";
 
 let echo: EchoServer;
 let session: ClientHttp2Session;

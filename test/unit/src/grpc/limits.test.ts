@@ -21,7 +21,7 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "./support/raw-client.ts";
+} from "../../../support/raw-client.ts";
 
 const CALM = 11;
 let echo: EchoServer | null = null;

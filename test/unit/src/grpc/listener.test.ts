@@ -19,7 +19,7 @@ import { HandshakeQueue } from "../../../../src/grpc/tls.ts";
 import { issueSelfSigned } from "../../../../src/x509/authority.ts";
 import { until } from "../../../support/tools.ts";
 import { startEcho, type EchoServer } from "./support/echo-server.ts";
-import { frame, RawClient, requestBlock, unaryRequest } from "./support/raw-client.ts";
+import { frame, RawClient, requestBlock, unaryRequest } from "../../../support/raw-client.ts";
 
 let echo: EchoServer | null = null;
 afterEach(async () => {

@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { FrameType, MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { startEcho, type EchoServer } from "./support/echo-server.ts";
-import { frame, RawClient, settings, unaryRequest, windowUpdate } from "./support/raw-client.ts";
+import {
+  frame,
+  RawClient,
+  settings,
+  unaryRequest,
+  windowUpdate,
+} from "../../../support/raw-client.ts";
 
 const GO_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 const INITIAL_WINDOW_SIZE = 4;

@@ -20,7 +20,7 @@ import {
   settings,
   unaryRequest,
   windowUpdate,
-} from "./support/raw-client.ts";
+} from "../../../support/raw-client.ts";
 
 const HOST = "127.0.0.1";
 const INITIAL_WINDOW = 4;

@@ -16,7 +16,7 @@ import {
   requestBlock,
   unaryRequest,
   windowUpdate,
-} from "./support/raw-client.ts";
+} from "../../../support/raw-client.ts";
 
 const MEGABYTE = 1_048_576;
 const INITIAL_WINDOW_SIZE = 4;

@@ -13,7 +13,7 @@ import { GrpcServer } from "../../../../src/grpc/server.ts";
 import type { HttpStream, Method, StreamCall } from "../../../../src/grpc/service.ts";
 import { headers } from "../../../process/excess/raw-requests.ts";
 import { until } from "../../../support/tools.ts";
-import { frame, RawClient, windowUpdate } from "./support/raw-client.ts";
+import { frame, RawClient, windowUpdate } from "../../../support/raw-client.ts";
 
 const BUDGET_BYTES = 600_000;
 const INITIAL_WINDOW_SIZE = 4;

@@ -9,7 +9,7 @@ import type { MemoryBackend } from "../../../support/memory-backend.ts";
 import type { CheckpointHeader } from "../../../../src/mvcc/checkpoint.ts";
 import type { Scheduler } from "../../../../src/mvcc/scheduler.ts";
 import type { CheckpointSource } from "../../../../src/mvcc/load-checkpoint.ts";
-import { bytes, Fixture, k, query, showOutcome } from "./fixture.ts";
+import { bytes, Fixture, k, query, showOutcome } from "../../../support/fixtures/mvcc.ts";
 import { SEED as seed } from "../../../support/seed.ts";
 
 const RUNS = 30;

@@ -15,7 +15,7 @@ import {
   showOutcome,
   testScheduler,
   whole,
-} from "./fixture.ts";
+} from "../../../support/fixtures/mvcc.ts";
 
 async function changesFrom(f: Fixture, from: number): Promise<string[]> {
   const { changes } = await f.store.readChanges(

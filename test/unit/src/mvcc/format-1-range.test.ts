@@ -12,7 +12,7 @@ import { plainQuery } from "../../../../src/mvcc/range.ts";
 import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
 import { StoredRecords } from "../../../../src/mvcc/stored-records.ts";
-import { bytes, k, takeAll, testScheduler } from "./fixture.ts";
+import { bytes, k, takeAll, testScheduler } from "../../../support/fixtures/mvcc.ts";
 
 const KEYS = 140;
 const VALUE_BYTES = 100_000;

@@ -8,7 +8,7 @@ import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { Core } from "../../../../src/mvcc/core.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
 import { anySlot } from "../../../../src/mvcc/hash.ts";
-import { bytes, Fixture, k, testScheduler } from "./fixture.ts";
+import { bytes, Fixture, k, testScheduler } from "../../../support/fixtures/mvcc.ts";
 
 type Step =
   | { readonly put: readonly [key: string, value: string] }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { bytes, Fixture, k } from "./fixture.ts";
+import { bytes, Fixture, k } from "../../../support/fixtures/mvcc.ts";
 
 describe("a compaction after another", () => {
   for (const seed of [1, 2, 3]) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { deleteRangeRequest } from "../../../../src/api/gen/kv.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
-import { MachineFixture } from "../state-machine/fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 /** put 2, put 3, another key 4, delete 5, another key 6, put 7 */
 async function twoLives(compactAt: number): Promise<(before?: number, count?: number) => string> {

@@ -9,7 +9,14 @@ import { openStore } from "../../../../src/backend/open-store.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
-import { bytes, deleteAll, Fixture, k, query, showOutcome } from "./fixture.ts";
+import {
+  bytes,
+  deleteAll,
+  Fixture,
+  k,
+  query,
+  showOutcome,
+} from "../../../support/fixtures/mvcc.ts";
 import { usedMemory } from "./used-memory.ts";
 
 const KEYS = 60_000;

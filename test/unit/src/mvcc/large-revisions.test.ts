@@ -10,7 +10,7 @@ import { Shadow } from "../../../../src/mvcc/watch/shadow.ts";
 import { WatchStore } from "../../../../src/mvcc/watch/watch-store.ts";
 import type { WatchRequest, WatchResponseContent } from "../../../../src/mvcc/watch/watcher.ts";
 import type { WriteTxn } from "../../../../src/mvcc/write-txn.ts";
-import { deleteAll, Fixture, k, testScheduler } from "./fixture.ts";
+import { deleteAll, Fixture, k, testScheduler } from "../../../support/fixtures/mvcc.ts";
 import { RecordingSink, settled } from "./watch/naive-history.ts";
 import { end, request } from "./watch/watch-fixture.ts";
 

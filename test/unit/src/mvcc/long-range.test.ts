@@ -6,7 +6,7 @@ import { decodeRangeResponse } from "../../../../src/api/gen/kv.ts";
 import { plainQuery } from "../../../../src/mvcc/range.ts";
 import { RowFields, RowsReleased } from "../../../../src/mvcc/row-fields.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
-import { Fixture, k, takeAll } from "./fixture.ts";
+import { Fixture, k, takeAll } from "../../../support/fixtures/mvcc.ts";
 
 const KEYS = 9_000;
 /** Has no common factor with `KEYS`, so that steps of this size visit all keys, each far from the last. */

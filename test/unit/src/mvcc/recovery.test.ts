@@ -8,7 +8,7 @@ import { QuorateError } from "../../../../src/base/errors.ts";
 import { recordSize, writeRecord } from "../../../../src/mvcc/record.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { toRevisionKey } from "../../../../src/mvcc/revision.ts";
-import { bytes, Fixture, query, show, showOutcome, whole } from "./fixture.ts";
+import { bytes, Fixture, query, show, showOutcome, whole } from "../../../support/fixtures/mvcc.ts";
 
 function recordKey(main: number): Uint8Array {
   return Buffer.concat([Buffer.from([Bucket.keys]), toRevisionKey(main as Revision, 0, false)]);

@@ -8,7 +8,7 @@ import { Retained } from "../../../../src/mvcc/retained.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
-import { k } from "./fixture.ts";
+import { k } from "../../../support/fixtures/mvcc.ts";
 
 it("the retained revisions are those that the index names, also in transactions and long ago", () => {
   const random = new Prng(1);

@@ -5,7 +5,7 @@ import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { keyOf } from "../../../../src/mvcc/record.ts";
 import { RowFields, RowsReleased } from "../../../../src/mvcc/row-fields.ts";
 import { Leaf } from "../../../../src/mvcc/tree-node.ts";
-import { bytes, Fixture, k } from "./fixture.ts";
+import { bytes, Fixture, k } from "../../../support/fixtures/mvcc.ts";
 
 const KEYS = 5_000;
 const REVISIONS = 7;

@@ -3,7 +3,15 @@ import { describe, it } from "node:test";
 
 import type { Key } from "../../../../src/base/bytes.ts";
 import { leaseOf } from "../../../../src/mvcc/record.ts";
-import { bytes, Fixture, k, query, rangeAt, show, showOutcome } from "./fixture.ts";
+import {
+  bytes,
+  Fixture,
+  k,
+  query,
+  rangeAt,
+  show,
+  showOutcome,
+} from "../../../support/fixtures/mvcc.ts";
 
 async function rowsOf(
   fixture: Fixture,

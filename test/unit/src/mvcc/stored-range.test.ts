@@ -14,7 +14,7 @@ import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
 import { failCachedReads } from "../../../support/cached-reads.ts";
-import { bytes, k, rangeAt, show, takeAll, testScheduler } from "./fixture.ts";
+import { bytes, k, rangeAt, show, takeAll, testScheduler } from "../../../support/fixtures/mvcc.ts";
 
 const KEYS = 12_000;
 /** Has no common factor with `KEYS`, so that steps of this size visit all keys, each far from the last. */

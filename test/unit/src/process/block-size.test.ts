@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { it } from "node:test";
 import { diskSizeNow } from "../../../../node/storage/free-space.ts";
-import { readTree } from "../../conventions/scan.ts";
+import { readTree } from "../../../support/scan.ts";
 
 it("a member counts free space in blocks, and not in the size of a transfer", (context) => {
   const sizeWith = (sizes: object): object => {

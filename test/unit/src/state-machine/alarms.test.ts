@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { AlarmAction, AlarmType } from "../../../../src/api/gen/maintenance.ts";
 import { freezeId } from "../../../../src/api/freeze-alarm.ts";
 import { storedMember } from "../../../../src/api/gen/command.ts";
-import { MachineFixture } from "./fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 describe("the alarms of a cluster that begins with the data of another", () => {
   it("are those of its members, of no member, and of a cluster from which another has taken over", async () => {

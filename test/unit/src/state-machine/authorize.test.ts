@@ -11,7 +11,13 @@ import { Coverage } from "../../../../src/auth/permission.ts";
 import { digestOf } from "../../../../src/auth/token.ts";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import type { Origin } from "../../../../src/state-machine/command.ts";
-import { deletion, MachineFixture, op, PREFIX, text } from "./fixture.ts";
+import {
+  deletion,
+  MachineFixture,
+  op,
+  PREFIX,
+  text,
+} from "../../../support/fixtures/state-machine.ts";
 
 const READ = 0;
 const WRITE = 1;

@@ -9,7 +9,7 @@ import {
   putRequest,
   txnRequest,
 } from "../../../../src/api/gen/kv.ts";
-import { entryData, MachineFixture, op, text } from "./fixture.ts";
+import { entryData, MachineFixture, op, text } from "../../../support/fixtures/state-machine.ts";
 
 const KEYS = 64_000;
 const keyAt = (at: number): string => `k${String(at).padStart(5, "0")}`;

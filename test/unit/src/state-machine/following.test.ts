@@ -12,8 +12,8 @@ import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { AlarmAction, AlarmType } from "../../../../src/api/gen/maintenance.ts";
 import { freezeId } from "../../../../src/api/freeze-alarm.ts";
 import { FOLLOW_ERRORS } from "../../../../src/api/follow-errors.ts";
-import { databaseOf, machineFrom } from "../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "./fixture.ts";
+import { databaseOf, machineFrom } from "../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const { begin, end, freeze, thaw } = FollowAction;
 

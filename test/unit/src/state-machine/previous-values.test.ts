@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { deletion, MachineFixture, op } from "./fixture.ts";
-import { rangeAt } from "../mvcc/fixture.ts";
+import { deletion, MachineFixture, op } from "../../../support/fixtures/state-machine.ts";
+import { rangeAt } from "../../../support/fixtures/mvcc.ts";
 
 it("a delete of many keys keeps no object for each previous value, and omits what was deleted before it", async () => {
   const fixture = await MachineFixture.open();

@@ -7,7 +7,7 @@ import type { BackendIterator, BackendView } from "../../../../src/backend/backe
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { deadline } from "../../../support/deadline.ts";
 import type { MemoryBackend } from "../../../support/memory-backend.ts";
-import { MachineFixture } from "./fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 /** Makes every read take ten turns of the event loop, except the first `quick` ones. */
 function onSlowDisk(backend: MemoryBackend, quick: number): MemoryBackend {

@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { authRoleAddRequest, authUserAddRequest } from "../../../../src/api/gen/auth-service.ts";
 import type { CommandKind } from "../../../../src/api/gen/command.ts";
 import { verifyRecords } from "../../../../src/backend/verify.ts";
-import { MachineFixture } from "./fixture.ts";
+import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
 const grant = (id: bigint): CommandKind => ({ kind: "leaseGrant", value: { id, ttl: 600 } });
 

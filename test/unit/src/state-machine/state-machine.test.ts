@@ -25,8 +25,14 @@ import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { AssertionError } from "../../../../src/base/assert.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import type { Reply } from "../../../../src/state-machine/reply.ts";
-import { rangeAt, testScheduler } from "../mvcc/fixture.ts";
-import { deletion, entryData, MachineFixture, op, text } from "./fixture.ts";
+import { rangeAt, testScheduler } from "../../../support/fixtures/mvcc.ts";
+import {
+  deletion,
+  entryData,
+  MachineFixture,
+  op,
+  text,
+} from "../../../support/fixtures/state-machine.ts";
 
 function failure(reply: Reply): string | null {
   return reply.kind === "error" ? reply.error.text : null;

@@ -5,7 +5,15 @@ import { assertDefined } from "../../../../src/base/assert.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { BLOCK, roundUpToBlock } from "../../../../src/wal/format.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
-import { append, contents, openOn, reset, run, SMALL_SEGMENT, state } from "./harness.ts";
+import {
+  append,
+  contents,
+  openOn,
+  reset,
+  run,
+  SMALL_SEGMENT,
+  state,
+} from "../../../model/simulation/wal-harness.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 
 const FIRST = "0000000000000001.wal";

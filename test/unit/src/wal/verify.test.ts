@@ -6,7 +6,13 @@ import { verifyLog } from "../../../../src/wal/verify.ts";
 import { areVotesValid, certainVote } from "../../../../src/wal/vote.ts";
 import type { Wal } from "../../../../src/wal/wal.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
-import { append, openOn, run, SMALL_SEGMENT, state } from "./harness.ts";
+import {
+  append,
+  openOn,
+  run,
+  SMALL_SEGMENT,
+  state,
+} from "../../../model/simulation/wal-harness.ts";
 
 const FIRST = "0000000000000001.wal";
 const SECOND = "0000000000000002.wal";

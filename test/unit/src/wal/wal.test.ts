@@ -6,7 +6,16 @@ import { GROUP_BYTES_MAX } from "../../../../src/wal/queue.ts";
 import { EntryMemory } from "../../../../src/wal/reader.ts";
 import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { deadline } from "../../../support/deadline.ts";
-import { append, contents, entry, openOn, reset, run, SMALL_SEGMENT, state } from "./harness.ts";
+import {
+  append,
+  contents,
+  entry,
+  openOn,
+  reset,
+  run,
+  SMALL_SEGMENT,
+  state,
+} from "../../../model/simulation/wal-harness.ts";
 
 const at = (index: number): Index => index as Index;
 

@@ -2,7 +2,7 @@
 import { machine } from "simulated:machine";
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
-import { pick } from "../../random.ts";
+import { pick } from "../../../../support/random.ts";
 
 /** The store in memory has no block cache. */
 export const CACHE_BYTES = 0;

@@ -9,10 +9,10 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { Client } from "../../../../../src/client/client.ts";
 import { openWithPasswordFile } from "../../../../../src/client/passwords.ts";
-import { STABLE } from "../../../../process/support.ts";
+import { STABLE } from "../../../../support/members.ts";
 import { Cluster } from "../../../../support/cluster.ts";
 import { savedForms } from "../../../../support/saved-forms.ts";
-import { command, type CommandOutcome } from "../command-io.ts";
+import { command, type CommandOutcome } from "../../../../support/command-io.ts";
 
 describe("the input of quorate ctl", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-input-"));

@@ -9,8 +9,8 @@ import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
 import { Cluster, refusingEndpoint } from "../../../../support/cluster.ts";
 import { syncsOf } from "../../../../support/syncs.ts";
 import { until } from "../../../../support/tools.ts";
-import { command, type CommandOutcome } from "../command-io.ts";
-import { STABLE } from "../../../../process/support.ts";
+import { command, type CommandOutcome } from "../../../../support/command-io.ts";
+import { STABLE } from "../../../../support/members.ts";
 
 describe("quorate ctl", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-ctl-"));

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Auth } from "../../../../../src/api/gen/methods.ts";
 import { Client } from "../../../../../src/client/client.ts";
-import { command } from "../command-io.ts";
-import { withMembers } from "../../../../process/support.ts";
+import { command } from "../../../../support/command-io.ts";
+import { withMembers } from "../../../../support/members.ts";
 import { PATIENT } from "../../../../support/patient.ts";
 
 describe("quorate ctl --auth-jwt-token", () => {

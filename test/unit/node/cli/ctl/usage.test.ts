@@ -10,11 +10,11 @@ import { fileURLToPath } from "node:url";
 import { CTL_COMMANDS } from "../../../../../node/cli/ctl/commands.ts";
 import { Exit } from "../../../../../node/cli/ctl/exit.ts";
 import { FORMATS } from "../../../../../node/cli/ctl/globals.ts";
-import { STABLE } from "../../../../process/support.ts";
+import { STABLE } from "../../../../support/members.ts";
 import { Cluster } from "../../../../support/cluster.ts";
 import { run } from "../../../../support/tools.ts";
-import { command, type CommandOutcome } from "../command-io.ts";
-import { scratch } from "../offline/fixture.ts";
+import { command, type CommandOutcome } from "../../../../support/command-io.ts";
+import { scratch } from "../../../../support/fixtures/offline.ts";
 
 const USAGE_CODES: readonly number[] = [Exit.invalidInput, Exit.badFeature, Exit.badArgs];
 const STDIN = "\nput from txn\n\n\n";

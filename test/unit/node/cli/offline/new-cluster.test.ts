@@ -17,9 +17,9 @@ import { UNKNOWN_HASH } from "../../../../../src/archive/segment.ts";
 import { SegmentBuilder } from "../../../../../src/archive/segment-builder.ts";
 import { segmentName } from "../../../../../src/archive/segment-names.ts";
 import type { StateMachine } from "../../../../../src/state-machine/state-machine.ts";
-import { command } from "../command-io.ts";
-import { databaseOf, scratch, withDigest } from "./fixture.ts";
-import { entryData, MachineFixture } from "../../../src/state-machine/fixture.ts";
+import { command } from "../../../../support/command-io.ts";
+import { databaseOf, scratch, withDigest } from "../../../../support/fixtures/offline.ts";
+import { entryData, MachineFixture } from "../../../../support/fixtures/state-machine.ts";
 
 const raising = (alarm: number, memberId: bigint) => ({
   kind: "alarm",

@@ -12,9 +12,9 @@ import { UNKNOWN_HASH } from "../../../../../src/archive/segment.ts";
 import { SegmentBuilder } from "../../../../../src/archive/segment-builder.ts";
 import { segmentName } from "../../../../../src/archive/segment-names.ts";
 import { openStore } from "../../../../../src/backend/open-store.ts";
-import { command } from "../command-io.ts";
-import { databaseOf, scratch, withDigest } from "./fixture.ts";
-import { entryData, MachineFixture, text } from "../../../src/state-machine/fixture.ts";
+import { command } from "../../../../support/command-io.ts";
+import { databaseOf, scratch, withDigest } from "../../../../support/fixtures/offline.ts";
+import { entryData, MachineFixture, text } from "../../../../support/fixtures/state-machine.ts";
 
 const FREEZE = { memberId: freezeId(7), alarm: AlarmType.corrupt };
 const NOSPACE = { memberId: 0n, alarm: AlarmType.nospace };

@@ -10,9 +10,14 @@ import { SegmentBuilder } from "../../../../../src/archive/segment-builder.ts";
 import { segmentName, TAIL_NAME } from "../../../../../src/archive/segment-names.ts";
 import { timeText } from "../../../../../src/base/time-text.ts";
 import { Terminal } from "../../../../support/terminal.ts";
-import { command } from "../command-io.ts";
-import { databaseOf, exampleMachine, scratch, withDigest } from "./fixture.ts";
-import { entryData } from "../../../src/state-machine/fixture.ts";
+import { command } from "../../../../support/command-io.ts";
+import {
+  databaseOf,
+  exampleMachine,
+  scratch,
+  withDigest,
+} from "../../../../support/fixtures/offline.ts";
+import { entryData } from "../../../../support/fixtures/state-machine.ts";
 import { putRequest } from "../../../../../src/api/gen/kv.ts";
 import { leaseRevokeRequest } from "../../../../../src/api/gen/lease.ts";
 

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { command } from "../command-io.ts";
-import { databaseOf, scratch, withDigest } from "./fixture.ts";
-import { MachineFixture } from "../../../src/state-machine/fixture.ts";
+import { command } from "../../../../support/command-io.ts";
+import { databaseOf, scratch, withDigest } from "../../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../../support/fixtures/state-machine.ts";
 
 const PEERS = { a: "http://127.0.0.1:1", b: "http://127.0.0.1:2" };
 const oneOfTwo = (name: "a" | "b"): string[] => [

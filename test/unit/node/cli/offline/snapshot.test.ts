@@ -17,9 +17,14 @@ import { emptyTotals, encodeState, STATE_KEY } from "../../../../../src/backend/
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import { LogDisk } from "../../../../model/simulation/log-device.ts";
 import { recordedFormat, valueFiles } from "../../../../support/store-format.ts";
-import { command, type CommandOutcome } from "../command-io.ts";
-import { databaseOf, exampleMachine, scratch, withDigest } from "./fixture.ts";
-import { append, openOn, run } from "../../../src/wal/harness.ts";
+import { command, type CommandOutcome } from "../../../../support/command-io.ts";
+import {
+  databaseOf,
+  exampleMachine,
+  scratch,
+  withDigest,
+} from "../../../../support/fixtures/offline.ts";
+import { append, openOn, run } from "../../../../model/simulation/wal-harness.ts";
 
 const example = await exampleMachine();
 const database = await databaseOf(example);

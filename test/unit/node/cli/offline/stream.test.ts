@@ -18,9 +18,9 @@ import { type Revision, toRevisionKey } from "../../../../../src/mvcc/revision.t
 import { THREAD_BYTES_MIN } from "../../../../../node/runtime/sha256.ts";
 import { until } from "../../../../support/tools.ts";
 import { openValueFiles } from "../../../../support/value-files.ts";
-import { databaseOf, withDigest } from "./fixture.ts";
-import { sourceOf } from "../../../src/bbolt/fixture.ts";
-import { MachineFixture } from "../../../src/state-machine/fixture.ts";
+import { databaseOf, withDigest } from "../../../../support/fixtures/offline.ts";
+import { sourceOf } from "../../../../support/fixtures/bbolt.ts";
+import { MachineFixture } from "../../../../support/fixtures/state-machine.ts";
 import { PATIENT } from "../../../../support/patient.ts";
 
 const DEADLINE_EXCEEDED = 4;

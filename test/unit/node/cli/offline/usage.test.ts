@@ -4,8 +4,13 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { command } from "../command-io.ts";
-import { databaseOf, exampleMachine, scratch, withDigest } from "./fixture.ts";
+import { command } from "../../../../support/command-io.ts";
+import {
+  databaseOf,
+  exampleMachine,
+  scratch,
+  withDigest,
+} from "../../../../support/fixtures/offline.ts";
 
 it("a usage error of an offline command leaves all files as they were", async () => {
   using folder = scratch();

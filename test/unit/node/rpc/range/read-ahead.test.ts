@@ -9,7 +9,7 @@ import {
   type ReadPage,
 } from "../../../../../node/rpc/range/read-ahead.ts";
 import { RowFields } from "../../../../../src/mvcc/row-fields.ts";
-import { Fixture, query, takeAll } from "../../../src/mvcc/fixture.ts";
+import { Fixture, query, takeAll } from "../../../../support/fixtures/mvcc.ts";
 import "../../../../support/seed.ts";
 
 const KEYS = 3_000;

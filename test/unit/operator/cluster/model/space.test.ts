@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { valueOf } from "../../../../../operator/cluster/model/observed-state.ts";
 import { isDiskLow } from "../../../../../operator/cluster/model/space.ts";
-import { observedStateOf } from "../observed.ts";
+import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 const MIB = 2 ** 20;
 

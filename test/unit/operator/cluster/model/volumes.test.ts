@@ -9,7 +9,7 @@ import {
   quotaOf,
   withPinnedQuota,
 } from "../../../../../operator/cluster/model/volumes.ts";
-import { PINNED } from "../observed.ts";
+import { PINNED } from "../../../../support/fixtures/observed.ts";
 
 const GIB = 2 ** 30;
 

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import type { QuorateClusterSpec } from "../../../../../operator/api/gen/types.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildCertificates } from "../../../../../operator/cluster/objects/cert-manager.ts";
-import { PINNED, observedStateOf } from "../observed.ts";
+import { PINNED, observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 describe("the Secret of a Certificate", () => {
   const specOf = (spec: Partial<QuorateClusterSpec>): Record<string, unknown> => {

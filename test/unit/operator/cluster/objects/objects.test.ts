@@ -22,7 +22,7 @@ import {
 import { buildStatefulSet } from "../../../../../operator/cluster/objects/stateful-set.ts";
 import { type PinnedSettings } from "../../../../../operator/cluster/model/journal.ts";
 import { APPLIED_ANNOTATION } from "../../../../../operator/cluster/model/names.ts";
-import { observedStateOf } from "../observed.ts";
+import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 /** UPDATE_GOLDEN=1 writes the golden files again. Read the difference: a changed pod template restarts every cluster. */
 const UPDATES = process.env["UPDATE_GOLDEN"] === "1";

@@ -20,7 +20,7 @@ import { Sandbox } from "../../../../model/operator/sandbox.ts";
 import { MINUTE } from "../../../../model/operator/settled.ts";
 import { NAMESPACE } from "../../../../model/operator/world.ts";
 import { refusalsOf } from "../../../../support/openshift.ts";
-import { BackupSandbox, at } from "../../backup/sandbox.ts";
+import { BackupSandbox, at } from "../../../../model/operator/backup-sandbox.ts";
 
 const CONSTRAINTS = customKind(SECURITY_CONTEXT_CONSTRAINTS);
 

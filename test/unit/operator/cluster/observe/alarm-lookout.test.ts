@@ -4,7 +4,7 @@ import { alarmLookout } from "../../../../../operator/cluster/observe/alarm-look
 import { MemberAdminPool } from "../../../../../operator/members/client.ts";
 import { valueOf } from "../../../../../operator/cluster/model/observed-state.ts";
 import type { Admin } from "../../../../../operator/members/port.ts";
-import { observedStateOf } from "../observed.ts";
+import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 describe("the check between reconciles", () => {
   it("asks for a reconcile when a member has stopped answering, and only then", async (t) => {

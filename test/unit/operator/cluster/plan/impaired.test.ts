@@ -5,7 +5,7 @@ import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts
 import { eventsOf } from "../../../../../operator/cluster/status/events.ts";
 import { buildStatus } from "../../../../../operator/cluster/status/status.ts";
 import { next, operationOf, waits } from "../next-action.ts";
-import { idOf, observedStateOf, ROLLING } from "../observed.ts";
+import { idOf, observedStateOf, ROLLING } from "../../../../support/fixtures/observed.ts";
 
 const old = { revision: "kv-older" };
 const REASON = "this member is impaired: its disk is much slower than those of its peers";

@@ -15,7 +15,7 @@ import {
   type Sketch,
   idOf,
   observedStateOf,
-} from "../observed.ts";
+} from "../../../../support/fixtures/observed.ts";
 
 const MINUTE_MS = 60_000;
 const [SMALL, LARGE] = [30e6, 30e9];

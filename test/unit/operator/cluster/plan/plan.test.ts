@@ -7,7 +7,13 @@ import { type ObservedState, known } from "../../../../../operator/cluster/model
 import type { Operation } from "../../../../../operator/cluster/model/journal.ts";
 import { plan } from "../../../../../operator/cluster/plan/plan.ts";
 import { next, operationOf, waits } from "../next-action.ts";
-import { type MemberSketch, NOW, type Sketch, observedStateOf, idOf } from "../observed.ts";
+import {
+  type MemberSketch,
+  NOW,
+  type Sketch,
+  observedStateOf,
+  idOf,
+} from "../../../../support/fixtures/observed.ts";
 
 const EMPTY: MemberSketch["boot"] = { phase: "AwaitingTicket", memberId: null, clusterId: null };
 const IDLE: MemberSketch = { listed: false, ready: false, boot: EMPTY };

@@ -15,7 +15,7 @@ import {
   indicatesDamagedData,
 } from "../../../../../operator/cluster/plan/pod-diagnosis.ts";
 import { problemsOf } from "../../../../../operator/cluster/status/problems.ts";
-import { type MemberSketch, NOW, observedStateOf } from "../observed.ts";
+import { type MemberSketch, NOW, observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 const CHECKING =
   '{"level":"info","msg":"previous run ended without shutdown: verifying all store checksums"}';

@@ -5,7 +5,7 @@ import type { RaisedAlarm } from "../../../../../operator/members/port.ts";
 import { type ObservedState, known } from "../../../../../operator/cluster/model/observed-state.ts";
 import type { Operation } from "../../../../../operator/cluster/model/journal.ts";
 import { next, waits } from "../next-action.ts";
-import { type MemberSketch, NOW, idOf } from "../observed.ts";
+import { type MemberSketch, NOW, idOf } from "../../../../support/fixtures/observed.ts";
 
 const HEAD = {
   id: "1-4",

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { planQuorumRecoveryStep } from "../../../../../operator/cluster/plan/repair/quorum-recovery.ts";
 import { next } from "../next-action.ts";
-import { ROLLING, observedStateOf } from "../observed.ts";
+import { ROLLING, observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 it("a rollout does not restart the only member while its node is cordoned", () => {
   const sketch = {

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { BootReport } from "../../../../../src/api/boot.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildMemoryPressure } from "../../../../../operator/cluster/status/memory.ts";
-import { observedStateOf } from "../observed.ts";
+import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 function pressureOf(boot: Partial<BootReport>): ReturnType<typeof buildMemoryPressure> {
   const observed = observedStateOf({ members: [{ leads: true, boot }] });

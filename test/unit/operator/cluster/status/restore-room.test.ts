@@ -6,8 +6,8 @@ import { parse } from "yaml";
 import { quantityOf } from "../../../../../operator/api/quantity.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildSpaceLow } from "../../../../../operator/cluster/status/space.ts";
-import { ROOT } from "../../../conventions/scan.ts";
-import { observedStateOf } from "../observed.ts";
+import { ROOT } from "../../../../support/scan.ts";
+import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 const GIB = 2 ** 30;
 /** The most that the manual allows for the log. */

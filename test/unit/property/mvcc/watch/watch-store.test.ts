@@ -22,7 +22,7 @@ import type {
   WatchResponseContent,
   WatchStream,
 } from "../../../../../src/mvcc/watch/watcher.ts";
-import { Fixture, testScheduler } from "../../../src/mvcc/fixture.ts";
+import { Fixture, testScheduler } from "../../../../support/fixtures/mvcc.ts";
 import { RecordingSink } from "../../../src/mvcc/watch/naive-history.ts";
 import { runs } from "../../../../support/runs.ts";
 import { openValueFiles, type ValueFiles } from "../../../../support/value-files.ts";

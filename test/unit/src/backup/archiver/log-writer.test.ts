@@ -13,7 +13,7 @@ import { SegmentChain } from "../../../../../src/archive/chain.ts";
 import { RestorePoint } from "../../../../../src/archive/restore-point.ts";
 import { UNKNOWN_HASH } from "../../../../../src/archive/segment.ts";
 import { pathAfter } from "../../../../../src/archive/segment-names.ts";
-import { scratch } from "../../../node/cli/offline/fixture.ts";
+import { scratch } from "../../../../support/fixtures/offline.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
 const DAY = 86_400;

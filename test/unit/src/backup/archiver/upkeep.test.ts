@@ -9,8 +9,8 @@ import { Upkeep } from "../../../../../src/backup/archiver/upkeep.ts";
 import { ClaimStore } from "../../../../../src/backup/claim.ts";
 import { systemTime as time } from "../../../../../src/process/time.ts";
 import { StoredHistory, TieredStore } from "../../../../support/stored-archive.ts";
-import { scratch } from "../../../node/cli/offline/fixture.ts";
-import { MachineFixture } from "../../state-machine/fixture.ts";
+import { scratch } from "../../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../../support/fixtures/state-machine.ts";
 
 /** Counts the deletions in ten ticks, with an entry before each. A snapshot has entries that are stored only later. */
 async function deletions(isDue) {

@@ -13,7 +13,7 @@ import {
   requestBlock,
   unaryRequest,
   windowUpdate,
-} from "../support/raw-client.ts";
+} from "../../../../support/raw-client.ts";
 
 const SETTINGS_ACK = frame(FrameType.settings, 1, 0);
 const FRAME_BYTES = 16_384;

@@ -5,7 +5,13 @@ import type { Operation } from "../../../../../../operator/cluster/model/journal
 import { buildView } from "../../../../../../operator/cluster/model/cluster-view.ts";
 import { overduePodsMessage } from "../../../../../../operator/cluster/plan/repair/overdue-pods.ts";
 import { next, operationOf, waits } from "../../next-action.ts";
-import { type MemberSketch, NOW, type Sketch, idOf, observedStateOf } from "../../observed.ts";
+import {
+  type MemberSketch,
+  NOW,
+  type Sketch,
+  idOf,
+  observedStateOf,
+} from "../../../../../support/fixtures/observed.ts";
 
 const HOUR = 3_600_000;
 const HEAD = {

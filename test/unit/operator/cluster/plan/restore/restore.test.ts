@@ -12,7 +12,7 @@ import type {
   SnapshotLocation,
 } from "../../../../../../operator/cluster/model/backup-port.ts";
 import { next } from "../../next-action.ts";
-import { NOW } from "../../observed.ts";
+import { NOW } from "../../../../../support/fixtures/observed.ts";
 
 const MINUTE = 60_000;
 const SOUND: RestoreCheckResult = { refusal: null };

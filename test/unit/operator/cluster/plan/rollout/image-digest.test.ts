@@ -8,7 +8,7 @@ import type { ObservedState } from "../../../../../../operator/cluster/model/obs
 import { imageOf } from "../../../../../../operator/cluster/objects/stateful-set.ts";
 import { planClusterCreation } from "../../../../../../operator/cluster/plan/lifecycle/cluster-creation.ts";
 import { planSpecAcceptance } from "../../../../../../operator/cluster/plan/spec-acceptance.ts";
-import { observedStateOf } from "../../observed.ts";
+import { observedStateOf } from "../../../../../support/fixtures/observed.ts";
 
 const [OLD, NEW] = [`sha256:${"a".repeat(64)}`, `sha256:${"b".repeat(64)}`];
 const RUNNING = observedStateOf({ spec: { image: { digest: OLD } } });

@@ -20,7 +20,7 @@ import {
   ROLLING,
   type Sketch,
   observedStateOf,
-} from "../../observed.ts";
+} from "../../../../../support/fixtures/observed.ts";
 
 const older = { revision: "kv-older" };
 const lastGood: LastGoodTemplate = {

@@ -10,7 +10,7 @@ import type { ContainerStatus } from "../../../../../../operator/cluster/model/k
 import type { Sandbox } from "../../../../../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../../../../../model/operator/settled.ts";
 import { next, operationOf, waits } from "../../next-action.ts";
-import { type MemberSketch, NOW, ROLLING } from "../../observed.ts";
+import { type MemberSketch, NOW, ROLLING } from "../../../../../support/fixtures/observed.ts";
 
 const old = { revision: "kv-older" };
 

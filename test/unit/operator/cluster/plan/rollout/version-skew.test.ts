@@ -7,7 +7,7 @@ import { refuseVersion } from "../../../../../../operator/cluster/plan/spec-acce
 import type { Journal } from "../../../../../../operator/cluster/model/journal.ts";
 import { MINUTE, settled } from "../../../../../model/operator/settled.ts";
 import { next } from "../../next-action.ts";
-import { type MemberSketch, observedStateOf } from "../../observed.ts";
+import { type MemberSketch, observedStateOf } from "../../../../../support/fixtures/observed.ts";
 
 function accepted(version: string, journal: Partial<Journal>, members?: MemberSketch[]): Journal {
   const all = members ?? [{ leads: true }, {}, {}];

@@ -7,7 +7,7 @@ import { planCertificates } from "../../../../../../operator/cluster/plan/securi
 import type { Secret } from "../../../../../../operator/cluster/model/kube-types.ts";
 import { buildView } from "../../../../../../operator/cluster/model/cluster-view.ts";
 import { CertificateAuthority } from "../../../../../../src/x509/authority.ts";
-import { observedStateOf } from "../../observed.ts";
+import { observedStateOf } from "../../../../../support/fixtures/observed.ts";
 
 const PAST = {
   notBefore: new Date(Date.UTC(2024, 0, 1)),

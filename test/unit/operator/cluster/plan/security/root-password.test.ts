@@ -10,7 +10,7 @@ import { KubeError } from "../../../../../../operator/kube/api.ts";
 import type { Sandbox } from "../../../../../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../../../../../model/operator/settled.ts";
 import { next } from "../../next-action.ts";
-import { NOW } from "../../observed.ts";
+import { NOW } from "../../../../../support/fixtures/observed.ts";
 import { NAMESPACE } from "../../../../../model/operator/world.ts";
 
 function put({ api }: Sandbox, password: string | Buffer): void {

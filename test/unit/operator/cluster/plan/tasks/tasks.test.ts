@@ -6,7 +6,11 @@ import type { Action } from "../../../../../../operator/cluster/model/action.ts"
 import { known } from "../../../../../../operator/cluster/model/observed-state.ts";
 import { plan } from "../../../../../../operator/cluster/plan/plan.ts";
 import { next, operationOf, waits } from "../../next-action.ts";
-import { type MemberSketch, type Sketch, observedStateOf } from "../../observed.ts";
+import {
+  type MemberSketch,
+  type Sketch,
+  observedStateOf,
+} from "../../../../../support/fixtures/observed.ts";
 
 const EMPTY: MemberSketch["boot"] = { phase: "AwaitingTicket", memberId: null, clusterId: null };
 const IDLE: MemberSketch = { listed: false, ready: false, boot: EMPTY };

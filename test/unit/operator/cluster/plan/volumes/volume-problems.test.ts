@@ -6,7 +6,7 @@ import { NOT_PRUNED } from "../../../../../../operator/cluster/model/pruning.ts"
 import { buildView } from "../../../../../../operator/cluster/model/cluster-view.ts";
 import { volumeProblem } from "../../../../../../operator/cluster/plan/volumes/volume-problems.ts";
 import { next } from "../../next-action.ts";
-import { type Sketch, observedStateOf } from "../../observed.ts";
+import { type Sketch, observedStateOf } from "../../../../../support/fixtures/observed.ts";
 
 const CLASS =
   "only dynamically provisioned pvc can be resized and the storageclass must support it";
