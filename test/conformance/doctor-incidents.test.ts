@@ -3,7 +3,7 @@
 // @quiet
 /**
  * Scores `quorate ctl doctor` on incidents that are staged on real members. Its first finding must name the cause, and its remedy
- * must end the incident. The incidents are in support/incidents.
+ * must end the incident. The incidents are in test/support/incidents.
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";

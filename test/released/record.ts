@@ -1,7 +1,9 @@
 /**
- * `npm run build && node test/released/record.ts FOLDER` writes what this checkout stores and offers to FOLDER. It needs etcd. If
- * the release's own recorder misses something, extend this one, and copy the folder `test` into the checkout of the release.
+ * `npm run build && node test/released/record.ts FOLDER` writes what this checkout stores to FOLDER, and the names that it
+ * offers to `surface.json`. It needs etcd. If the release's own recorder misses something, extend this one, and copy the folder
+ * `test` into the checkout of the release.
  */
+import { execFileSync } from "node:child_process";
 import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -21,7 +23,12 @@ if (name === undefined) throw new Error("usage: node test/released/record.ts FOL
 const target = resolve(name);
 mkdirSync(target, { recursive: true });
 
-writeFileSync(join(target, "surface.json"), `${JSON.stringify(await surface(), null, 1)}\n`);
+// The new record replaces the old one, so it must have all of its names.
+execFileSync(process.execPath, [join(import.meta.dirname, "surface.test.ts")], {
+  stdio: "inherit",
+});
+const names = `${JSON.stringify(await surface(), null, 1)}\n`;
+writeFileSync(join(import.meta.dirname, "surface.json"), names);
 pack(join(ROOT, "charts"), ["quorate-operator"], join(target, "chart.tar.gz"));
 const built = join(ROOT, "dist");
 const types = globSync("src/{api,base,client}/**/*.d.ts", { cwd: built });

@@ -1,7 +1,10 @@
-/** Names that users rely on stay available. A renamed one keeps its old name as an alias. */
+/**
+ * Names that users rely on stay available. A renamed one keeps its old name as an alias. The record is that of the last release,
+ * which has passed this test against the record before it.
+ */
 import assert from "node:assert/strict";
-import { before, describe, it } from "node:test";
-import { jsonOf, RELEASES, releasesSince } from "../support/releases.ts";
+import { before, it } from "node:test";
+import released from "./surface.json" with { type: "json" };
 import { type Names, type Surface, surface } from "./surface.ts";
 
 function missing(released: Names, now: Names): string[] {
@@ -23,76 +26,55 @@ before(async () => {
   now = await surface();
 });
 
-for (const release of RELEASES)
-  describe(`of release ${release}`, () => {
-    const released = jsonOf(release, "surface.json") as Surface;
+it("flags, environment names and configuration keys exist, with their defaults", () => {
+  const changed = Object.entries(released.flags).filter(([name, text]) => now.flags[name] !== text);
+  assert.deepEqual(changed, []);
+});
 
-    it("flags, environment names and configuration keys exist, with their defaults", () => {
-      // The default is still JSON, except for a member that is started on a terminal.
-      const { "log-format": format, ...flags } = released.flags;
-      assert.deepEqual(
-        [format, now.flags["log-format"]],
-        [release === "ca9daa4" ? "json" : "", ""],
-      );
-      const changed = Object.entries(flags).filter(([name, text]) => now.flags[name] !== text);
-      assert.deepEqual(changed, []);
-    });
+it("commands of quorate, the operator and kubectl have all their flags", () => {
+  assert.deepEqual(reduced(released.commands, now.commands), []);
+  assert.deepEqual(reduced(released.pluginCommands, now.pluginCommands), []);
+  assert.deepEqual(missing(released.operatorFlags, now.operatorFlags), []);
+});
 
-    it("commands of quorate, the operator and kubectl have all their flags", () => {
-      assert.deepEqual(reduced(released.commands, now.commands), []);
-      assert.deepEqual(reduced(released.pluginCommands, now.pluginCommands), []);
-      assert.deepEqual(missing(released.operatorFlags, now.operatorFlags), []);
-    });
+it("metrics have their types and labels", () => {
+  assert.deepEqual(reduced(released.metrics, now.metrics), []);
+  assert.deepEqual(reduced(released.operatorMetrics, now.operatorMetrics), []);
+});
 
-    it("metrics have their types and labels", () => {
-      assert.deepEqual(reduced(released.metrics, now.metrics), []);
-      assert.deepEqual(reduced(released.operatorMetrics, now.operatorMetrics), []);
-    });
+it("HTTP routes answer with 200", () => {
+  const served = Object.entries(released.routes).filter(([, status]) => status === "200");
+  assert.ok(served.length > 10);
+  assert.deepEqual(
+    served.filter(([route]) => now.routes[route] !== "200"),
+    [],
+  );
+});
 
-    it("HTTP routes answer with 200", () => {
-      const served = Object.entries(released.routes).filter(([, status]) => status === "200");
-      assert.ok(served.length > 10);
-      assert.deepEqual(
-        served.filter(([route]) => now.routes[route] !== "200"),
-        [],
-      );
-    });
+it("chart values exist, with their defaults", () => {
+  const changed = Object.entries(released.chartValues).filter(
+    ([path, value]) => now.chartValues[path] !== value,
+  );
+  assert.deepEqual(changed, []);
+});
 
-    it("chart values exist, with their defaults", () => {
-      // The policy is still IfNotPresent, except for the repository that the project does not own. The chart's tests check that.
-      const { "image.pullPolicy": policy, ...values } = released.chartValues;
-      const recorded = releasesSince("f4ed1419").includes(release) ? '""' : '"IfNotPresent"';
-      assert.deepEqual([policy, now.chartValues["image.pullPolicy"]], [recorded, '""']);
-      const changed = Object.entries(values).filter(
-        ([path, value]) => now.chartValues[path] !== value,
-      );
-      assert.deepEqual(changed, []);
-    });
-
-    it("custom resources have all fields and enum values, and no new required fields", () => {
-      // A path that ends with "!" says that its field is required, which may be relaxed.
-      const fields = Object.entries(released.resources).filter(([path]) => !path.endsWith("!"));
-      assert.deepEqual(reduced(Object.fromEntries(fields), now.resources), []);
-      const needed = Object.keys(now.resources).filter((path) => path.endsWith("!"));
-      const added = needed.filter((path) => {
-        const parent = path.slice(0, path.lastIndexOf("."));
-        return (
-          Object.hasOwn(released.resources, parent) && !Object.hasOwn(released.resources, path)
-        );
-      });
-      assert.deepEqual(added, []);
-    });
-
-    it("the archiver's flags and metrics, alerts, and fields on the wire exist", () => {
-      for (const part of ["archiver", "alerts", "wire"] as const)
-        assert.deepEqual(missing(released[part] ?? {}, now[part] ?? {}), []);
-    });
-
-    it("condition reasons, steps and annotations of the operator are still used", () => {
-      // The records have every capitalized string, and this one belongs to Kubernetes' label selectors.
-      const gone = missing(released.operatorWords, now.operatorWords).filter(
-        (word) => word !== "NotIn",
-      );
-      assert.deepEqual(gone, []);
-    });
+it("custom resources have all fields and enum values, and no new required fields", () => {
+  // A path that ends with "!" says that its field is required, which may be relaxed.
+  const fields = Object.entries(released.resources).filter(([path]) => !path.endsWith("!"));
+  assert.deepEqual(reduced(Object.fromEntries(fields), now.resources), []);
+  const needed = Object.keys(now.resources).filter((path) => path.endsWith("!"));
+  const added = needed.filter((path) => {
+    const parent = path.slice(0, path.lastIndexOf("."));
+    return Object.hasOwn(released.resources, parent) && !Object.hasOwn(released.resources, path);
   });
+  assert.deepEqual(added, []);
+});
+
+it("the archiver's flags and metrics, alerts, and fields on the wire exist", () => {
+  for (const part of ["archiver", "alerts", "wire"] as const)
+    assert.deepEqual(missing(released[part], now[part]), []);
+});
+
+it("condition reasons, steps and annotations of the operator are still used", () => {
+  assert.deepEqual(missing(released.operatorWords, now.operatorWords), []);
+});

@@ -38,12 +38,11 @@ export interface Surface {
   readonly resources: Names;
   /** Condition reasons, operation types, steps and annotations, which occur in status, events and journals. */
   readonly operatorWords: Names;
-  // The rest was not recorded for the first release.
   /** Flags and metrics of the archiver. */
-  readonly archiver?: Names;
-  readonly alerts?: Names;
+  readonly archiver: Names;
+  readonly alerts: Names;
   /** Fields of protobuf messages and values of enums by their numbers, and methods. */
-  readonly wire?: Names;
+  readonly wire: Names;
 }
 
 const SUBCOMMANDS = [
