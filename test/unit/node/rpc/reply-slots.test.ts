@@ -5,6 +5,7 @@ import { after, before, it, type TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { timeToLive } from "../../../../node/rpc/handlers/lease.ts";
 import { forwarding } from "../../../../node/rpc/run-on-leader.ts";
+import { systemScheduler } from "../../../../node/runtime/scheduler.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import {
   Auth,
@@ -48,13 +49,15 @@ function itTakesTurns<Request, Response>(
   method: MethodSpec<Request, Response>,
   fields: Partial<Request> = {},
 ): void {
-  it(`${method.path} overtakes the calls of another user`, async () => {
+  it(`${method.path} overtakes the calls of another user`, async (t) => {
     const request = { ...method.decodeRequest(EMPTY), ...fields };
-    let answered = 0;
-    const heavy = times(40, () => member.ask(RITA, method, request).then(() => answered++));
-    const earlier = await member.ask(ROOT, method, request).then(() => answered);
-    await Promise.all(heavy);
-    assert.ok(earlier <= 20, `${earlier} came first`);
+    // A call that has a slot asks for a turn. The order of the replies would also depend on how long each waits for the disk.
+    const turn = t.mock.method(systemScheduler, "turn");
+    const callers = [...times(40, () => RITA), ROOT];
+    await Promise.all(callers.map((caller) => member.ask(caller, method, request)));
+    const begun = [...new Set(turn.mock.calls.map((each) => each.arguments[0]))];
+    const earlier = begun.findIndex((call) => call?.remoteAddress === ROOT.remoteAddress);
+    assert.ok(earlier >= 0 && earlier <= 20, `${earlier} came first`);
   });
 }
 

@@ -102,5 +102,6 @@ for (const [what, calls, ops] of [
     raw.write(frame(FrameType.settings, 0, 0, Buffer.of(0, INITIAL_WINDOW_SIZE, 0, 16, 0, 0)));
     assert.equal((await raw.trailers(ids.at(-1))).get("grpc-status"), "0");
     await until("all is free", 30_000, () => account.bytes + requests.bytes === 0);
-    assert.ok(ids.filter((_, at) => at % 50 === 0).every((id) => raw.body(id).length > 0));
+    // The last call need not be answered last, and a reply that has left the member may still be on its way.
+    for (const id of ids.filter((_, at) => at % 50 === 0)) await raw.next(FrameType.data, id);
   });
