@@ -22,6 +22,7 @@ import {
   saveImage,
 } from "./image.ts";
 import { CHART_PATH, INSTALL_PATH, withImage } from "./install-manifest.ts";
+import { adviceOnNode } from "./newer-node.ts";
 import {
   Failure,
   ROOT,
@@ -75,6 +76,7 @@ export function release(options: ReleaseOptions): void {
   writeFileSync(join(output, "SHA256SUMS"), sums);
   const pushes = [image, etcdImage].map(({ name }) => toShellText([builder, "push", name]));
   say(`\n${output} has:\n${sums}\nTo publish the images: ${pushes.join(" && ")}`);
+  say(adviceOnNode());
 }
 
 interface Target {
