@@ -23,11 +23,12 @@
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
+import { supports } from "../../src/base/releases.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
-import { type Evidence, SUSPENSION_PROTOCOL } from "../peer/handshake.ts";
+import type { Evidence } from "../peer/handshake.ts";
 import {
   type AdmissionEffect,
   type AdmissionInput,
@@ -188,7 +189,7 @@ export class Admission {
     const awaitsMemberList = this.#isBlank && memberListRequest === "pending";
     if (!this.isAdmitted || conflictingHandshake !== null || awaitsMemberList) return false;
     // A peer of an earlier release knows nothing of suspensions, and would count a suspended member toward a majority.
-    return !this.isSuspended || protocolMax >= SUSPENSION_PROTOCOL;
+    return !this.isSuspended || supports(protocolMax, "suspension") === true;
   }
 
   onStreamClosed(id: bigint, stream: object): void {

@@ -9,6 +9,7 @@
  * downgraded and replays its own log. The older release would silently skip an unknown field there, but it stops at an unknown
  * command.
  */
+import { FEATURES } from "../../src/base/releases.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
@@ -22,7 +23,6 @@ import type { Identity } from "../storage/data-dir.ts";
 export const FIRST_PROTOCOL = 1;
 
 export interface EntryRule {
-  /** The first version of the peer protocol whose members know the rule. */
   readonly protocol: number;
   /**
    * Returns the index of the last entry that needed the rule, or 0 if none did. Returns Infinity while any new entry may need it.
@@ -36,12 +36,12 @@ export const ENTRY_RULES: Readonly<Record<"follow" | "promotion", EntryRule>> = 
    * over). Afterward, the last entry that needed it is the one that ended the following.
    */
   follow: {
-    protocol: 2,
+    ...FEATURES.follow,
     lastIndex: ({ following, alarms }) =>
       following.isActive || alarms.isFrozen ? Infinity : following.record.endedIndex,
   },
   /** Needed by the entry that promotes a standby, which raises the revision. */
-  promotion: { protocol: 3, lastIndex: ({ following }) => following.promotionIndex },
+  promotion: { ...FEATURES.promotion, lastIndex: ({ following }) => following.promotionIndex },
 };
 
 interface EntryRulesContext {

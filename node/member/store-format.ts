@@ -8,6 +8,7 @@
  */
 import { Bucket } from "../../src/backend/buckets.ts";
 import { conversionGrowth } from "../../src/backend/values/tidy.ts";
+import { supports } from "../../src/base/releases.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -15,8 +16,6 @@ import type { Links } from "../peer/links.ts";
 import type { StoreFormat, DataDir } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 
-/** The first version of the peer protocol whose members read format 2. */
-const FORMAT_2_PROTOCOL = 4;
 /**
  * How long the cluster must be settled before a member adopts format 2. This is well above the ten minutes after which every
  * release of the operator gives up on a pod and rolls it back.
@@ -161,8 +160,7 @@ export class FormatKeeper {
     const members = machine.members.list().map(({ id }) => id as MemberId);
     const peers = members.filter((id) => id !== identity.memberId);
     const protocols = peers.map((id) => links.protocolOf(id));
-    // The protocol is 0 for a peer that was never connected.
-    const hasOlderMember = protocols.some((each) => each > 0 && each < FORMAT_2_PROTOCOL);
+    const hasOlderMember = protocols.some((each) => supports(each, "storeFormat2") === false);
     const isDowngrading = machine.versions.downgrade.enabled;
     // A member that joins has no member list before its snapshot.
     const areAllConnected =

@@ -6,13 +6,9 @@
  * a refused TCP connection.
  */
 import type { Handshake } from "../../src/api/gen/peer.ts";
+import { supports } from "../../src/base/releases.ts";
 import { RETRY_FIRST_MS } from "./dialer.ts";
 
-/**
- * The first version of the peer protocol whose leaders may be replaced early. An older leader renews leases without a quorum, and
- * relies on not being replaced early.
- */
-const EARLY_ELECTION_PROTOCOL = 4;
 /**
  * Quick redials stop after this many refusals. The followers of a dead leader campaign one by one: the first after 5 refusals,
  * the second after 6, and so on. This number is enough for each of nine voters to get its turn.
@@ -41,7 +37,7 @@ export class Absence {
 
   onIncoming(stream: object, { protocolMax }: Handshake): void {
     this.#incoming = stream;
-    this.#mayBeReplaced = protocolMax >= EARLY_ELECTION_PROTOCOL;
+    this.#mayBeReplaced = supports(protocolMax, "earlyElection") === true;
     this.#refusals = 0;
   }
 

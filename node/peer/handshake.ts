@@ -5,19 +5,9 @@ import type { Identity } from "../storage/data-dir.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
 
-/**
- * The versions of the peer protocol that this release speaks, both inclusive. For what they stand for, see
- * node/consensus/entry-rules.ts and node/member/store-format.ts.
- */
+/** The versions of the peer protocol that this release speaks, both inclusive. src/base/releases.ts says what each one adds. */
 export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 5;
-/**
- * The first version whose members check that a command can be decoded before they propose it. The proposals of an older peer are
- * checked by the member that receives them.
- */
-export const CHECKING_PROTOCOL = 4;
-/** The first version whose members know that the vote of a member is suspended if its disk has lost data. */
-export const SUSPENSION_PROTOCOL = 5;
 
 /** A member that a peer rejects with this text stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";

@@ -1,12 +1,14 @@
 /** The operator tells from a minor version what a release reads, so formats must not change within one. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { it } from "node:test";
 import { ENTRY_RULES } from "../../node/consensus/entry-rules.ts";
 import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
-import { releasesOf } from "../../src/base/releases.ts";
+import { FEATURES, KNOWN_RELEASES, releasesOf, supports } from "../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import { readTree } from "../support/scan.ts";
+import { RELEASES } from "../support/releases.ts";
+import { ROOT, readTree } from "../support/scan.ts";
 
 const FORMATS_OF_0_2 = [
   'author-file.ts: MAGIC = Buffer.from("QAUTHOR1", "latin1")',
@@ -62,3 +64,22 @@ it("the table of releases says what this release reads and writes", () => {
   assert.deepEqual(own?.reads, { store, protocol: PROTOCOL_MAX });
   assert.deepEqual(own?.writes, { store, protocol });
 });
+
+/** Patterns that the sources match if they have the feature. The other rows have a protocol or a flag to search for. */
+const SIGNS: Readonly<Record<string, string>> = {
+  prefixLimits: '"prefix-limits":',
+  stagedRestore: '"build-only":',
+  relay: 'words: "relay"',
+  closesUntrusted: "its CA is no longer trusted",
+};
+
+for (const [feature, { since, protocol, flag, error }] of Object.entries(FEATURES))
+  it(`${since} is the first release with ${feature}`, () => {
+    const ownSign = flag ? `"${flag.slice(2)}":` : `PROTOCOL_MAX = [${protocol}-9]`;
+    const grep = ["-C", ROOT, "grep", "-qe", SIGNS[feature] ?? ownSign];
+    const folder = error ? "src/backup" : "node";
+    const has = (tree: string) => spawnSync("git", [...grep, tree, folder]).status === 0;
+    const { series, commit } = KNOWN_RELEASES[[...RELEASES, "--untracked"].findIndex(has)];
+    assert.equal(commit ?? series, since);
+    assert.equal(supports(`${series}.0`, feature), commit === undefined ? true : null);
+  });

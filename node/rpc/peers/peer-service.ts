@@ -4,6 +4,7 @@
  */
 import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { Peer } from "../../../src/api/gen/methods.ts";
+import { supports } from "../../../src/base/releases.ts";
 import {
   decodePeerMessages,
   encodePeerMessages,
@@ -50,12 +51,7 @@ import { clusterVersionOf } from "../../consensus/cluster-version.ts";
 import { QUORATE_VERSION } from "../../runtime/version.ts";
 import { hasChecksum, withChecksum } from "../../peer/checksum.ts";
 import { fromWire } from "../../peer/codec.ts";
-import {
-  CHECKING_PROTOCOL,
-  makeHandshake,
-  PROTOCOL_MAX,
-  PROTOCOL_MIN,
-} from "../../peer/handshake.ts";
+import { makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../../peer/handshake.ts";
 import { checkedMethod } from "./checked-method.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
 import { assertSameHistory, reasonToRejectPeer, dataWithheldError } from "./refuse-peer.ts";
@@ -191,7 +187,8 @@ class PeerStream implements StreamReceiver {
         if (received === null) continue;
         // Older releases do not check that a proposal can be decoded, so this member does it for them.
         const isUnchecked =
-          received.kind === "propose" && this.#peerHandshake.protocolMax < CHECKING_PROTOCOL;
+          received.kind === "propose" &&
+          supports(this.#peerHandshake.protocolMax, "checkedProposals") !== true;
         if (isUnchecked) this.#proposeChecked(received);
         else this.#context.loop.receive(received);
       }

@@ -2,6 +2,7 @@
  * Tells which certificates and CAs the members have loaded. Members reload the files while they run, and report them at `/boot`.
  */
 import type { TlsInUse } from "../../../src/api/boot.ts";
+import { supports } from "../../../src/base/releases.ts";
 import { isTerminating, unreadySince } from "./kube-types.ts";
 import type { Side } from "./managed-certificates.ts";
 import type { ObservedState } from "./observed-state.ts";
@@ -42,10 +43,10 @@ export function isShownByAll(observed: ObservedState, side: Side, certificate: s
  * bundle, and an older member then fails the writes that it has in flight.
  */
 export function isUpgradingToClosingMembers({ members }: ObservedState): boolean {
-  const versions = [...members.values()].flatMap(({ boot }) =>
-    boot.known ? [boot.value.version] : [],
+  const isOlder = [...members.values()].flatMap(({ boot }) =>
+    boot.known ? [supports(boot.value.version, "closesUntrusted") === false] : [],
   );
-  return new Set(versions.map((version) => /^0\.[1-4]\./.test(version))).size > 1;
+  return new Set(isOlder).size > 1;
 }
 
 /** Whether every member trusts these CAs. */

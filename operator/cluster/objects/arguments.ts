@@ -2,7 +2,7 @@
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { PREFIX_LIMIT_BYTES_MIN } from "../../api/schema/cluster-server.ts";
-import { releasesOf } from "../../../src/base/releases.ts";
+import { supports } from "../../../src/base/releases.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { findContainer } from "../model/containers.ts";
 import type { PinnedSettings, TemplateSource } from "../model/journal.ts";
@@ -60,7 +60,7 @@ export function buildArguments(
       ? [PEER_HOST_FLAG + podHost(key, podName(key.name, 0), pinned.clusterDomain)]
       : []),
     `${QUOTA_FLAG}${quotaOf({ spec, pinned })}`,
-    ...(knowsPrefixLimits(pinned.version) ? limitArguments(spec) : []),
+    ...(supports(pinned.version, "prefixLimits") === false ? [] : limitArguments(spec)),
     `--auto-compaction-mode=${server.autoCompaction.mode.toLowerCase()}`,
     `--auto-compaction-retention=${server.autoCompaction.retention}`,
     `--heartbeat-interval=${durationMs(server.heartbeatInterval)}`,
@@ -96,11 +96,6 @@ function isSetByUser({ server, podTemplate }: DefaultedClusterSpec, flag: string
     server.extraArgs?.[flag] !== undefined ||
     ["QUORATE", "ETCD"].some((prefix) => variables.includes(`"name":"${prefix}_${suffix}"`))
   );
-}
-
-/** Whether this version supports `--prefix-limits`. A member of an older release would not start with that flag. */
-export function knowsPrefixLimits(version: string): boolean {
-  return releasesOf(version)[0]?.series !== "0.1";
 }
 
 /**

@@ -4,6 +4,7 @@
  * The operator does not act on the QuorateCluster's spec directly. It works toward the accepted spec, and `accepted.refusal` says
  * what it has rejected.
  */
+import { supports } from "../../../src/base/releases.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 import { withAccessMode } from "../model/access-mode.ts";
 import type { Action } from "../model/action.ts";
@@ -33,7 +34,7 @@ import {
 } from "./rollout/version-skew.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
-import { isPrefixLimitTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";
+import { isPrefixLimitTooSmall } from "../objects/arguments.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { specOf } from "../model/observed-state.ts";
 import {
@@ -220,7 +221,7 @@ export function acceptSpec(
 function prefixLimitRefusals(spec: DefaultedClusterSpec, version: string): string[] {
   const limits = spec.server.prefixLimits ?? [];
   const refusals: string[] = [];
-  if (limits.length > 0 && !knowsPrefixLimits(version))
+  if (limits.length > 0 && supports(version, "prefixLimits") === false)
     refusals.push(
       `spec.server.prefixLimits has no effect in version ${version}: ${REMEDIES.goToVersion("0.2")}`,
     );

@@ -6,6 +6,7 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { PROGRESS_LEAD } from "../../base/progress.ts";
+import { FEATURES } from "../../base/releases.ts";
 import { TransferError } from "./result.ts";
 
 /** The restored member, as its own flags will describe it. */
@@ -148,13 +149,14 @@ export function cannotRun(program: string, { message }: Error): TransferError {
   );
 }
 
-/** Whether `snapshot restore` has the flag in this `quorate` program, which may be from an earlier release. */
-export async function hasRestoreFlag(
+/** Whether this `quorate` program, which may be from an earlier release, has a feature of `snapshot restore`. */
+export async function restoreSupports(
   quorate: readonly string[],
-  flag: string,
+  feature: "archiveRestore" | "minRevision",
   signal: AbortSignal,
 ): Promise<boolean> {
-  return (await runQuorate(quorate, ["snapshot", "restore", "--help"], signal)).includes(flag);
+  const help = await runQuorate(quorate, ["snapshot", "restore", "--help"], signal);
+  return help.includes(FEATURES[feature].flag);
 }
 
 /** Rejects if this `quorate` program cannot restore archives, as in the first release. */
@@ -162,6 +164,6 @@ export async function checkRestoresArchives(
   quorate: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  if (!(await hasRestoreFlag(quorate, "--to-revision", signal)))
+  if (!(await restoreSupports(quorate, "archiveRestore", signal)))
     throw new TransferError("Misconfigured", "the members cannot restore archives: upgrade them");
 }

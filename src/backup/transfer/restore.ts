@@ -28,8 +28,8 @@ import {
   type BuiltMember,
   type RestoredMember,
   bumpOf,
-  hasRestoreFlag,
   restoreMember,
+  restoreSupports,
 } from "./quorate.ts";
 import { type RestoreResult, TransferError } from "./result.ts";
 import { downloadSnapshot } from "./download.ts";
@@ -279,7 +279,7 @@ async function buildMember(
   const bump = bumpOf(member);
   if (bump === 0) return await buildWith(bump);
   const isOneBuildEnough =
-    raiseTo >= minRevision + bump && (await hasRestoreFlag(quorate, "--min-revision", signal));
+    raiseTo >= minRevision + bump && (await restoreSupports(quorate, "minRevision", signal));
   if (isOneBuildEnough) return await buildWith(bump, `--min-revision=${raiseTo}`);
   const built = await buildWith(bump);
   const missingBumps = Math.ceil((minRevision - built.revision) / bump);

@@ -17,6 +17,7 @@
 import type { RestoreResult } from "../../../../src/backup/transfer/result.ts";
 import type { BootFile } from "../../../../src/api/boot.ts";
 import { unreachable } from "../../../../src/base/assert.ts";
+import { FEATURES } from "../../../../src/base/releases.ts";
 import { isSameJson } from "../../../base/json.ts";
 import { PERSISTENT_VOLUME_CLAIM } from "../../../kube/resources.ts";
 import type { WaitReason } from "../../../api/conditions.ts";
@@ -152,7 +153,7 @@ function planFailedJob(
     return failedSeed(view, operation, reason, message);
   // The Job's image is of an earlier release, whose program has no stages. Falls back to one Job for both stages. That Job can
   // be expected to start, because the failed one did.
-  if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
+  if (stage === "Build" && FEATURES.stagedRestore.error.test(message))
     return proceed(view, operation, { step, stage: undefined });
   // `Build` never touches the old data, so the members can start with it again.
   if (stage === "Build") return failAndRestartMembers(view, operation, message);

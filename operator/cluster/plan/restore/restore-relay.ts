@@ -3,6 +3,7 @@
  * the first member's volume. Only the scheduler can tell, so a Job first tries to mount the claim, and the relay is used if that
  * fails.
  */
+import { FEATURES } from "../../../../src/base/releases.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import type { RunningJob, SnapshotLocation } from "../../model/backup-port.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
@@ -46,8 +47,7 @@ export function planRelay(
   if (relay === undefined || "followed" in origin) return null;
   if (relay.kind === "absent")
     return { kind: "createJob", job: { purpose: "relay", place: origin.place } };
-  // If the Job's image is from an earlier release, its `quorate-operator` has no command `relay`, and fails with a usage error.
-  if (relay.kind === "failed" && /unknown (command|flag|option)/i.test(relay.message))
+  if (relay.kind === "failed" && FEATURES.relay.error.test(relay.message))
     return planWithoutRelay(view, operation);
   if (relay.kind !== "running") return { kind: "deleteJob", name: relay.name };
   // `idleMs` is absent while the relay's pod runs.
