@@ -11,7 +11,8 @@ import {
   type FollowedRecord,
   followedUsers,
 } from "../../src/api/gen/command.ts";
-import { type Client, ClientError } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
+import { nullIfUnimplemented } from "../../src/client/error.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { sourceOf } from "../etcd-database/file-bytes.ts";
@@ -33,19 +34,14 @@ export class EtcdUsers {
   /** Whether etcd's users, roles, or permissions differ from this cluster's, judging by the auth revisions of the two. */
   async haveChanged(signal: AbortSignal): Promise<boolean> {
     if (!this.#etcdHasAuthStatus) return false;
-    try {
-      const { revision } = await this.#client.auth.status({ signal });
-      return revision !== this.#context.machine.auth.revision;
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.code !== "unimplemented") throw error;
-      this.#etcdHasAuthStatus = false;
-      const { logger } = this.#context;
-      logger.warn(
-        {},
-        "the followed etcd does not report changes to users or roles: do not change them while this cluster follows it",
-      );
-      return false;
-    }
+    const status = await this.#client.auth.status({ signal }).catch(nullIfUnimplemented);
+    if (status !== null) return status.revision !== this.#context.machine.auth.revision;
+    this.#etcdHasAuthStatus = false;
+    this.#context.logger.warn(
+      {},
+      "the followed etcd does not report changes to users or roles: do not change them while this cluster follows it",
+    );
+    return false;
   }
 
   /**

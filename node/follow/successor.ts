@@ -6,7 +6,8 @@ import { storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowRoleResponse, FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import { alarmRequest } from "../../src/api/gen/maintenance.ts";
 import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
-import { type Client, ClientError } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
+import { nullIfUnimplemented } from "../../src/client/error.ts";
 import { isFreeze } from "../../src/state-machine/alarms.ts";
 import type { FollowConfig } from "../config/follow.ts";
 import { connectToOtherCluster } from "./connection.ts";
@@ -36,9 +37,4 @@ export async function statusOfOther(
   signal?: AbortSignal,
 ): Promise<FollowStatusResponse | null> {
   return await client.call(Follow.status, {}, "read", { signal }).catch(nullIfUnimplemented);
-}
-
-function nullIfUnimplemented(error: unknown): null {
-  if (error instanceof ClientError && error.code === "unimplemented") return null;
-  throw error;
 }

@@ -114,6 +114,12 @@ export function toClientError(thrown: unknown): ClientError {
   return new ClientError("unknown", message, { cause: thrown });
 }
 
+/** For `catch`: returns null if the server lacks the method, as etcd or an older release may. Throws any other error. */
+export function nullIfUnimplemented(thrown: unknown): null {
+  if (thrown instanceof ClientError && thrown.code === "unimplemented") return null;
+  throw thrown;
+}
+
 /** Parses a status as Go prints it, which etcd sends as the cancel reason of a watch. Returns null for any other text. */
 export function statusTextError(text: string, endpoint: string | null): ClientError | null {
   const [, name, description] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(text) ?? [];

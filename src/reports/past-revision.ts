@@ -12,7 +12,7 @@ import { QuorateError } from "../base/errors.ts";
 import { timeText } from "../base/time-text.ts";
 import { type KeyRange, toWireRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
-import { CompactedError, toClientError } from "../client/error.ts";
+import { CompactedError, nullIfUnimplemented, toClientError } from "../client/error.ts";
 import type { WatchOptions } from "../client/watch.ts";
 import { bareChange, type Change, isTimed } from "./key-changes.ts";
 import { SKEW_MS_MAX, wrongClockText } from "./version-at.ts";
@@ -253,14 +253,12 @@ async function askHistory(
   { client, signal }: Scope,
   { key, modRevision }: KeyAtRevision,
 ): Promise<Change | "none" | "unsupported"> {
-  try {
-    const request = { key, beforeRevision: modRevision + 1, limit: 1 };
-    const [change] = (await client.call(History.list, request, "local", { signal })).changes;
-    return change?.kv ? { ...change, kv: change.kv, source: "store" } : "none";
-  } catch (thrown) {
-    if (toClientError(thrown).code === "unimplemented") return "unsupported";
-    throw thrown;
-  }
+  const request = { key, beforeRevision: modRevision + 1, limit: 1 };
+  const call = client.call(History.list, request, "local", { signal });
+  const response = await call.catch(nullIfUnimplemented);
+  if (response === null) return "unsupported";
+  const [change] = response.changes;
+  return change?.kv ? { ...change, kv: change.kv, source: "store" } : "none";
 }
 
 /** Whether the change is known to have been made at or before `unixMs`. A change whose time is unknown has the time 0. */

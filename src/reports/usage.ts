@@ -17,7 +17,7 @@ import {
 } from "../api/gen/usage.ts";
 import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
 import type { Client, KeyValue } from "../client/client.ts";
-import { toClientError } from "../client/error.ts";
+import { nullIfUnimplemented } from "../client/error.ts";
 import { countedTowardQuota } from "./quota.ts";
 import { printable, shownKey } from "./report.ts";
 import { parseResourceKey, REGISTRY } from "./resource-key.ts";
@@ -88,18 +88,11 @@ async function askMember(
   { sinceUnixMs = 0, maxAgeMs = 0, wait = false, signal }: UsageOptions,
 ): Promise<UsageReport | null> {
   const request = { ...query, prefix: fromKey(query.prefix), by: UsageGrouping[query.by] };
-  try {
-    const response = await client.call(
-      Usage.count,
-      { ...request, sinceUnixMs, maxAgeMs, wait },
-      "local",
-      { signal, timeoutMs: COUNT_TIMEOUT_MS, attemptTimeoutMs: COUNT_TIMEOUT_MS },
-    );
-    return fromMember(query, response);
-  } catch (thrown) {
-    if (toClientError(thrown).code !== "unimplemented") throw thrown;
-    return null;
-  }
+  const options = { signal, timeoutMs: COUNT_TIMEOUT_MS, attemptTimeoutMs: COUNT_TIMEOUT_MS };
+  const response = await client
+    .call(Usage.count, { ...request, sinceUnixMs, maxAgeMs, wait }, "local", options)
+    .catch(nullIfUnimplemented);
+  return response === null ? null : fromMember(query, response);
 }
 
 /** Fills in the defaults of the options. `countKeys` returns the number of keys with a prefix. */

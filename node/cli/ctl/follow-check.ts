@@ -4,7 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { durationText } from "../../../src/base/time-text.ts";
-import { AlarmType, type Client, ClientError, CompactedError } from "../../../src/client/client.ts";
+import { AlarmType, type Client, CompactedError } from "../../../src/client/client.ts";
+import { nullIfUnimplemented } from "../../../src/client/error.ts";
 import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
 import type { StatusResponse } from "../../../src/api/gen/maintenance.ts";
 import { sizeText } from "../base/size-text.ts";
@@ -122,15 +123,12 @@ async function describeContent(client: Client): Promise<Finding> {
 }
 
 async function describeUsers(client: Client): Promise<Finding> {
-  try {
-    const { enabled } = await client.auth.status();
-    const text = enabled ? "authentication is enabled" : "authentication is off";
-    return { name: "users", text, problem: null };
-  } catch (thrown) {
-    if (!(thrown instanceof ClientError) || thrown.code !== "unimplemented") throw thrown;
-    const text = "etcd 3.4 does not report changes of users: do not change any until the switch";
-    return { name: "users", text, problem: null };
-  }
+  const status = await client.auth.status().catch(nullIfUnimplemented);
+  const text =
+    status === null
+      ? "etcd 3.4 does not report changes of users: do not change any until the switch"
+      : `authentication is ${status.enabled ? "enabled" : "off"}`;
+  return { name: "users", text, problem: null };
 }
 
 /** Checks the cluster's certificates. Returns one finding, or none for a cluster without TLS. */
