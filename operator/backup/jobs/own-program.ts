@@ -4,12 +4,18 @@
  * Every image has two programs: `quorate-operator` runs the Job, and calls `quorate` to write the data. A restore must use the
  * members' `quorate`, so that the members can read the data. But the members' image may be older than the operator, and its
  * `quorate-operator` would then ignore or reject newer flags. So an init container copies that program from the operator's image.
- * The functions are pure.
+ * If that is impossible, two scripts here make up for what an older program lacks. Add no more of them. The functions are pure.
  */
+import { BUMP_REVISION } from "../../../src/api/bump-revision.ts";
 import { EXIT_PERMANENT, encodeResult } from "../../../src/backup/transfer/result.ts";
-import type { JobProgram, SnapshotLocation } from "../../cluster/model/backup-port.ts";
+import type {
+  JobProgram,
+  RestoreTarget,
+  SnapshotLocation,
+} from "../../cluster/model/backup-port.ts";
 import { TRANSFER_CONTAINER } from "../../cluster/model/transfer-pod.ts";
 import type { Container, Job } from "../objects.ts";
+import { type Attached, NOTHING } from "./attached.ts";
 
 /** Where the Dockerfile puts the programs. */
 const INSTALL_DIR = "/opt/quorate";
@@ -93,4 +99,41 @@ function withOwnProgram(job: Job, { programImage, pull, programPull }: ProgramSe
     volumes: [...(pod.volumes ?? []), { name: MOUNT.name, emptyDir: { sizeLimit: "1Gi" } }],
   };
   return { ...job, spec: { ...job.spec, template: { metadata, spec } } };
+}
+
+/**
+ * Runs `quorate snapshot restore` with the script's arguments. If the revision is below $MIN_REVISION, deletes the result and
+ * builds it again. The second `--bump-revision` overrides the first.
+ */
+const RAISE_SCRIPT = `built=$(quorate "$@") || exit
+revision=\${built##*'"revision":'}
+revision=\${revision%%[!0-9]*}
+if [ "$revision" -ge "$MIN_REVISION" ]; then echo "$built"; exit; fi
+for word; do case $word in --data-dir=*) rm -r "\${word#*=}" || exit;; esac; done
+exec quorate "$@" --bump-revision=$((MIN_REVISION - revision + ${BUMP_REVISION}))`;
+/** `--quorate` is split at spaces, so the script is in a variable, and a tab separates the words of the shell's command. */
+const RUN_RAISE_SCRIPT = 'sh -c eval\t"$RAISE_REVISION" quorate';
+
+interface RaiseInput extends Pick<RestoreTarget, "minRevision" | "stage"> {
+  readonly origin: SnapshotLocation | null;
+  readonly isOwnProgram?: boolean;
+}
+
+/**
+ * Makes a restore Job end at a minimum revision, whichever release its `quorate-operator` is from.
+ *
+ * A program of an earlier release can only add to the snapshot's revision, which the operator does not know. Adding the minimum
+ * itself would double the revision with each restore of a recent backup. But every release has the flag `--quorate`, the command
+ * that builds the data. So such a program gets a script as that command, and the script computes the bump.
+ */
+export function attachRaise(input: RaiseInput): Attached {
+  const { minRevision = 0, isOwnProgram, origin, stage } = input;
+  const willFollow = origin !== null && "followed" in origin;
+  if (minRevision === 0 || willFollow || stage === "Replace") return NOTHING;
+  if (isOwnProgram === true) return { ...NOTHING, args: [`--raise-to=${minRevision}`] };
+  const env = [
+    { name: "MIN_REVISION", value: String(minRevision) },
+    { name: "RAISE_REVISION", value: RAISE_SCRIPT },
+  ];
+  return { ...NOTHING, args: [`--quorate=${RUN_RAISE_SCRIPT}`], env };
 }

@@ -11,7 +11,7 @@ import { attachArchivedState } from "./archive.ts";
 import { attachFollowed } from "./followed.ts";
 import { type Attached, NOTHING } from "./attached.ts";
 import { type TransferImage, buildJob } from "./job.ts";
-import { attachRaise } from "./raise.ts";
+import { attachRaise } from "./own-program.ts";
 import { attachRelay } from "./relay.ts";
 import { attachStorage } from "./storage.ts";
 import type { Job } from "../objects.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { attachRaise } from "../../../operator/backup/jobs/raise.ts";
+import { attachRaise } from "../../../operator/backup/jobs/own-program.ts";
 import { commandOf } from "../../support/cluster.ts";
 import { StoredHistory } from "../../support/stored-archive.ts";
 import { succeed } from "../../support/tools.ts";
