@@ -41,7 +41,8 @@ exit ${EXIT_PERMANENT}`,
   "quorate-operator",
 ];
 
-type ProgramSettings = JobProgram & { readonly origin: SnapshotLocation | null };
+export type ProgramSettings = JobProgram & { readonly origin: SnapshotLocation | null };
+type RaiseInput = RestoreTarget & Pick<ProgramSettings, "origin" | "isOwnProgram">;
 
 /**
  * Returns the Job with the command that it should run. Normally that is the operator's own program. `isOwnProgram` is false if
@@ -114,11 +115,6 @@ exec quorate "$@" --bump-revision=$((MIN_REVISION - revision + ${BUMP_REVISION})
 /** `--quorate` is split at spaces, so the script is in a variable, and a tab separates the words of the shell's command. */
 const RUN_RAISE_SCRIPT = 'sh -c eval\t"$RAISE_REVISION" quorate';
 
-interface RaiseInput extends Pick<RestoreTarget, "minRevision" | "stage"> {
-  readonly origin: SnapshotLocation | null;
-  readonly isOwnProgram?: boolean;
-}
-
 /**
  * Makes a restore Job end at a minimum revision, whichever release its `quorate-operator` is from.
  *
@@ -130,7 +126,7 @@ export function attachRaise(input: RaiseInput): Attached {
   const { minRevision = 0, isOwnProgram, origin, stage } = input;
   const willFollow = origin !== null && "followed" in origin;
   if (minRevision === 0 || willFollow || stage === "Replace") return NOTHING;
-  if (isOwnProgram === true) return { ...NOTHING, args: [`--raise-to=${minRevision}`] };
+  if (isOwnProgram) return { ...NOTHING, args: [`--raise-to=${minRevision}`] };
   const env = [
     { name: "MIN_REVISION", value: String(minRevision) },
     { name: "RAISE_REVISION", value: RAISE_SCRIPT },

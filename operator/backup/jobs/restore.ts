@@ -11,7 +11,7 @@ import { attachArchivedState } from "./archive.ts";
 import { attachFollowed } from "./followed.ts";
 import { type Attached, NOTHING } from "./attached.ts";
 import { type TransferImage, buildJob } from "./job.ts";
-import { attachRaise } from "./own-program.ts";
+import { type ProgramSettings, attachRaise } from "./own-program.ts";
 import { attachRelay } from "./relay.ts";
 import { attachStorage } from "./storage.ts";
 import type { Job } from "../objects.ts";
@@ -22,7 +22,8 @@ import type { Job } from "../objects.ts";
  */
 const FOLLOW_COPY_KEPT_SECONDS = 300;
 
-export interface RestoreJobInput extends RestoreTarget {
+export interface RestoreJobInput
+  extends RestoreTarget, Pick<ProgramSettings, "relay" | "isOwnProgram"> {
   /** The image of the members, because their version reads the restored data. */
   readonly image: TransferImage;
   /**
@@ -30,10 +31,6 @@ export interface RestoreJobInput extends RestoreTarget {
    * stage `Build` has written the data, or the data was set aside.
    */
   readonly origin: SnapshotLocation | null;
-  /** The name of the relay. Absent if the snapshot is read directly. */
-  readonly relay?: string | undefined;
-  /** Whether the Job runs this operator's own `quorate-operator`. Any other may be from an earlier release. */
-  readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }
 

@@ -2,7 +2,7 @@
  * Builds the Job that verifies the source of a restore while the members still serve: the file exists, can be read, and is
  * undamaged. The Job writes nothing and mounts no member's volume.
  */
-import type { JobBase, SnapshotLocation } from "../../cluster/model/backup-port.ts";
+import type { JobBase, JobProgram, SnapshotLocation } from "../../cluster/model/backup-port.ts";
 import { MEMORY_LIMIT, type TransferImage, buildJob } from "./job.ts";
 import { attachOrigin } from "./restore.ts";
 import type { Job } from "../objects.ts";
@@ -13,16 +13,9 @@ import type { Job } from "../objects.ts";
  */
 const KEPT_SECONDS = 600;
 
-export interface CheckJobInput extends JobBase {
+export interface CheckJobInput extends JobBase, Pick<JobProgram, "relay" | "isOwnProgram"> {
   readonly image: TransferImage;
   readonly origin: SnapshotLocation;
-  /** The name of the relay. Absent if the snapshot is read directly. */
-  readonly relay?: string | undefined;
-  /**
-   * Whether the Job runs this operator's own `quorate-operator`. Any other may be from an earlier release, which does not have
-   * the flag `--check-program`.
-   */
-  readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }
 
@@ -33,8 +26,8 @@ export function buildCheckJob({ origin, ...rest }: CheckJobInput): Job {
     keptSeconds: KEPT_SECONDS,
     args: [
       "verify",
-      // With this flag, the Job also checks that the members' version can restore archives.
-      ...("archive" in origin && rest.isOwnProgram === true ? ["--check-program"] : []),
+      // With this flag, the Job also checks that the members' version can restore archives. Older programs lack the flag.
+      ...("archive" in origin && rest.isOwnProgram ? ["--check-program"] : []),
     ],
     attached: attachOrigin(origin, rest),
   });
