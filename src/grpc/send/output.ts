@@ -40,6 +40,8 @@ export class OutputBuffer {
   #piecesBytes = 0;
   /** Segments that the socket may still read. */
   readonly #inFlight: Buffer[] = [];
+  /** Returns those segments if no flush follows. Otherwise a connection would keep them while it is silent. */
+  #onWritten: ((error?: Error | null) => void) | undefined;
 
   /** Bytes not yet given to the socket. */
   get size(): number {
@@ -67,6 +69,9 @@ export class OutputBuffer {
     // Once the socket's queue is empty, it no longer needs the segments of earlier flushes.
     if (this.#inFlight.length > 0 && socket.writableLength === 0) this.#returnInFlightSegments();
     if (size === 0) return 0;
+    this.#onWritten ??= (error) => {
+      if (!error && socket.writableLength === 0) this.#returnInFlightSegments();
+    };
     if (this.#pieces.length === 0) this.#writeSegment(socket, size);
     else this.#writePieces(socket);
     this.bytes = NO_SEGMENT;
@@ -92,7 +97,7 @@ export class OutputBuffer {
   #writeSegment(socket: ServerSocket, size: number): void {
     // A `PlainSocket` can write straight to the kernel. Only the bytes that the kernel has not taken go through Node's stream.
     const taken = socket instanceof PlainSocket ? socket.writeNow(this.bytes, size) : 0;
-    if (taken < size) socket.write(this.bytes.subarray(taken, size));
+    if (taken < size) socket.write(this.bytes.subarray(taken, size), this.#onWritten);
     this.#inFlight.push(this.bytes);
   }
 
@@ -103,7 +108,7 @@ export class OutputBuffer {
     socket.cork();
     for (const piece of this.#pieces) {
       if (bytesToSkip < piece.length)
-        socket.write(bytesToSkip > 0 ? piece.subarray(bytesToSkip) : piece);
+        socket.write(bytesToSkip > 0 ? piece.subarray(bytesToSkip) : piece, this.#onWritten);
       bytesToSkip -= piece.length;
     }
     socket.uncork();
