@@ -9,8 +9,6 @@ import type { Registry } from "prom-client";
 import { API_ERRORS } from "../src/api/api-errors.ts";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
-import { dropFreeBuffers } from "../src/base/buffer-pool.ts";
-import { dropFreeSegments } from "../src/grpc/send/output.ts";
 import type { HttpHandler, Limits, Router, ServerCall } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import { AssertionError } from "../src/base/assert.ts";
@@ -477,13 +475,8 @@ function errorHandler(options: ServeOptions): (error: unknown, where: string) =>
 
 /** Returns a function that ends the reclaiming. */
 function reclaimMemory(member: Member): () => void {
-  const trimCaches = (): void => {
-    member.trimLogCache(IDLE_LOG_CACHE_BYTES);
-    dropFreeSegments();
-    dropFreeBuffers();
-  };
   const memory = processMemory(
-    trimCaches,
+    () => member.trimLogCache(IDLE_LOG_CACHE_BYTES),
     () => member.machine.appliedIndex,
     () => member.loop.proposals.count > 0,
   );

@@ -18,6 +18,8 @@
  */
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
+import { dropFreeBuffers } from "../../src/base/buffer-pool.ts";
+import { dropFreeSegments } from "../../src/grpc/send/output.ts";
 import { collectGarbage } from "../../src/process/collect-garbage.ts";
 import { threadCpuMs } from "./thread-cpu.ts";
 
@@ -37,6 +39,8 @@ export interface ProcessMemory {
   writes(): number;
   /** Whether writes are waiting, for example for a stalled disk. The event loop is idle then, but the member is not. */
   isWaiting(): boolean;
+  /** Empties the pools of free buffers, which takes no collection. */
+  dropPools(): void;
   /** Collects garbage and returns pages to the system. Blocks the event loop. */
   collect(): void;
 }
@@ -112,6 +116,7 @@ export class MemoryReclaimer {
     const isServing =
       busyShare > IDLE_BUSY_SHARE_MAX || writes > IDLE_WRITES_MAX || memory.isWaiting();
     this.#idleTicks = isServing ? 0 : this.#idleTicks + 1;
+    if (this.#idleTicks === IDLE_TICKS) memory.dropPools();
     const nowMs = memory.now();
     if (writes > 0 || busyShare > IDLE_BUSY_SHARE_MAX) this.#usedAtMs = nowMs;
     if (this.#idleTicks < IDLE_TICKS || nowMs < this.#notBeforeMs) return false;
@@ -132,6 +137,7 @@ export class MemoryReclaimer {
   #collect(heapMiB: number, beganMs: number): void {
     const memory = this.#memory;
     const processorMsBefore = memory.processorMs();
+    memory.dropPools();
     memory.collect();
     const processorMs = memory.processorMs() - processorMsBefore;
     const endedMs = memory.now();
@@ -192,6 +198,10 @@ export function processMemory(
       return lastTotal - previousTotal;
     },
     isWaiting,
+    dropPools: () => {
+      dropFreeSegments();
+      dropFreeBuffers();
+    },
     collect: () => {
       trimCaches();
       collectGarbage();

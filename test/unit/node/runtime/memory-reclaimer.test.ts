@@ -20,6 +20,7 @@ class World implements ProcessMemory {
   contention = 1;
   processor = 0;
   collections = 0;
+  poolDrops = 0;
   reclaimer = new MemoryReclaimer(this, ELECTION_MS);
 
   now(): number {
@@ -48,6 +49,10 @@ class World implements ProcessMemory {
 
   isWaiting(): boolean {
     return this.isStalled;
+  }
+
+  dropPools(): void {
+    this.poolDrops++;
   }
 
   collect(): void {
@@ -245,4 +250,16 @@ it("the memory of a process without free file descriptors can be measured", asyn
     script,
   ]);
   assert.equal(stdout, "[0,true]");
+});
+
+it("the pools of buffers are emptied once after each burst, even if no collection is due", () => {
+  const world = new World();
+  world.ticks(100);
+  const before = world.poolDrops;
+  world.load = 1;
+  world.ticks(10);
+  assert.equal(world.poolDrops, before);
+  world.load = 0;
+  assert.equal(world.ticks(100), 0);
+  assert.equal(world.poolDrops, before + 1);
 });
