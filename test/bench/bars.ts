@@ -2,7 +2,7 @@
 
 /** For a rate, these are ratios to etcd's. For a cost, they are upper bounds for Quorate's own figure. */
 export interface Bar {
-  /** What a release must reach with one member, at `KEYS` keys. */
+  /** What a release must reach with one member, at `KEYS` keys. Slow processors miss some floors. */
   readonly floor?: number;
   /** What the row should reach one day. Missing it fails no command. */
   readonly goal?: number;

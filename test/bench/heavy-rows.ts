@@ -49,6 +49,10 @@ export const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]
 /** `a` is judged, beside etcd as `b`, and beside a release. A side is absent if it was not measured. */
 export type Outcomes = Partial<Record<"a" | "b" | "release", Outcome>>;
 
+/**
+ * On two cores of an AMD EPYC, the import misses its floor for the rate. On slower processors, the rows with 5,000 puts, many
+ * lists, and new connections can miss their floors too.
+ */
 export function missedFloors(load: string, { a, b, release }: Outcomes): string[] {
   if (a === undefined) return [];
   const ratio = (figure: keyof Outcome, other: Outcome | undefined): number =>

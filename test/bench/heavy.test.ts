@@ -52,8 +52,9 @@ it("a trial counts the heavy tenant's work, and each floor can be missed", async
     Object.keys(LOADS).map((load) => [load, { a: good, b: { ...slow, badPercent: 77 } }]),
   );
   const pages = PAGES.map((path) => withHeavyFigures(readFileSync(path, "utf8"), all)).join("");
-  assert.match(pages, /at most 5% of .* up to 77% do/);
   assert.match(pages, /\| 5,000 callers put 100 bytes \| 5 \/ 77 \|.* 2\.00 \|/);
+  const idle = { ...good, perSecond: good.perSecond / 11_585.07 };
+  assert.match(withHeavyFigures(pages, { ...all, puts: { a: good, b: idle } }), /\| 12,000 \|/);
   const alone = withHeavyFigures(pages, { ...all, puts: { a: good } });
   assert.match(alone, /\| 5,000 callers put 100 bytes \| 5 \/ - \|.* - \|/);
   assert.throws(() => withHeavyFigures("", { ...all, puts: { b: good } }), /for the load puts/);

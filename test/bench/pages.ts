@@ -1,7 +1,7 @@
 /** The figures that `npm run bench -- --write` puts into docs/performance.md and the README. */
-import { AT_REST, COMMAND_ROW, DAY, DAY_FIGURES, MEMORY_ROW, PHASES } from "./bars.ts";
+import { COMMAND_ROW, DAY, DAY_FIGURES, MEMORY_ROW, PHASES } from "./bars.ts";
 import { type Figures, shorten, toTable } from "./figures.ts";
-import { withBlocks } from "./page-blocks.ts";
+import { ratioCell, withBlocks } from "./page-blocks.ts";
 
 export const DEFAULT_TABLES = ["day", "three", "one", "plain", "command"] as const;
 export type Run = Readonly<Record<(typeof DEFAULT_TABLES)[number], Figures>>;
@@ -14,7 +14,7 @@ export function withFigures(page: string, run: Run, source: string): string {
     day: dayTable(run.day),
     throughput: throughputTable(run),
     command: `\`quorate ctl version\` takes ${ctl} ms, and \`etcdctl version\` takes ${etcdctl} ms.`,
-    headline: headline(run),
+    headline: headline(run.three),
   });
 }
 
@@ -39,18 +39,13 @@ function throughputTable({ three, one, plain }: Run): string {
   const rows = [...new Set([...three.rows, ...plain.rows])].map((row) => [
     row,
     ...three.mediansOf(row),
-    ...[three, one, plain].map((figures) => figures.ratioOf(row)),
+    ...[three, one, plain].map((figures) => ratioCell(figures.ratioOf(row))),
   ]);
   return toTable(["keys or events per second", ...heads], rows);
 }
 
-function headline({ three, day }: Run): string {
+function headline(three: Figures): string {
   const times = (row = ""): string => `${three.ratioOf(row).toFixed(1)} times`;
   const [update, get, create] = ["update", "get", "create"].map((each) => times(PHASES[each]?.row));
-  const [worst] = Object.values(PHASES)
-    .map(({ row }) => row)
-    .toSorted((a, b) => three.ratioOf(a) - three.ratioOf(b));
-  const atRest = day.ratioOf(`${DAY[AT_REST]?.title}: ${DAY_FIGURES.cpu}`).toFixed(1);
-  return `  They serve ${update} as many updates as etcd, ${get} as many gets, and ${create} as many creates.
-  Their worst row is "${worst}", at ${times(worst)}. They use ${times(MEMORY_ROW)} the memory, and ${atRest} times the CPU time at rest.`;
+  return `  Three members on two cores serve ${update} as many updates as etcd, ${get} as many gets, and ${create} as many creates, with ${times(MEMORY_ROW)} the memory.`;
 }

@@ -10,7 +10,9 @@ const rows = ROWS.filter(({ name }) => DEFAULT_ROWS.test(name));
 const busy = { eventSeconds: 0.125, listSeconds: 12.6 };
 const measured = rows.map((row) => {
   const [badPercent, silenceSeconds] = row.on === "leader" ? [1.25, 3] : [77.7, 2];
-  return { row, outcomes: [{ badPercent, silenceSeconds, busy }, null] };
+  const own = { badPercent, silenceSeconds, busy };
+  const oldRelease = row.busy === undefined ? [] : [own];
+  return { row, outcomes: [own, null, ...oldRelease] };
 });
 
 it("--write gives each line of the page the figures of its rows, and changes no title", () => {

@@ -59,7 +59,7 @@ function titleOf({ name }: Row): string {
   return name.replace(/^(basic|strength|busy): /, "").replace(/, (leader|follower)$/, "");
 }
 
-/** Has the highest figure of each side. */
+/** Has the highest figure of Quorate and of etcd. The page leaves out the old release that some rows are also judged by. */
 function cellOf(rows: readonly RowOutcomes[], figureOf: Figure, digits: number): string {
   const ofSide = (side: number): string => {
     const figures = rows.flatMap(({ outcomes }) => {
@@ -69,5 +69,8 @@ function cellOf(rows: readonly RowOutcomes[], figureOf: Figure, digits: number):
     const highest = Math.max(...figures);
     return figures.length === 0 ? "-" : String(+highest.toFixed(highest < 10 ? digits : 0));
   };
-  return (rows[0]?.outcomes ?? []).map((_, side) => ofSide(side)).join(" / ");
+  return (rows[0]?.outcomes ?? [])
+    .slice(0, 2)
+    .map((_, side) => ofSide(side))
+    .join(" / ");
 }

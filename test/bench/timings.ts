@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- timings [TEST…]`: runs the tests that record timings, one at a time, and fails if a figure exceeds its limit
  * or is missing. A test is named as in `TIMINGS`. The tests of excessive clients run a second time, with network threads.
+ * On two cores, the latency beside a catch-up occasionally misses its limit, and the cause is not known.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
