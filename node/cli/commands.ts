@@ -6,8 +6,10 @@ import { QuorateError } from "../../src/base/errors.ts";
 import {
   type Command,
   commandLines,
-  nextWords,
   commandsInGroup,
+  findCommand,
+  helpTopic,
+  nextWords,
 } from "../../src/process/command.ts";
 import {
   CLEAR_LINE,
@@ -104,6 +106,8 @@ export const COMMANDS: readonly ListedCommand[] = [
   },
 ];
 
+const QUORATE = { commands: COMMANDS, loadsFlagsLater: true } as const;
+
 /**
  * Returns all commands and subcommands with their flags, for shell completion and the reference page. `about` is the description
  * in a command's --help, and is absent if the command parses its arguments itself. With `firstWord`, only the modules of commands
@@ -127,14 +131,30 @@ export async function loadCommands(
 
 /** Runs the command whose name `args` starts with, and resolves with the exit code. Rejects only after a bug. */
 export async function runCommand(args: readonly string[], io: CommandIo): Promise<number> {
-  const [name = "", ...rest] = args;
-  if (name === "help") return await runHelp(rest, io);
-  if (!nextWords(COMMANDS, "").includes(name)) {
+  const [name = ""] = args;
+  if (name === "help") return await runHelp(args.slice(1), io);
+  const { command, group, word, rest } = findCommand(QUORATE, args);
+  if (command === undefined && group === "") {
     io.stderr.write(`${programOf()}: unknown command '${name}': ${await hintFor(name)}\n`);
     return EXIT_USAGE;
   }
   try {
-    return await runNamed(name, rest, io);
+    if (command !== undefined) {
+      const module = await command.load();
+      if ("run" in module) return await module.run(rest, io);
+      const { runOffline } = await import("./offline/command.ts");
+      return await runOffline(command.words, module.COMMAND, rest, io);
+    }
+    const [parent, subcommands] = [`${programOf()} ${group}`, nextWords(COMMANDS, group)];
+    if (word !== undefined && helpTopic(QUORATE, args) === null) {
+      const { hint, similarName } = await import("./base/hints.ts");
+      const advice = hint(similarName(word, subcommands), parent);
+      throw new QuorateError("configuration", `unknown command '${word}': ${advice}`);
+    }
+    const usage = `Usage: ${parent} ${subcommands.join("|")} [arguments]`;
+    const lines = commandLines(commandsInGroup(COMMANDS, group));
+    printHelp(io, `${usage}\n\n${lines}\nEach has a --help of its own.\n`);
+    return 0;
   } catch (thrown) {
     if (io.isTerminal) io.stderr.write(CLEAR_LINE);
     if (io.signal.aborted) return ENDED_BY_SIGNAL;
@@ -146,34 +166,6 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   }
 }
 
-/** Runs the command that `words` names. If `words` names a group, such as `snapshot`, takes the next word from `args`. */
-async function runNamed(words: string, args: readonly string[], io: CommandIo): Promise<number> {
-  const module = await COMMANDS.find((listed) => listed.words === words)?.load();
-  if (module !== undefined && "run" in module) return await module.run(args, io);
-  const { runOffline, usageError } = await import("./offline/command.ts");
-  if (module !== undefined) return await runOffline(words, module.COMMAND, args, io);
-  // No command has this name, so it names a group.
-  const subcommands = nextWords(COMMANDS, words);
-  const [first = "help"] = args;
-  // Flags may precede the subcommand, as in `wal --data-dir DIR verify`.
-  const candidates = first.startsWith("-") ? args : [first];
-  const word = candidates.find((arg) => subcommands.includes(arg));
-  if (word !== undefined)
-    return await runNamed(`${words} ${word}`, args.toSpliced(args.indexOf(word), 1), io);
-  if (first === "help" || args.includes("--help") || args.includes("-h")) {
-    const lines = commandLines(commandsInGroup(COMMANDS, words));
-    printHelp(
-      io,
-      `Usage: ${programOf()} ${words} ${subcommands.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
-    );
-    return 0;
-  }
-  const { hint, similarName: similar } = await import("./base/hints.ts");
-  throw usageError(
-    `unknown command '${first}': ${hint(similar(first, subcommands), `${programOf()} ${words}`)}`,
-  );
-}
-
 /** `quorate help [COMMAND…]`. */
 async function runHelp(words: readonly string[], io: CommandIo): Promise<number> {
   if (isCommand(words)) return await runCommand([...words, "--help"], io);
@@ -183,18 +175,14 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 
 /** Returns advice for an unknown command. If the user probably means a command that only `ctl` has, suggests it with `ctl`. */
 async function hintFor(name: string): Promise<string> {
-  const {
-    missingCommandAdvice: absence,
-    hint,
-    meantBy,
-    similarName: similar,
-  } = await import("./base/hints.ts");
+  const { missingCommandAdvice, hint, meantBy, similarName } = await import("./base/hints.ts");
   const topNames = nextWords(COMMANDS, "");
   const ctlNames = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
   const guess = ctlNames.includes(name)
     ? name
-    : (meantBy(name) ?? similar(name, [...topNames, ...ctlNames]));
+    : (meantBy(name) ?? similarName(name, [...topNames, ...ctlNames]));
   const isOnlyInCtl = guess !== null && ctlNames.includes(guess) && !topNames.includes(guess);
+  const meant = isOnlyInCtl ? asCalled(`quorate ctl ${guess}`) : guess;
   // A command of etcd that Quorate lacks has advice of its own, which takes precedence over the guess.
-  return absence(name) ?? hint(isOnlyInCtl ? asCalled(`quorate ctl ${guess}`) : guess, programOf());
+  return missingCommandAdvice(name) ?? hint(meant, programOf());
 }

@@ -1,5 +1,6 @@
 /** Entry point of `npm run deploy`, `undeploy`, `release`, `images` and `tarball`. */
 import { ETCD_VERSION } from "../../src/base/version.ts";
+import { type Command, findCommand } from "../../src/process/command.ts";
 import {
   describeProblem,
   type FlagProblem,
@@ -14,64 +15,65 @@ import { images, release } from "./release.ts";
 import { ARCHITECTURES, tarball } from "./tarball.ts";
 import { undeploy } from "./undeploy.ts";
 
-/** The flags of all scripts. A help text ends with the flag's default in parentheses, if there is one. */
-const FLAGS = {
+// A flag's help text ends with its default in parentheses, if there is one.
+const CLUSTER = {
   context: text(null, "context of the kubeconfig (the current one)"),
   namespace: text(null, "namespace of the sample cluster (that of the context)"),
+};
+const IMAGE = {
   registry: text(null, "HOST/PATH, under which the image is named quorate"),
   builder: text(null, `${BUILDERS.join(", ")} (the first that works)`),
-  "storage-class": text(null, "StorageClass of the sample cluster (the default one)"),
-  output: text(null, "folder for the files (release)"),
-  architecture: text(null, `${ARCHITECTURES.join(" or ")} (that of this machine)`),
-  "etcd-version": text(
-    null,
-    `version in the name of the top folder, if an installer expects another (${ETCD_VERSION})`,
-  ),
 };
+const output = text(null, "folder for the files (release)");
 /** The width of the column of flag names in the help. */
 const NAME_COLUMNS = 18;
-type Flag = keyof typeof FLAGS;
-type Values = Partial<Record<Flag, string>>;
+type Values = Readonly<Record<string, string>>;
 
-interface Script {
-  readonly description: string;
-  readonly flags: readonly Flag[];
-  run(values: Values): void | Promise<void>;
-}
-
-const SCRIPTS: Readonly<Record<string, Script>> = {
-  deploy: {
-    description:
-      "Builds the image, loads it into kind, minikube or k3d or pushes it to --registry, and installs the operator and a cluster.",
-    flags: ["context", "namespace", "registry", "builder", "storage-class"],
+const SCRIPTS: readonly (Command & { run(values: Values): void | Promise<void> })[] = [
+  {
+    words: "deploy",
+    help: "Builds the image, loads it into kind, minikube or k3d or pushes it to --registry, and installs the operator and a cluster.",
+    flags: {
+      ...CLUSTER,
+      ...IMAGE,
+      "storage-class": text(null, "StorageClass of the sample cluster (the default one)"),
+    },
     run: deploy,
   },
-  undeploy: {
-    description: "Deletes what `npm run deploy` has created, and keeps the data.",
-    flags: ["context", "namespace"],
+  {
+    words: "undeploy",
+    help: "Deletes what `npm run deploy` has created, and keeps the data.",
+    flags: CLUSTER,
     run: undeploy,
   },
-  release: {
-    description:
-      "Builds images, tarballs, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
-    flags: ["registry", "builder", "output"],
+  {
+    words: "release",
+    help: "Builds images, tarballs, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
+    flags: { ...IMAGE, output },
     run: release,
   },
-  images: {
-    description:
-      "Builds only the images of a release, for this machine's architecture. Publishes nothing.",
-    flags: ["registry", "builder", "output"],
+  {
+    words: "images",
+    help: "Builds only the images of a release, for this machine's architecture. Publishes nothing.",
+    flags: { ...IMAGE, output },
     run: images,
   },
-  tarball: {
-    description:
-      "Builds a tarball for Linux with etcd, etcdctl and etcdutl, which need no Node.js.",
-    flags: ["architecture", "etcd-version", "output"],
+  {
+    words: "tarball",
+    help: "Builds a tarball for Linux with etcd, etcdctl and etcdutl, which need no Node.js.",
+    flags: {
+      architecture: text(null, `${ARCHITECTURES.join(" or ")} (that of this machine)`),
+      "etcd-version": text(
+        null,
+        `version in the name of the top folder, if an installer expects another (${ETCD_VERSION})`,
+      ),
+      output,
+    },
     run: tarball,
   },
-};
+];
 
-function readFlags(name: string, table: FlagTable, args: string[]): Values {
+function readFlags(name: string, table: FlagTable, args: readonly string[]): Values {
   const flags = Object.keys(table);
   // npm takes the flags before `--` as its own settings, and passes them on only as `npm_config_` variables. Without this check,
   // the command would silently use another context than the one that the user named. `registry` is exempt, because npm has a
@@ -89,17 +91,14 @@ function readFlags(name: string, table: FlagTable, args: string[]): Values {
   return values;
 }
 
-const [name = "", ...args] = process.argv.slice(2);
 try {
-  const script = SCRIPTS[name];
-  if (script === undefined)
-    throw new Failure(`The commands are ${Object.keys(SCRIPTS).join(", ")}.`);
-  const table = Object.fromEntries(script.flags.map((flag) => [flag, FLAGS[flag]]));
-  if (args.includes("--help"))
-    say(
-      `npm run ${name} -- [FLAGS]\n\n${script.description}\n\n${flagHelp(table, NAME_COLUMNS).trimEnd()}`,
-    );
-  else await script.run(readFlags(name, table, args));
+  const { command, rest } = findCommand({ commands: SCRIPTS }, process.argv.slice(2));
+  if (command === undefined)
+    throw new Failure(`The commands are ${SCRIPTS.map(({ words }) => words).join(", ")}.`);
+  const { words, help, flags = {} } = command;
+  if (rest.includes("--help"))
+    say(`npm run ${words} -- [FLAGS]\n\n${help}\n\n${flagHelp(flags, NAME_COLUMNS).trimEnd()}`);
+  else await command.run(readFlags(words, flags, rest));
 } catch (thrown) {
   if (!(thrown instanceof Failure)) throw thrown;
   process.stderr.write(`\n${thrown.message}\n`);

@@ -4,7 +4,14 @@
  * Some commands, such as `doctor` and `history`, are passed on to the `quorate ctl` command of the same name. For such a passed
  * command, the plugin parses only the cluster's name and its own global flags, and leaves the other words to `quorate ctl`.
  */
-import { commandHelp, fitsUsage, flagLines, synopsis } from "../../src/process/command.ts";
+import {
+  commandHelp,
+  findCommand,
+  fitsUsage,
+  flagLines,
+  flagsOfAll,
+  synopsis,
+} from "../../src/process/command.ts";
 import { type Dialect, parseFlags, PLAIN, takesNext } from "../../src/process/flag-parser.ts";
 import type { Flag, FlagTable, FlagValues } from "../../src/process/flag.ts";
 import { ARCHIVE_COMMAND } from "./archive.ts";
@@ -37,11 +44,12 @@ export const COMMANDS: readonly PluginCommand[] = [
 ];
 
 /** The flags of all commands. The parser accepts each of them for every command. */
-export const ALL_FLAGS = COMMANDS.reduce<FlagTable & typeof GLOBAL_FLAGS>(
-  (all, { flags }) => ({ ...all, ...flags }),
-  GLOBAL_FLAGS,
-);
+export const ALL_FLAGS: FlagTable & typeof GLOBAL_FLAGS = {
+  ...GLOBAL_FLAGS,
+  ...flagsOfAll(COMMANDS),
+};
 export const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesOneDash: false };
+export const PLUGIN = { commands: COMMANDS, globals: GLOBAL_FLAGS, dialect: DIALECT };
 
 /** Commands of `quorate ctl` that users are likely to try as commands of the plugin. The error then gives a hint. */
 const CTL_WORDS = ["get", "put", "del", "watch", "txn", "endpoint", "alarm"];
@@ -54,16 +62,9 @@ export interface Arguments {
   readonly ignored: readonly string[];
 }
 
-/** Returns the position of the command, which flags may precede, or -1 if `args` name none. */
-export function indexOfCommand(args: readonly string[]): number {
-  const isFlagValue = (at: number): boolean => takesNext(ALL_FLAGS, args[at - 1] ?? "");
-  return args.findIndex((each, at) => !each.startsWith("-") && !isFlagValue(at));
-}
-
 /** Returns the help of the command that `args` name, or the list of all commands if they name none. */
 export function helpText(args: readonly string[] = []): string {
-  const word = args[indexOfCommand(args)];
-  const named = COMMANDS.find(({ words }) => words === word);
+  const named = findCommand(PLUGIN, args).command;
   const globalFlags = `Flags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
   if (named !== undefined)
     return `Usage: ${commandHelp("kubectl quorate", named, named.help)}\n${globalFlags}`;
@@ -97,9 +98,9 @@ export function splitCtlCommand(args: readonly string[]): Split | null {
       own.push(word, ...words.splice(0, valueWords));
     } else rest.push(word);
   }
-  const command = COMMANDS.find((each) => each.words === rest[0]);
+  const { command, rest: clusterAndCtlArgs } = findCommand({ commands: COMMANDS }, rest);
   return command?.wrapsCtlCommand === true
-    ? { command, globalFlagArgs: own, clusterAndCtlArgs: rest.slice(1) }
+    ? { command, globalFlagArgs: own, clusterAndCtlArgs }
     : null;
 }
 
@@ -139,8 +140,7 @@ export function readArguments(args: readonly string[]): Arguments {
   const split = splitCtlCommand(args);
   if (split !== null) return readPassedArguments(split);
   const line = parseFlags(ALL_FLAGS, args, DIALECT);
-  const [word = "", ...operands] = line.operands;
-  const command = COMMANDS.find(({ words }) => words === word);
+  const { command, word = "", rest: operands } = findCommand({ commands: COMMANDS }, line.operands);
   if (command === undefined) {
     const hint = CTL_WORDS.includes(word)
       ? `did you mean kubectl quorate ctl CLUSTER -- ${word}?`
@@ -159,13 +159,15 @@ export function readArguments(args: readonly string[]): Arguments {
     // --to does no harm if it only repeats the last operand, as in `move-leader kv kv-0 --to=kv-0`.
     const repeatsTarget = name === "to" && value === operands.at(-1);
     if (value !== undefined && !repeatsTarget)
-      throw usageError(`${word} has no --${name}; ${usage}`);
+      throw usageError(`${command.words} has no --${name}; ${usage}`);
   }
   const ignored = [...line.given.keys()].filter(
     (name) => !(name in { ...GLOBAL_FLAGS, ...command.flags }),
   );
   // In kubectl, this flag selects the Kubernetes cluster, so ignoring it would run the command on another one.
   if (ignored.includes("cluster"))
-    throw usageError(`${word} has no --cluster: select the Kubernetes cluster with --context`);
+    throw usageError(
+      `${command.words} has no --cluster: select the Kubernetes cluster with --context`,
+    );
   return { command, flags: line.values, operands, ignored };
 }

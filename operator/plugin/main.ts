@@ -4,16 +4,11 @@ import { constants } from "node:os";
 import { QuorateError } from "../../src/base/errors.ts";
 import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { helpTopic } from "../../src/process/command.ts";
 import { ownCommit } from "../../src/process/commit.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
-import {
-  ctlCommandHelp,
-  helpText,
-  indexOfCommand,
-  readArguments,
-  splitCtlCommand,
-} from "./arguments.ts";
+import { ctlCommandHelp, helpText, PLUGIN, readArguments, splitCtlCommand } from "./arguments.ts";
 import { type ApiConnection, connectApi } from "./connect.ts";
 import { run } from "./run.ts";
 
@@ -24,12 +19,9 @@ const argv = process.argv.slice(2);
 const dashesAt = argv.indexOf("--");
 /** The plugin's own arguments. Those after `--` are passed on to `quorate ctl`. */
 const ownArgs = dashesAt < 0 ? argv : argv.slice(0, dashesAt);
-const commandAt = indexOfCommand(ownArgs);
-const isHelpCommand = ownArgs[commandAt] === "help";
-const hasHelpFlag = ownArgs.includes("--help") || ownArgs.includes("-h");
-if (argv.length === 0 || isHelpCommand || hasHelpFlag) {
+const topic = argv.length === 0 ? [] : helpTopic(PLUGIN, ownArgs);
+if (topic !== null) {
   // Some commands only run `quorate ctl`, and their help comes from there. For any other command, this is null.
-  const topic = isHelpCommand ? ownArgs.toSpliced(commandAt, 1) : ownArgs;
   const ctlCommand = splitCtlCommand(topic);
   const text = ctlCommand === null ? helpText(topic) : await ctlCommandHelp(ctlCommand);
   process.stdout.write(fitText(text, columnsOf(process.stdout)));

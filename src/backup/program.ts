@@ -1,11 +1,18 @@
 /**
- * What the programs `quorate archive` and `quorate-operator transfer` share: how they declare and find their commands, read
- * flags, print help, and run.
+ * What the programs `quorate archive` and `quorate-operator transfer` share: how they declare their commands, read flags,
+ * print help, and run.
  */
 import type { Writable } from "node:stream";
 import { columnsOf, fitText } from "../base/terminal-text.ts";
 import { timeoutSignal } from "../base/timer.ts";
-import { type Command, commandHelp, commandLines } from "../process/command.ts";
+import {
+  type Command,
+  commandHelp,
+  commandLines,
+  findCommand,
+  helpTopic,
+  type Program,
+} from "../process/command.ts";
 import {
   type Dialect,
   describeProblem,
@@ -15,7 +22,12 @@ import {
 } from "../process/flag-parser.ts";
 import type { FlagTable, FlagValues } from "../process/flag.ts";
 import { EVERY_FLAG, ONE_TIME } from "./flags.ts";
-import { misconfigured, TransferError } from "./transfer/result.ts";
+import {
+  misconfigured,
+  toFailure,
+  TransferError,
+  type TransferFailure,
+} from "./transfer/result.ts";
 
 /** What a program needs from its process. */
 export interface ProcessIo {
@@ -44,6 +56,15 @@ export type Given = ReadonlyMap<string, string>;
 export interface Runnable<Result> extends Command {
   readonly flags: FlagTable;
   readonly run: (given: Given, io: TransferIo) => Promise<Result>;
+}
+
+export interface BackupProgram<Result> extends Program<Runnable<Result>> {
+  /** The words that start the program. */
+  readonly name: string;
+  /** The error message for each reason of an abort. */
+  readonly abortMessages: Readonly<Record<"Interrupted" | "DeadlineExceeded", string>>;
+  /** Throws if the path of --result cannot be used. */
+  readonly checkResultFile?: (path: string) => void;
 }
 
 const DIALECT: Dialect = {
@@ -76,32 +97,32 @@ export function optionsOf<Own extends FlagTable>(flags: Own, given: Given): Flag
   return readFlags(flags, given, DIALECT).values;
 }
 
-export function findCommand<Each extends Command>(commands: readonly Each[], name: string): Each {
-  const names = commands.map(({ words }) => words).join(", ");
-  const found = commands.find(({ words }) => words === name);
-  return found ?? misconfigured(`unknown command '${name}', must be one of ${names}`);
-}
-
-/** Returns the path of --result. It is read separately, because errors in the other flags are reported in that file too. */
-export function resultPathOf(given: Given): string | null {
-  return optionsOf({ result: ONE_TIME.result }, given).result;
-}
-
-/** Runs a command, and aborts it after --deadline-seconds. `abortMessages` has the error message for each reason of an abort. */
+/** Runs the command that `args` name, and aborts it after --deadline-seconds. `resultFile` is the path of --result. */
 export async function runOnce<Result>(
-  { run }: Runnable<Result>,
-  given: Given,
+  program: BackupProgram<Result>,
+  args: readonly string[],
   io: TransferIo,
-  abortMessages: Readonly<Record<"Interrupted" | "DeadlineExceeded", string>>,
-): Promise<Result> {
-  const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
+): Promise<{ readonly outcome: Result | TransferFailure; readonly resultFile: string | null }> {
+  const { command: found, word = "", rest } = findCommand(program, args);
+  let resultFile: string | null = null;
+  let signal: AbortSignal | null = null;
   try {
-    return await run(given, { ...io, signal: AbortSignal.any([io.signal, deadline]) });
+    const given = scanOptions(rest);
+    // --result is read first, because errors in the other flags are reported in that file too.
+    const path = optionsOf({ result: ONE_TIME.result }, given).result;
+    if (path !== null) program.checkResultFile?.(path);
+    resultFile = path;
+    const names = program.commands.map(({ words }) => words).join(", ");
+    const { run } = found ?? misconfigured(`unknown command '${word}', must be one of ${names}`);
+    const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
+    signal = AbortSignal.any([io.signal, deadline]);
+    return { outcome: await run(given, { ...io, signal }), resultFile };
   } catch (thrown) {
-    if (!io.signal.aborted && !deadline.aborted) throw thrown;
+    if (signal?.aborted !== true) return { outcome: toFailure(thrown), resultFile };
     // After an abort the operation may fail with any error; the reason of the abort is what matters.
     const reason = io.signal.aborted ? "Interrupted" : "DeadlineExceeded";
-    throw new TransferError(reason, abortMessages[reason]);
+    const message = program.abortMessages[reason];
+    return { outcome: { kind: "failure", reason, message }, resultFile };
   }
 }
 
@@ -116,17 +137,18 @@ export async function timed<Result>(
 
 /** Prints the help of a command or of the program if the arguments ask for it, and returns whether they do. */
 export function maybeHelp(
-  program: string,
-  commands: readonly Command[],
+  program: BackupProgram<unknown>,
   args: readonly string[],
   { stdout }: ProcessIo,
 ): boolean {
-  if (args[0] !== "help" && !args.includes("--help") && !args.includes("-h")) return false;
-  const found = commands.find(({ words }) => words === args[args[0] === "help" ? 1 : 0]);
+  const topic = helpTopic(program, args);
+  if (topic === null) return false;
+  const { name, commands } = program;
+  const found = findCommand(program, topic).command;
   const text =
     found === undefined
-      ? `${program} COMMAND [FLAGS]\n\n${commandLines(commands)}\n'${program} COMMAND --help' lists the flags of a command.\n`
-      : commandHelp(program, found, found.help);
+      ? `${name} COMMAND [FLAGS]\n\n${commandLines(commands)}\n'${name} COMMAND --help' lists the flags of a command.\n`
+      : commandHelp(name, found, found.help);
   stdout.write(fitText(`Usage: ${text}`, columnsOf(stdout)));
   return true;
 }

@@ -1,9 +1,11 @@
 /**
- * Declares the fields that all commands of `quorate`, the kubectl plugin, and the backup program have, and derives help texts and
- * shell completion from them. A group is the first words of some commands' names, such as `lease`.
+ * Declares the fields that all commands have, finds the command that a command line names, and derives help texts. Every program
+ * with commands uses this file, and adds its own texts and exit codes. A group is the first words of some commands' names, such
+ * as `lease`. The group "" has all commands.
  */
 import type { CommandWords } from "../base/command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
+import { type Dialect, PLAIN, takesNext } from "./flag-parser.ts";
 import * as flag from "./flag.ts";
 
 export interface Command<
@@ -17,6 +19,29 @@ export interface Command<
   /** One line. */
   readonly help: string;
   readonly flags?: OwnFlags;
+}
+
+/** The commands of a program, and where their names may be. By default, a command line begins with the command's whole name. */
+export interface Program<Each extends Command = Command> {
+  /** In the order of --help. */
+  readonly commands: readonly Each[];
+  /** The commands whose words can be abbreviated to an unambiguous prefix. */
+  readonly abbreviated?: readonly Each[];
+  /** The flags of all commands. If they are declared, any flag may precede a word, as in `-w json member list`. */
+  readonly globals?: flag.FlagTable;
+  readonly dialect?: Dialect;
+  /** Set if flags may precede a subcommand but are not loaded yet. The first argument that names a subcommand then counts. */
+  readonly loadsFlagsLater?: true;
+}
+
+export interface Found<Each extends Command> {
+  readonly command?: Each;
+  /** The group in which the search has ended. */
+  readonly group: string;
+  /** The word that names nothing in `group`. Absent if there is a command, or if the arguments have no further word. */
+  readonly word?: string;
+  /** The arguments without the words that were read. */
+  readonly rest: readonly string[];
 }
 
 export type NoFlags = Readonly<Record<never, flag.Flag>>;
@@ -33,6 +58,53 @@ export const HELP_FLAG = { help: flag.boolean(false, "print this help", { short:
 
 const NAME_COLUMNS = 36;
 const PLACEHOLDERS = { text: "VALUE", integer: "N", duration: "DURATION", boolean: undefined };
+
+/** Finds the command that `args` name within `group`. */
+export function findCommand<Each extends Command>(
+  program: Program<Each>,
+  args: readonly string[],
+  group = "",
+): Found<Each> {
+  const at = indexOfWord(program, args, group);
+  const word = args[at];
+  if (word === undefined) return { group, rest: args };
+  const rest = args.toSpliced(at, 1);
+  const [name, ...others] = nextWords(program.commands, group).includes(word)
+    ? [word]
+    : nextWords(program.abbreviated ?? [], group).filter((each) => each.startsWith(word));
+  if (name === undefined || others.length > 0) return { group, word, rest };
+  const words = `${group} ${name}`.trim();
+  const command = program.commands.find((each) => each.words === words);
+  return command === undefined ? findCommand(program, rest, words) : { command, group, rest };
+}
+
+/** Returns the position of the word that follows those of `group`, or -1 if there is none before `--`. */
+function indexOfWord(program: Program, args: readonly string[], group: string): number {
+  const { commands, globals, dialect = PLAIN, loadsFlagsLater } = program;
+  if (loadsFlagsLater && group !== "" && args[0]?.startsWith("-") === true) {
+    const at = args.findIndex((arg) => nextWords(commands, group).includes(arg));
+    return Math.max(at, 0);
+  }
+  if (globals === undefined) return 0;
+  const table = { ...flagsOfAll(commandsInGroup(commands, group)), ...globals };
+  for (let at = 0, arg = args[0]; arg !== undefined && arg !== "--"; arg = args[++at]) {
+    if (!arg.startsWith("-")) return at;
+    const mayBeValue = dialect.takesDashedValues || args[at + 1]?.startsWith("-") === false;
+    if (mayBeValue && takesNext(table, arg)) at++;
+  }
+  return -1;
+}
+
+/** If `args` have the word `help` or a help flag, returns the arguments that name the topic. Otherwise returns null. */
+export function helpTopic(program: Program, args: readonly string[]): readonly string[] | null {
+  const { word, rest } = findCommand(program, args);
+  if (word === "help") return rest;
+  return args.includes("--help") || args.includes("-h") ? args : null;
+}
+
+export function flagsOfAll(commands: readonly Command[]): flag.FlagTable {
+  return Object.fromEntries(commands.flatMap(({ flags = {} }) => Object.entries(flags)));
+}
 
 /** The names of the operands that a usage requires, and how many it allows. */
 export function operandsOf({ usage = "" }: Pick<Command, "usage">): {

@@ -1,14 +1,14 @@
 /** Runs `quorate ctl`, which has etcdctl's commands, arguments, output, and exit codes, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/error.ts";
-import { fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
+import { findCommand, fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
 import { variablesOf } from "../base/variables.ts";
 import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
-import { parseLine, takeWord } from "./flags.ts";
+import { parseLine } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
-import { ctlWith, findCommand, type Found } from "./tool.ts";
+import { commandOrHelp, ctlWith, type Tool } from "./tool.ts";
 
 /**
  * Pairs of flags of which the second takes precedence if both are set. The command line must still win over the environment, so
@@ -39,40 +39,35 @@ export const FREQUENT_COMMANDS: ReadonlyMap<string, Load> = new Map<string, Load
 ]);
 
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
-  return await runTool(GLOBAL_FLAGS, io, () => loadCommand(args));
+  // With no commands to choose from, the search ends at the first word.
+  const load = FREQUENT_COMMANDS.get(findCommand(ctlWith([]), args).word ?? "");
+  const tool = load === undefined ? (await import("./commands.ts")).CTL : ctlWith(await load());
+  return await runTool(tool, args, io);
 }
 
-/**
- * Runs a command of `quorate ctl` or of `etcdutl`. `find` returns the command, or a help text to print instead. `globals` are the
- * flags that every command of the tool takes. Resolves with the exit code that etcd's tools would use, or with ENDED_BY_SIGNAL.
- */
-export async function runTool(
-  globals: FlagTable,
-  io: CommandIo,
-  find: () => Promise<Found | string> | Found | string,
-): Promise<number> {
+/** Runs a command of `quorate ctl` or of `etcdutl`. Resolves with the exit code of etcd's tools, or with ENDED_BY_SIGNAL. */
+export async function runTool(tool: Tool, args: readonly string[], io: CommandIo): Promise<number> {
   let context: Context<FlagTable> | null = null;
   let atSignal: CtlCommand["atSignal"];
   try {
-    const found = await find();
+    const found = commandOrHelp(tool, args);
     if (typeof found === "string") {
       printHelp(io, found);
       return Exit.success;
     }
-    const { command, rest } = found;
+    const { command, rest, given } = found;
     ({ atSignal } = command);
-    const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...globals };
+    const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...tool.globals };
     // The line is parsed twice, because its flags determine which environment variables apply.
-    const { isOnLine } = parseLine(table, rest);
     const overruledFlags: readonly string[] = COMPETING_FLAGS.flatMap(([first, second]) =>
-      isOnLine(first) ? second : [],
+      given.has(first) ? second : [],
     );
     const flagsFromEnvironment = Object.keys(GLOBAL_FLAGS).filter(
       (name) => !overruledFlags.includes(name),
     );
     const variables = variablesOf(io.environment, flagsFromEnvironment);
     const line = parseLine(table, rest, variables);
-    context = await Context.open(line, io, command);
+    context = await Context.open({ ...line, isOnLine: (name) => given.has(name) }, io, command);
     // `misuse` is etcdctl's message for a wrong number of arguments. A command without it takes any number.
     if (command.misuse !== undefined && !fitsUsage(command, line.args))
       throw badArgs(command.misuse);
@@ -98,12 +93,4 @@ function exitCodeOf(thrown: unknown): number {
   // etcdctl authenticates when it connects, so a wrong password is a connection error.
   const isLogin = thrown instanceof ClientError && thrown.is("authFailed");
   return isLogin ? Exit.badConnection : Exit.error;
-}
-
-async function loadCommand(args: readonly string[]): Promise<Found | string> {
-  const load = FREQUENT_COMMANDS.get(takeWord(GLOBAL_FLAGS, args).word ?? "");
-  if (load === undefined) return findCommand((await import("./commands.ts")).CTL, args);
-  const commands = await load();
-  const commandsThatAllowAbbreviation = commands;
-  return findCommand(ctlWith(commands, commandsThatAllowAbbreviation), args);
 }

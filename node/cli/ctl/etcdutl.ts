@@ -5,8 +5,9 @@ import { command } from "./context.ts";
 import { runTool } from "./ctl.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { DEFRAG_FLAGS, defragDirectory, HASHKV_COMMAND, SNAPSHOT_FILE_COMMANDS } from "./files.ts";
+import { PFLAG } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
-import { findCommand, type Tool } from "./tool.ts";
+import type { Tool } from "./tool.ts";
 import { VERSION_COMMAND } from "./version.ts";
 
 const COMMANDS = [
@@ -32,7 +33,8 @@ const ETCDUTL: Tool = {
   about: "This is Quorate under the name etcdutl. It works on snapshots and on stopped members.",
   commands: COMMANDS,
   abbreviated: COMMANDS,
-  flags: {
+  dialect: PFLAG,
+  globals: {
     "write-out": GLOBAL_FLAGS["write-out"],
     timeout: flag.duration(
       "10s",
@@ -44,4 +46,4 @@ const ETCDUTL: Tool = {
 
 export const run: RunCommand = async (args, io) =>
   // etcdutl reads no environment variables.
-  await runTool(ETCDUTL.flags, { ...io, environment: {} }, () => findCommand(ETCDUTL, args));
+  await runTool(ETCDUTL, args, { ...io, environment: {} });

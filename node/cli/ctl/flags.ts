@@ -2,11 +2,12 @@
 import { suggestName } from "../../../src/base/nearest.ts";
 import type { Flag, FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import {
+  type CommandLine,
   type Dialect,
   type FlagProblem,
+  type Flags,
   readFlags,
   scanFlags,
-  takesNext,
 } from "../../../src/process/flag-parser.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import { parseInt64, quote } from "./go-text.ts";
@@ -19,7 +20,7 @@ export interface Line<Table extends FlagTable> {
   readonly argsBeforeDashes: number | null;
 }
 
-const PFLAG: Dialect = {
+export const PFLAG: Dialect = {
   takesOperands: true,
   takesOneDash: false,
   takesDashedValues: true,
@@ -35,17 +36,16 @@ const PFLAG: Dialect = {
 
 /**
  * Parses a command line. `fromEnvironment` has the flag values from environment variables, which the command line overrides. In
- * the result, `isSet` is true for a flag from either place, and `isOnLine` only for a flag on the command line.
+ * the result, `isSet` is true for a flag from either place, and `given` has only the flags on the command line.
  */
 export function parseLine<Table extends FlagTable>(
   table: Table,
   words: readonly string[],
   fromEnvironment: readonly (readonly [name: string, text: string])[] = [],
-): Line<Table> & Readonly<Record<"isSet" | "isOnLine", (name: keyof Table & string) => boolean>> {
+): Line<Table> & Pick<Flags<Table>, "isSet"> & Pick<CommandLine, "given"> {
   const { given, operands, operandsBeforeDashes } = scanFlags(table, words, PFLAG);
   const { values, isSet } = readFlags(table, new Map([...fromEnvironment, ...given]), PFLAG);
-  const isOnLine = (name: string): boolean => given.has(name);
-  return { flags: values, isSet, isOnLine, args: operands, argsBeforeDashes: operandsBeforeDashes };
+  return { flags: values, isSet, given, args: operands, argsBeforeDashes: operandsBeforeDashes };
 }
 
 function pflagMessage(problem: FlagProblem): string {
@@ -81,19 +81,4 @@ function integerError(text: string): string | null {
   } catch (thrown) {
     return messageOf(thrown);
   }
-}
-
-/**
- * Separates the next word of a command's name from the other arguments. Flags of `table` and their values may precede it: in
- * `--endpoints a:2379 member list`, the word is `member`. There is no word after `--`.
- */
-export function takeWord(
-  table: FlagTable,
-  args: readonly string[],
-): { readonly word: string | undefined; readonly rest: readonly string[] } {
-  for (let at = 0, arg = args[0]; arg !== undefined && arg !== "--"; arg = args[at]) {
-    if (!arg.startsWith("-")) return { word: arg, rest: args.toSpliced(at, 1) };
-    at += takesNext(table, arg) ? 2 : 1;
-  }
-  return { word: undefined, rest: args };
 }

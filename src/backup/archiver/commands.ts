@@ -22,12 +22,10 @@ import {
   WORK,
 } from "../flags.ts";
 import {
+  type BackupProgram,
   command,
-  findCommand,
-  type Given,
   maybeHelp,
   type ProcessIo,
-  resultPathOf,
   type Runnable,
   runOnce,
   scanOptions,
@@ -76,11 +74,6 @@ type Outcome = TransferResult | ArchiveStatus | null;
 
 /** The flags of all commands that end by themselves. */
 const COMMON = { ...PLACE, ...ONE_TIME, ...STORE };
-
-const ABORT_MESSAGES = {
-  Interrupted: "it was interrupted by a signal",
-  DeadlineExceeded: "it took longer than --deadline-seconds",
-};
 
 const runArchiver = command(
   {
@@ -257,9 +250,19 @@ export const SUBCOMMANDS: readonly Runnable<Outcome>[] = [
   prove,
 ];
 
+const ARCHIVE: BackupProgram<Outcome> = {
+  name: "quorate archive",
+  commands: SUBCOMMANDS,
+  abortMessages: {
+    Interrupted: "it was interrupted by a signal",
+    DeadlineExceeded: "it took longer than --deadline-seconds",
+  },
+  checkResultFile,
+};
+
 /** Runs `quorate archive`, and resolves with the exit code. `args` are the arguments after "archive". */
 export async function run(args: readonly string[], io: ProcessIo): Promise<number> {
-  if (maybeHelp("quorate archive", SUBCOMMANDS, args.length > 0 ? args : ["help"], io)) return 0;
+  if (maybeHelp(ARCHIVE, args.length > 0 ? args : ["help"], io)) return 0;
   if (args[0] !== runArchiver.words)
     return await runArchive(args, transferIo(io), columnsOf(io.stdout) !== null);
   // `archive run` is a service, so it has no deadline, and reports errors to its log.
@@ -283,39 +286,25 @@ export async function runArchive(
   io: TransferIo,
   isTerminal = false,
 ): Promise<number> {
-  const [name = "", ...rest] = args;
-  let resultFile: string | null = null;
-  let outcome: Outcome;
-  try {
-    const given = scanOptions(rest);
-    resultFile = checkedResultFile(given);
-    outcome = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORT_MESSAGES);
-  } catch (thrown) {
-    outcome = toFailure(thrown);
-  }
+  const { outcome, resultFile } = await runOnce(ARCHIVE, args, io);
   if (outcome === null) return 0;
   const json = "kind" in outcome ? encodeResult(outcome) : JSON.stringify(outcome);
   // A failure's message goes to standard error on a terminal, and also for `extract`, whose standard output is the input of
   // another command.
-  if ("message" in outcome && (isTerminal || name === "extract")) io.log(outcome.message);
+  if ("message" in outcome && (isTerminal || args[0] === "extract")) io.log(outcome.message);
   else io.print(isTerminal ? outcomeText(outcome) : json);
   if (resultFile !== null) writeFileSync(resultFile, json);
   return "kind" in outcome ? exitCodeOf(outcome, "archive") : 0;
 }
 
-/**
- * Returns the path of --result, after checking that it is writable. A wrong path must not fail a command after its work is done.
- */
-function checkedResultFile(given: Given): string | null {
-  const path = resultPathOf(given);
+/** Checks that the path of --result is writable. A wrong path must not fail a command after its work is done. */
+function checkResultFile(path: string): void {
   try {
-    if (path === null) return null;
     const found = statSync(path, { throwIfNoEntry: false });
     if (found?.isDirectory() === true) throw new Error("it is a directory");
     accessSync(found === undefined ? dirname(path) : path, constants.W_OK);
-    return path;
   } catch (thrown) {
-    return misconfigured(`--result=${path} cannot be written: ${toFailure(thrown).message}`);
+    misconfigured(`--result=${path} cannot be written: ${toFailure(thrown).message}`);
   }
 }
 

@@ -26,14 +26,12 @@ import {
   TARGET,
 } from "../flags.ts";
 import {
+  type BackupProgram,
   command,
-  findCommand,
   maybeHelp,
   type ProcessIo,
-  resultPathOf,
   type Runnable,
   runOnce,
-  scanOptions,
   timed,
   type TransferIo,
   transferIo,
@@ -82,11 +80,6 @@ type StoredDataOptions = FlagValues<typeof STORED_DATA_FLAGS>;
 const BACKUP_FOLDER_FLAGS = { ...PLACE, "backup-namespace": BACKUP["backup-namespace"] };
 /** How long a backup may take to look at the other backups in its folder. */
 const REVIEW_MS_MAX = 60_000;
-
-const ABORT_MESSAGES = {
-  Interrupted: "the transfer was interrupted by a signal",
-  DeadlineExceeded: "the transfer exceeded its deadline",
-};
 
 const backup = command(
   {
@@ -284,30 +277,28 @@ export const SUBCOMMANDS: readonly Runnable<TransferResult>[] = [
   relay,
 ];
 
+const TRANSFER: BackupProgram<TransferResult> = {
+  name: "quorate-operator transfer",
+  commands: SUBCOMMANDS,
+  abortMessages: {
+    Interrupted: "the transfer was interrupted by a signal",
+    DeadlineExceeded: "the transfer exceeded its deadline",
+  },
+};
+
 /** Runs the program with the arguments that follow "transfer", and resolves with the exit code. */
 export async function run(args: readonly string[], io: ProcessIo): Promise<number> {
-  if (maybeHelp("quorate-operator transfer", SUBCOMMANDS, args, io)) return 0;
+  if (maybeHelp(TRANSFER, args, io)) return 0;
   return await runTransfer(args, transferIo(io));
 }
 
 /** Runs one command, and resolves with the exit code: 0 for success, 1 for a failure, or 2 if a retry cannot help. */
-export async function runTransfer(
-  [name = "", ...args]: readonly string[],
-  io: TransferIo,
-): Promise<number> {
-  let resultFile: string | null = null;
-  let result: TransferResult;
-  try {
-    const given = scanOptions(args);
-    resultFile = resultPathOf(given);
-    result = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORT_MESSAGES);
-  } catch (thrown) {
-    result = toFailure(thrown);
-  }
-  const text = encodeResult(result);
+export async function runTransfer(args: readonly string[], io: TransferIo): Promise<number> {
+  const { outcome, resultFile } = await runOnce(TRANSFER, args, io);
+  const text = encodeResult(outcome);
   if (resultFile !== null) writeFileSync(resultFile, text);
   io.print(text);
-  return exitCodeOf(result, name);
+  return exitCodeOf(outcome, args[0] ?? "");
 }
 
 function backupFolderOf(options: FlagValues<typeof BACKUP_FOLDER_FLAGS>): BackupFolder {

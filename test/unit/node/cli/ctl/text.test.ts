@@ -4,10 +4,11 @@ import { describe, it } from "node:test";
 import { CompareResult, CompareTarget } from "../../../../../src/api/gen/kv.ts";
 import { hex16 } from "../../../../../src/base/hex.ts";
 import { durationText } from "../../../../../src/base/time-text.ts";
+import { findCommand } from "../../../../../src/process/command.ts";
 import * as flag from "../../../../../src/process/flag.ts";
 import { GLOBAL_FLAGS } from "../../../../../node/cli/ctl/globals.ts";
 import { CtlError } from "../../../../../node/cli/ctl/exit.ts";
-import { parseLine, takeWord } from "../../../../../node/cli/ctl/flags.ts";
+import { parseLine } from "../../../../../node/cli/ctl/flags.ts";
 import { messageJson } from "../../../../../node/cli/ctl/go-json.ts";
 import {
   bytesOfWord,
@@ -190,7 +191,8 @@ describe("parseLine", () => {
   });
 
   it("finds the command after flags with values", () => {
-    const { word, rest } = takeWord(known, ["-w", "json", "--prefix", "get", "k", "-w", "x"]);
+    const args = ["-w", "json", "--prefix", "get", "k", "-w", "x"];
+    const { word, rest } = findCommand({ commands: [], globals: known }, args);
     assert.deepEqual([word, rest], ["get", ["-w", "json", "--prefix", "k", "-w", "x"]]);
   });
 });
