@@ -6,7 +6,7 @@ import {
   type CommandWords,
   completeCommand,
   startingWith,
-} from "../../src/base/command-completion.ts";
+} from "../../src/process/command-completion.ts";
 import { commandWords } from "../../src/process/command.ts";
 import { flagWords } from "../../src/process/flag.ts";
 import { FLAGS } from "../config/flags.ts";

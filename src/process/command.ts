@@ -3,7 +3,7 @@
  * with commands uses this file, and adds its own texts and exit codes. A group is the first words of some commands' names, such
  * as `lease`. The group "" has all commands.
  */
-import type { CommandWords } from "../base/command-completion.ts";
+import type { CommandWords } from "./command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
 import { type Dialect, PLAIN, takesNext } from "./flag-parser.ts";
 import * as flag from "./flag.ts";

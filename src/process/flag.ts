@@ -6,7 +6,7 @@
  *
  * The value of a flag whose default is null is null unless the flag is given.
  */
-import type { FlagWords } from "../base/command-completion.ts";
+import type { FlagWords } from "./command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
 import { parseDuration } from "./duration.ts";
 

@@ -1,5 +1,5 @@
 /** Computes the completions after `kubectl quorate`: commands, flags, and the names of objects in the namespace. */
-import { type Candidate, completeCommand } from "../../../src/base/command-completion.ts";
+import { type Candidate, completeCommand } from "../../../src/process/command-completion.ts";
 import { commandWords, operandsOf } from "../../../src/process/command.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi, Resource } from "../../kube/api.ts";
