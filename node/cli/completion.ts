@@ -3,12 +3,10 @@
  */
 import {
   type Candidate,
-  type CommandWords,
   completeCommand,
   startingWith,
 } from "../../src/process/command-completion.ts";
-import { commandWords } from "../../src/process/command.ts";
-import { flagWords } from "../../src/process/flag.ts";
+import type { Command } from "../../src/process/command.ts";
 import { FLAGS } from "../config/flags.ts";
 import type { CommandIo } from "./base/command-io.ts";
 import { loadCommands } from "./commands.ts";
@@ -50,16 +48,14 @@ async function candidatesFor(words: readonly string[]): Promise<readonly Candida
 }
 
 /** Lists the commands to complete. Only those that begin with `firstWord` are loaded with their flags and subcommands. */
-async function allCommands(firstWord: string): Promise<readonly CommandWords[]> {
+async function allCommands(firstWord: string): Promise<readonly Command[]> {
   const ctlCommands = firstWord === "ctl" ? (await import("./ctl/commands.ts")).CTL_COMMANDS : [];
   return [
     // `quorate` without a command runs a member.
-    { name: "", help: "", flags: flagWords(FLAGS) },
-    ...[
-      ...(await loadCommands(firstWord)),
-      ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),
-      { words: "ctl", help: "", flags: GLOBAL_FLAGS },
-      ...ctlCommands.map((each) => ({ ...each, words: `ctl ${each.words}` })),
-    ].map(commandWords),
+    { words: "", help: "", flags: FLAGS },
+    ...(await loadCommands(firstWord)),
+    ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),
+    { words: "ctl", help: "", flags: GLOBAL_FLAGS },
+    ...ctlCommands.map((each) => ({ ...each, words: `ctl ${each.words}` })),
   ];
 }

@@ -1,22 +1,10 @@
-/** Computes the words that can come next on a command line, for the shell completion of `quorate` and the kubectl plugin. */
-
-export interface FlagWords {
-  readonly name: string;
-  /** One letter. */
-  readonly short?: string | undefined;
-  readonly takesValue: boolean;
-  readonly help: string;
-}
-
-export interface CommandWords {
-  /**
-   * One or more words, such as `snapshot save`. The flags of a command also apply to its subcommands. The empty name stands for
-   * the program without a command, and its flags apply only there.
-   */
-  readonly name: string;
-  readonly help: string;
-  readonly flags: readonly FlagWords[];
-}
+/**
+ * Computes the words that can come next on a command line, for the shell completion of `quorate` and the kubectl plugin. Here,
+ * the flags of a command also apply to its subcommands. A command with an empty name stands for the program without a command,
+ * and its flags apply only there.
+ */
+import { type Command, nextWords } from "./command.ts";
+import type { Flag } from "./flag.ts";
 
 export interface Candidate {
   readonly word: string;
@@ -40,28 +28,27 @@ export type Completion =
 
 /** Returns what can come next. `words` are those after the program's name; the last is still being typed, and may be empty. */
 export function completeCommand(
-  commands: readonly CommandWords[],
+  commands: readonly Command[],
   words: readonly string[],
 ): Completion {
   const typed = words.at(-1) ?? "";
   const before: string[] = [];
   let command = "";
-  let flagAwaitingValue: FlagWords | null = null;
+  let flagAwaitingValue: string | null = null;
   // Each finished word is a flag, a flag's value, a part of the command's name, or an operand.
   for (const [at, word] of words.slice(0, -1).entries()) {
     if (flagAwaitingValue !== null) flagAwaitingValue = null;
     else if (word === "--") return { kind: "passed", command, words: words.slice(at + 1) };
     else if (word.startsWith("-")) flagAwaitingValue = flagWithValue(commands, command, word);
     else {
-      const longerCommand = `${command} ${word}`.trim();
-      const isCommand =
-        before.length === 0 && commands.some(({ name }) => isWithin(name, longerCommand));
-      if (isCommand) command = longerCommand;
+      const longer = `${command} ${word}`.trim();
+      if (before.length === 0 && commands.some(({ words: name }) => isWithin(name, longer)))
+        command = longer;
       else before.push(word);
     }
   }
   if (flagAwaitingValue !== null)
-    return { kind: "value", flag: flagAwaitingValue.name, prefix: "", before };
+    return { kind: "value", flag: flagAwaitingValue, prefix: "", before };
   const [, prefix = "", flag = ""] = /^(--([^=]+)=)/.exec(typed) ?? [];
   if (prefix !== "") return { kind: "value", flag, prefix, before };
   if (typed.startsWith("-"))
@@ -81,42 +68,32 @@ function isWithin(name: string, parent: string): boolean {
   return name === parent || name.startsWith(`${parent} `);
 }
 
-/** Returns the flags of `command` and of its parent commands. */
-function flagsOf(commands: readonly CommandWords[], command: string): FlagWords[] {
-  const selfAndParents = commands.filter(({ name }) =>
-    name === "" ? command === "" : isWithin(command, name),
-  );
-  return selfAndParents.flatMap(({ flags }) => flags);
+/** Returns the flags of `command` and of its parent commands, each with its name. */
+function flagsOf(commands: readonly Command[], command: string): [string, Flag][] {
+  return commands
+    .filter(({ words }) => isWithin(command, words))
+    .flatMap(({ flags = {} }) => Object.entries(flags));
 }
 
 /** Returns the flag that `word` names, if the next word is its value. Returns null for `--flag=value`, or a flag without one. */
-function flagWithValue(
-  commands: readonly CommandWords[],
-  command: string,
-  word: string,
-): FlagWords | null {
-  const flags = flagsOf(commands, command);
-  const found = flags.find(({ name, short }) => word === `--${name}` || word === `-${short ?? ""}`);
-  return found?.takesValue === true ? found : null;
+function flagWithValue(commands: readonly Command[], command: string, word: string): string | null {
+  const found = flagsOf(commands, command).find(
+    ([name, { short = "" }]) => word === `--${name}` || word === `-${short}`,
+  );
+  return found === undefined || found[1].kind === "boolean" ? null : found[0];
 }
 
-function flagNames(commands: readonly CommandWords[], command: string): Candidate[] {
-  return flagsOf(commands, command).map(({ name, takesValue, help }) => ({
-    word: `--${name}${takesValue ? "=" : ""}`,
+function flagNames(commands: readonly Command[], command: string): Candidate[] {
+  return flagsOf(commands, command).map(([name, { kind, help }]) => ({
+    word: `--${name}${kind === "boolean" ? "" : "="}`,
     help,
   }));
 }
 
-/** The words that continue the name of the command. */
-function nextNames(commands: readonly CommandWords[], command: string): Candidate[] {
-  const found = new Map<string, string>();
-  const start = command === "" ? "" : `${command} `;
-  for (const { name, help } of commands) {
-    if (name === "" || !name.startsWith(start)) continue;
-    const [word = "", ...more] = name.slice(start.length).split(" ");
-    // A word that only leads to subcommands has no help text.
-    if (more.length === 0) found.set(word, help);
-    else if (!found.has(word)) found.set(word, "");
-  }
-  return Array.from(found, ([word, help]) => ({ word, help }));
+/** The words that continue the name of the command. A word that only leads to subcommands has no help text. */
+function nextNames(commands: readonly Command[], command: string): Candidate[] {
+  return nextWords(commands, command).flatMap((word) => {
+    const named = commands.findLast(({ words }) => words === `${command} ${word}`.trim());
+    return word === "" ? [] : { word, help: named?.help ?? "" };
+  });
 }

@@ -3,7 +3,6 @@
  * with commands uses this file, and adds its own texts and exit codes. A group is the first words of some commands' names, such
  * as `lease`. The group "" has all commands.
  */
-import type { CommandWords } from "./command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
 import { type Dialect, PLAIN, takesNext } from "./flag-parser.ts";
 import * as flag from "./flag.ts";
@@ -168,9 +167,4 @@ export function flagLines(table: flag.FlagTable): string {
 /** What stands for the value of a flag; undefined if it takes none. */
 export function placeholderOf({ placeholder, kind }: flag.Flag): string | undefined {
   return placeholder ?? PLACEHOLDERS[kind];
-}
-
-/** Describes a command for shell completion. */
-export function commandWords({ words, help, flags = {} }: Command): CommandWords {
-  return { name: words, help, flags: flag.flagWords(flags) };
 }

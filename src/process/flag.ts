@@ -6,7 +6,6 @@
  *
  * The value of a flag whose default is null is null unless the flag is given.
  */
-import type { FlagWords } from "./command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
 import { parseDuration } from "./duration.ts";
 
@@ -171,14 +170,4 @@ export function flagHelp(table: FlagTable, nameColumns: number): string {
     return `${helpLine(`${short}--${name}${value}`, nameColumns, flag.help + defaultNote)}\n`;
   });
   return lines.join("");
-}
-
-/** Describes the flags for shell completion. */
-export function flagWords(table: FlagTable): FlagWords[] {
-  return Object.entries(table).map(([name, { short, kind, help }]) => ({
-    name,
-    short,
-    takesValue: kind !== "boolean",
-    help,
-  }));
 }

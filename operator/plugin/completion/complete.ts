@@ -1,6 +1,6 @@
 /** Computes the completions after `kubectl quorate`: commands, flags, and the names of objects in the namespace. */
 import { type Candidate, completeCommand } from "../../../src/process/command-completion.ts";
-import { commandWords, operandsOf } from "../../../src/process/command.ts";
+import { operandsOf } from "../../../src/process/command.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi, Resource } from "../../kube/api.ts";
 import {
@@ -42,9 +42,10 @@ export async function completePlugin(
   connect: () => Cluster,
 ): Promise<string> {
   // The command without a name makes the global flags available before any command is typed.
-  const commands = [{ words: "", help: "", flags: {} }, ...COMMANDS].map((each) =>
-    commandWords({ ...each, flags: { ...GLOBAL_FLAGS, ...each.flags } }),
-  );
+  const commands = [{ words: "", help: "", flags: {} }, ...COMMANDS].map((each) => ({
+    ...each,
+    flags: { ...GLOBAL_FLAGS, ...each.flags },
+  }));
   // `expected.kind` says what belongs in the place of the word that is being typed.
   const expected = completeCommand(commands, words);
   const typed = words.at(-1) ?? "";
