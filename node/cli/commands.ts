@@ -132,7 +132,11 @@ export async function loadCommands(
 /** Runs the command whose name `args` starts with, and resolves with the exit code. Rejects only after a bug. */
 export async function runCommand(args: readonly string[], io: CommandIo): Promise<number> {
   const [name = ""] = args;
-  if (name === "help") return await runHelp(args.slice(1), io);
+  if (name === "help") {
+    if (isCommand(args.slice(1))) return await runCommand([...args.slice(1), "--help"], io);
+    printHelp(io, (await import("./help.ts")).helpText());
+    return 0;
+  }
   const { command, group, word, rest } = findCommand(QUORATE, args);
   if (command === undefined && group === "") {
     io.stderr.write(`${programOf()}: unknown command '${name}': ${await hintFor(name)}\n`);
@@ -164,13 +168,6 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
     io.stderr.write(`${programOf()} ${name}: ${error.message}\n`);
     return error.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE;
   }
-}
-
-/** `quorate help [COMMAND…]`. */
-async function runHelp(words: readonly string[], io: CommandIo): Promise<number> {
-  if (isCommand(words)) return await runCommand([...words, "--help"], io);
-  printHelp(io, (await import("./help.ts")).helpText());
-  return 0;
 }
 
 /** Returns advice for an unknown command. If the user probably means a command that only `ctl` has, suggests it with `ctl`. */

@@ -44,10 +44,7 @@ export const COMMANDS: readonly PluginCommand[] = [
 ];
 
 /** The flags of all commands. The parser accepts each of them for every command. */
-export const ALL_FLAGS: FlagTable & typeof GLOBAL_FLAGS = {
-  ...GLOBAL_FLAGS,
-  ...flagsOfAll(COMMANDS),
-};
+export const ALL_FLAGS = Object.assign({}, GLOBAL_FLAGS, flagsOfAll(COMMANDS));
 export const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesOneDash: false };
 export const PLUGIN = { commands: COMMANDS, globals: GLOBAL_FLAGS, dialect: DIALECT };
 
@@ -99,36 +96,30 @@ export function splitCtlCommand(args: readonly string[]): Split | null {
     } else rest.push(word);
   }
   const { command, rest: clusterAndCtlArgs } = findCommand({ commands: COMMANDS }, rest);
-  return command?.wrapsCtlCommand === true
-    ? { command, globalFlagArgs: own, clusterAndCtlArgs }
-    : null;
+  if (command?.wrapsCtlCommand !== true) return null;
+  return { command, globalFlagArgs: own, clusterAndCtlArgs };
 }
 
-function readPassedArguments({
-  command,
-  globalFlagArgs: own,
-  clusterAndCtlArgs: [cluster = "-", ...ctlArgs],
-}: Split): Arguments {
+function readPassedArguments({ command, globalFlagArgs, clusterAndCtlArgs }: Split): Arguments {
+  const [cluster = "-", ...ctlArgs] = clusterAndCtlArgs;
   // The cluster must come first, because only `quorate ctl` knows whether the word after one of its flags is a value.
   // A missing cluster defaults to "-", and so gets the same error as a flag in its place.
   if (cluster.startsWith("-"))
     throw usageError(`usage: kubectl quorate ${synopsis(command)} [FLAGS]`);
-  const flags = parseFlags(GLOBAL_FLAGS, own, DIALECT).values;
+  const flags = parseFlags(GLOBAL_FLAGS, globalFlagArgs, DIALECT).values;
   // `quorate ctl` calls the plugin's --output flag --write-out.
   const format = flags.output === null ? [] : [`--write-out=${flags.output}`];
   return { command, flags, operands: [cluster, ...format, ...ctlArgs], ignored: [] };
 }
 
 /** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
-export async function ctlCommandHelp({
-  command: { words },
-  clusterAndCtlArgs: rest,
-}: Split): Promise<string> {
+export async function ctlCommandHelp({ command, clusterAndCtlArgs }: Split): Promise<string> {
+  const { words } = command;
   const helpOf = (...more: string[]): Promise<string> =>
     programOutput(["ctl", words, ...more, "-h"]);
   // The word after the cluster may be a subcommand: `lease CLUSTER history` runs `quorate ctl lease history`. So the help is
   // first requested with that word, and without it if that fails.
-  const text = await helpOf(...rest.slice(1, 2)).catch(() => helpOf());
+  const text = await helpOf(...clusterAndCtlArgs.slice(1, 2)).catch(() => helpOf());
   const adapted = text
     .replace(`quorate ctl ${words}`, `kubectl quorate ${words} CLUSTER`)
     .replace(/\nFlags of all commands: .*\n/, "");

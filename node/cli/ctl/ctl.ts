@@ -55,18 +55,15 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
       printHelp(io, found);
       return Exit.success;
     }
-    const { command, rest, given } = found;
+    const { command, rest } = found;
     ({ atSignal } = command);
     const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...tool.globals };
     // The line is parsed twice, because its flags determine which environment variables apply.
-    const overruledFlags: readonly string[] = COMPETING_FLAGS.flatMap(([first, second]) =>
-      given.has(first) ? second : [],
-    );
+    const { given } = parseLine(table, rest);
     const flagsFromEnvironment = Object.keys(GLOBAL_FLAGS).filter(
-      (name) => !overruledFlags.includes(name),
+      (name) => !COMPETING_FLAGS.some(([first, second]) => second === name && given.has(first)),
     );
-    const variables = variablesOf(io.environment, flagsFromEnvironment);
-    const line = parseLine(table, rest, variables);
+    const line = parseLine(table, rest, variablesOf(io.environment, flagsFromEnvironment));
     context = await Context.open({ ...line, isOnLine: (name) => given.has(name) }, io, command);
     // `misuse` is etcdctl's message for a wrong number of arguments. A command without it takes any number.
     if (command.misuse !== undefined && !fitsUsage(command, line.args))

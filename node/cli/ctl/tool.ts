@@ -26,13 +26,6 @@ export interface Tool extends Program<CtlCommand> {
   readonly flagsTitle: string;
 }
 
-interface Call {
-  readonly command: CtlCommand;
-  /** The arguments without the words of the command's name. */
-  readonly rest: readonly string[];
-  readonly given: ReadonlyMap<string, string>;
-}
-
 /** Describes `quorate ctl` with the given commands. */
 export function ctlWith(commands: readonly CtlCommand[], abbreviated = commands): Tool {
   return {
@@ -53,12 +46,12 @@ export function commandOrHelp(
   tool: Tool,
   args: readonly string[],
   isAfterHelp = false,
-): Call | string {
+): { readonly command: CtlCommand; readonly rest: readonly string[] } | string {
   const { command, group, word, rest } = findCommand(tool, args);
   const parent = `${tool.name} ${group}`.trim();
   if (command !== undefined) {
-    const { flags, given } = parseLine({ ...HELP_FLAG, ...command.flags, ...tool.globals }, rest);
-    if (!flags.help && !isAfterHelp) return { command, rest, given };
+    const { flags } = parseLine({ ...HELP_FLAG, ...command.flags, ...tool.globals }, rest);
+    if (!flags.help && !isAfterHelp) return { command, rest };
     const text = commandHelp(tool.name, command, `${command.words}: ${command.help}.`);
     return `usage: ${text}\nFlags of all commands: ${tool.name} --help\n`;
   }
