@@ -10,6 +10,7 @@ import {
   fitsUsage,
   flagLines,
   flagsOfAll,
+  flagWarnings,
   synopsis,
 } from "../../src/process/command.ts";
 import { type Dialect, parseFlags, PLAIN, takesNext } from "../../src/process/flag-parser.ts";
@@ -55,8 +56,8 @@ export interface Arguments {
   readonly command: PluginCommand;
   readonly flags: FlagValues<FlagTable> & Globals;
   readonly operands: readonly string[];
-  /** Flags of other commands, which have no effect on this one. */
-  readonly ignored: readonly string[];
+  /** One for each flag of another command. */
+  readonly warnings: readonly string[];
 }
 
 /** Returns the help of the command that `args` name, or the list of all commands if they name none. */
@@ -109,7 +110,7 @@ function readPassedArguments({ command, globalFlagArgs, clusterAndCtlArgs }: Spl
   const flags = parseFlags(GLOBAL_FLAGS, globalFlagArgs, DIALECT).values;
   // `quorate ctl` calls the plugin's --output flag --write-out.
   const format = flags.output === null ? [] : [`--write-out=${flags.output}`];
-  return { command, flags, operands: [cluster, ...format, ...ctlArgs], ignored: [] };
+  return { command, flags, operands: [cluster, ...format, ...ctlArgs], warnings: [] };
 }
 
 /** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
@@ -152,13 +153,12 @@ export function readArguments(args: readonly string[]): Arguments {
     if (value !== undefined && !repeatsTarget)
       throw usageError(`${command.words} has no --${name}; ${usage}`);
   }
-  const ignored = [...line.given.keys()].filter(
-    (name) => !(name in { ...GLOBAL_FLAGS, ...command.flags }),
-  );
+  const flags: FlagTable = { ...GLOBAL_FLAGS, ...command.flags };
   // In kubectl, this flag selects the Kubernetes cluster, so ignoring it would run the command on another one.
-  if (ignored.includes("cluster"))
+  if (line.given.has("cluster") && !("cluster" in flags))
     throw usageError(
       `${command.words} has no --cluster: select the Kubernetes cluster with --context`,
     );
-  return { command, flags: line.values, operands, ignored };
+  const warnings = flagWarnings({ ...command, flags }, line.given);
+  return { command, flags: line.values, operands, warnings };
 }

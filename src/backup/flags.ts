@@ -333,7 +333,7 @@ export const SET_ASIDE = {
   "set-aside": flag.text(null, "directory with the previous data of an earlier restore", DIR),
 };
 
-/** A command accepts and ignores the flags of other commands, so that a script can pass the same flags to all of them. */
+/** A command only warns of the flags of other commands, so that a script can pass the same flags to all of them. */
 export const EVERY_FLAG = {
   ...STORE,
   ...PLACE,

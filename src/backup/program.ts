@@ -10,6 +10,7 @@ import {
   commandHelp,
   commandLines,
   findCommand,
+  flagWarnings,
   helpTopic,
   type Program,
 } from "../process/command.ts";
@@ -84,7 +85,13 @@ export function command<Own extends FlagTable, Result>(
   declared: Command & { readonly flags: Own & Record<UnlistedFlags<Own>, never> },
   run: (options: FlagValues<Own>, io: TransferIo) => Promise<Result>,
 ): Runnable<Result> {
-  return { ...declared, run: (given, io) => run(optionsOf<Own>(declared.flags, given), io) };
+  return {
+    ...declared,
+    run(given, io) {
+      for (const warning of flagWarnings(declared, given)) io.log(warning);
+      return run(optionsOf<Own>(declared.flags, given), io);
+    },
+  };
 }
 
 /** Returns the text of each flag in `args`. Throws "Misconfigured" for a flag that no command knows. */

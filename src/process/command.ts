@@ -18,6 +18,8 @@ export interface Command<
   /** One line. */
   readonly help: string;
   readonly flags?: OwnFlags;
+  /** Flags of other commands that this one ignores without a warning, because the operator's Jobs pass them. */
+  readonly tolerates?: readonly string[];
 }
 
 /** The commands of a program, and where their names may be. By default, a command line begins with the command's whole name. */
@@ -55,6 +57,7 @@ export type Operands<Usage extends string> = Usage extends "" | `${"[" | "-"}${s
 
 export const HELP_FLAG = { help: flag.boolean(false, "print this help", { short: "h" }) };
 
+const NO_EFFECT = "accepted without effect";
 const NAME_COLUMNS = 36;
 const PLACEHOLDERS = { text: "VALUE", integer: "N", duration: "DURATION", boolean: undefined };
 
@@ -99,6 +102,16 @@ export function helpTopic(program: Program, args: readonly string[]): readonly s
   const { word, rest } = findCommand(program, args);
   if (word === "help") return rest;
   return args.includes("--help") || args.includes("-h") ? args : null;
+}
+
+/** Returns a warning for each given flag that belongs to another command, or whose help says that it has no effect. */
+export function flagWarnings(
+  { words, flags, tolerates = [] }: Omit<Command, "help">,
+  given: ReadonlyMap<string, string>,
+): string[] {
+  return [...given.keys()]
+    .filter((name) => flags?.[name]?.help.startsWith(NO_EFFECT) ?? !tolerates.includes(name))
+    .map((name) => `Warning: ${words} ignores --${name}`);
 }
 
 export function flagsOfAll(commands: readonly Command[]): flag.FlagTable {

@@ -1,6 +1,6 @@
 /** Runs `quorate ctl`, which has etcdctl's commands, arguments, output, and exit codes, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/error.ts";
-import { findCommand, fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
+import { findCommand, fitsUsage, flagWarnings, HELP_FLAG } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
 import { variablesOf } from "../base/variables.ts";
@@ -65,6 +65,9 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
     );
     const line = parseLine(table, rest, variablesOf(io.environment, flagsFromEnvironment));
     context = await Context.open({ ...line, isOnLine: (name) => given.has(name) }, io, command);
+    // Scripts that were written for etcd's tools often read standard error too, so only a terminal gets these warnings.
+    if (io.isTerminal)
+      for (const text of flagWarnings({ ...command, flags: table }, given)) context.warn(text);
     // `misuse` is etcdctl's message for a wrong number of arguments. A command without it takes any number.
     if (command.misuse !== undefined && !fitsUsage(command, line.args))
       throw badArgs(command.misuse);

@@ -3,6 +3,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import {
   type Command,
   commandHelp,
+  flagWarnings,
   HELP_FLAG,
   type NoFlags,
   type Operands,
@@ -69,6 +70,7 @@ export async function runOffline(
   const firstExtra = operands[max];
   if (firstMissing !== undefined) throw usageError(`missing argument: ${firstMissing}`);
   if (firstExtra !== undefined) throw usageError(`unexpected argument '${firstExtra}'`);
+  for (const text of flagWarnings({ words, flags: table }, given)) io.stderr.write(`${text}\n`);
   await declared.run(values, io, operands, (name) => given.has(name));
   return 0;
 }

@@ -184,6 +184,7 @@ const remove = command(
     words: "delete",
     help: "deletes the files of a backup",
     flags: { ...OWNER, path: PLACE.path, ...ONE_TIME, ...STORE },
+    tolerates: ["backup-namespace"],
   },
   async (options, { signal, log }) => {
     using store = await openStore(options);
@@ -231,6 +232,14 @@ const replace = command(
     words: "replace",
     help: "replaces a member's data with the data that 'restore --build-only' has built",
     flags: { "data-dir": MEMBER["data-dir"], nonce: MEMBER.nonce, ...ONE_TIME },
+    tolerates: [
+      "in-place",
+      "member",
+      "initial-cluster",
+      "initial-cluster-token",
+      "peer-urls",
+      "incarnation",
+    ],
   },
   (options, { log }) =>
     runReplace({ dataDir: required(options, "data-dir"), nonce: required(options, "nonce"), log }),
@@ -247,6 +256,7 @@ const relay = command(
       ...ONE_TIME,
       "claim-root": STORE["claim-root"],
     },
+    tolerates: ["store"],
   },
   async (options, { signal, log }) => {
     const { port, host } = options;

@@ -72,6 +72,22 @@ describe("commands", () => {
     assert.equal((await command(["ctl", "version"], { environment })).code, 0);
   });
 
+  it("a command warns of a flag that it ignores, and does the same as without it", async () => {
+    for (const [line, flag, warning] of [
+      ["archive verify", "--cluster-id=5", "Warning: verify ignores --cluster-id\n"],
+      ["ctl version", "--debug", "Warning: version ignores --debug\n"],
+    ]) {
+      const plain = await command(line.split(" "), { isTerminal: true });
+      const warned = await command([...line.split(" "), flag], { isTerminal: true });
+      assert.deepEqual(warned, { ...plain, stderr: warning + plain.stderr });
+    }
+    assert.equal(
+      (await command(["ctl", "version", "--debug"])).stderr,
+      "",
+      "as etcdctl in a script",
+    );
+  });
+
   it("version prints the version", async () => {
     const { code, stdout, stderr } = await command(["version"]);
     assert.deepEqual([code, stderr], [0, ""]);

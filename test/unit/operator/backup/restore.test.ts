@@ -10,6 +10,11 @@ import {
 } from "../../../../operator/kube/resources.ts";
 import { buildCheckJob } from "../../../../operator/backup/jobs/verify.ts";
 import { buildRestoreJob } from "../../../../operator/backup/jobs/restore.ts";
+import { buildDeleteJob } from "../../../../operator/backup/jobs/job.ts";
+import { buildRelayJob } from "../../../../operator/backup/jobs/relay.ts";
+import { scanOptions } from "../../../../src/backup/program.ts";
+import { SUBCOMMANDS } from "../../../../src/backup/transfer/transfer.ts";
+import { findCommand, flagWarnings } from "../../../../src/process/command.ts";
 import { BackupService } from "../../../../operator/backup/backup-service.ts";
 import { leavesDataAlone } from "../../../../operator/cluster/plan/restore/restore-failure.ts";
 import { findSnapshot } from "../../../../operator/backup/find-snapshot.ts";
@@ -89,7 +94,7 @@ const origin: SnapshotLocation = {
 };
 
 describe("buildRestoreJob", () => {
-  const job = buildRestoreJob({
+  const input = {
     namespace: NAMESPACE,
     name: "kv-restore-4",
     owner: { apiVersion: "quorate.io/v1alpha1", kind: "QuorateCluster", name: "kv", uid: "u" },
@@ -108,7 +113,8 @@ describe("buildRestoreJob", () => {
     token: "data/kv",
     incarnation: 3,
     deadlineSeconds: 3600,
-  });
+  };
+  const job = buildRestoreJob(input);
   const { spec } = job.spec.template;
 
   it("mounts the member's volume, and the source read-only", () => {
@@ -142,6 +148,16 @@ describe("buildRestoreJob", () => {
     assert.equal(options.incarnation, 3);
     assert.equal(options["in-place"], true);
     assert.equal(options["claim-root"], "/mnt/backups");
+  });
+
+  it("passes no flag that causes a warning, and neither do the Jobs of other stages and of a deletion", () => {
+    const more = { ...input, place: origin.place, backup: input.owner, spec: { destination: {} } };
+    const replace = buildRestoreJob({ ...input, origin: null, stage: "Replace" });
+    for (const each of [job, replace, buildRelayJob(more), buildDeleteJob(more)]) {
+      const [, ...args] = each.spec.template.spec.containers[0].args;
+      const { command, rest } = findCommand({ commands: SUBCOMMANDS }, args);
+      assert.deepEqual(flagWarnings(command, scanOptions(rest)), []);
+    }
   });
 });
 
