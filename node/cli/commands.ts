@@ -133,7 +133,9 @@ export async function loadCommands(
 export async function runCommand(args: readonly string[], io: CommandIo): Promise<number> {
   const [name = ""] = args;
   if (name === "help") {
-    if (isCommand(args.slice(1))) return await runCommand([...args.slice(1), "--help"], io);
+    // After `--`, the flag would be an operand, and the command would run.
+    const topic = args.slice(1, args.includes("--") ? args.indexOf("--") : undefined);
+    if (isCommand(topic)) return await runCommand([...topic, "--help"], io);
     printHelp(io, (await import("./help.ts")).helpText());
     return 0;
   }

@@ -68,3 +68,8 @@ describe("a natural first try", () => {
     for (const line of flags) assert.match(line, /^ {2}--[a-z0-9-]+ {2}/);
   });
 });
+
+it("help does not run a command whose arguments have `--`", async () => {
+  const help = await command(["help", "ctl", "version"]);
+  assert.deepEqual(await command(["help", "ctl", "version", "--"]), help);
+});
