@@ -59,7 +59,7 @@ const VERDICTS: { readonly [Kind in EventKind]?: Readonly<Record<EventCauses[Kin
     outrun: {
       kind: "following",
       severity: "problem",
-      remedy: `Check that the followed cluster is healthy, and ${RECREATE}.`,
+      remedy: `Check that the followed cluster is healthy. ${CHECK_AND_RECREATE}`,
     },
     replaced: {
       kind: "following",
