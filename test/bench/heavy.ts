@@ -7,7 +7,7 @@
  *   npm run bench -- heavy --write [--release none]
  *
  * A server is `quorate`, `etcd`, `0.4.0`, the folder of a checkout, or `none`. `--scale` multiplies keys, callers, and watchers.
- * `--write` puts the figures of all loads into docs/performance.md and the README.
+ * `--write` puts the figures of all loads into docs/performance.md.
  */
 import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
