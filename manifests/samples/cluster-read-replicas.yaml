@@ -7,6 +7,8 @@ spec:
   replicas: 3
   storage:
     size: 8Gi
+  server:
+    quotaBackend: 1792Mi # as in kv; if kv has a larger quota or volume, copy both
   follow:
     cluster:
       clusterRef:

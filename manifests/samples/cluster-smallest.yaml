@@ -1,4 +1,4 @@
-# The shortest spec: three members with TLS, certificates from the operator, and automatic repair.
+# A minimal spec: three members with TLS, certificates from the operator, and automatic repair.
 apiVersion: quorate.io/v1alpha1
 kind: QuorateCluster
 metadata:
@@ -7,3 +7,5 @@ spec:
   replicas: 3
   storage:
     size: 8Gi
+  server:
+    quotaBackend: 1792Mi # a restore needs a volume of four times the quota plus 1Gi

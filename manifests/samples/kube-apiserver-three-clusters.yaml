@@ -1,4 +1,6 @@
-# One kube-apiserver that keeps events, leases, and everything else in three clusters, sized for 10,000 nodes (docs/production.md).
+# One kube-apiserver that keeps events, leases, and everything else in three clusters.
+# The quotas fit the average load of 10,000 nodes, and each volume has room to restore a full database. To allow for bursts,
+# take the larger quotas and disks from docs/production.md.
 # docs/kubernetes-applications.md creates the Secrets. kube-apiserver has one CA file and one certificate for all of its stores, so
 # the clusters share a CA for clients. Between members, each keeps its own.
 ---
@@ -12,7 +14,7 @@ spec:
   storage:
     size: 25Gi
   server:
-    quotaBackend: 12Gi
+    quotaBackend: 6Gi
   tls:
     client:
       issuer:
@@ -41,7 +43,7 @@ spec:
   storage:
     size: 5Gi
   server:
-    quotaBackend: 2Gi
+    quotaBackend: 1Gi
   tls:
     client:
       issuer:
@@ -70,7 +72,7 @@ spec:
   storage:
     size: 5Gi
   server:
-    quotaBackend: 2Gi
+    quotaBackend: 1Gi
   tls:
     client:
       issuer:

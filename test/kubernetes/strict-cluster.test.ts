@@ -30,7 +30,7 @@ const BACKUP = { namespace: NAMESPACE, name: "by-hand" };
 
 function sampleSpec(): object {
   const text = readFileSync(join(ROOT, "manifests/samples/cluster-strict.yaml"), "utf8");
-  return { ...(parse(text) as { spec: object }).spec, storage: { size: "1Gi" } };
+  return { ...(parse(text) as { spec: object }).spec, storage: { size: "1Gi" }, server: {} };
 }
 
 async function taint(taints: readonly object[] | null): Promise<void> {

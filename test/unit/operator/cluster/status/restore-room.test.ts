@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
+import { quotaBackendBytes } from "../../../../../operator/api/apply-defaults.ts";
 import { quantityOf } from "../../../../../operator/api/quantity.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildSpaceLow } from "../../../../../operator/cluster/status/space.ts";
+import { sampleCluster } from "../../../../../operator/deploy/objects.ts";
 import { ROOT } from "../../../../support/scan.ts";
 import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 
 const GIB = 2 ** 30;
 /** The most that the manual allows for the log. */
-const LOG_BYTES = 0.7 * GIB;
+const LOG_GIB = 0.7;
 
 function backupOf(gibibytes, destination = { storeRef: { name: "s3" } }) {
   const status = { phase: "Complete", sizeBytes: gibibytes * GIB };
@@ -19,9 +21,9 @@ function backupOf(gibibytes, destination = { storeRef: { name: "s3" } }) {
 }
 
 /** Returns the condition SpaceLow. All sizes are in gibibytes. */
-function spaceLowOf({ volume, quota, data }, observedChanges) {
+function spaceLowOf({ volume, quota, data, log = LOG_GIB }, observedChanges) {
   const observed = observedStateOf({ members: [{ leads: true }], observed: observedChanges });
-  const size = { totalBytes: volume * GIB, freeBytes: (volume - data) * GIB - LOG_BYTES };
+  const size = { totalBytes: volume * GIB, freeBytes: (volume - data - log) * GIB };
   Object.assign(observed.members.get("kv-0").state.value, {
     dbSizeInUse: data * GIB,
     dbSizeQuota: quota * GIB,
@@ -52,11 +54,35 @@ describe("a volume without room for a restore", () => {
       assert.equal(spaceLowOf(halfFull, source).reason, "None");
   });
 
-  it("does not occur with a full quota on the recommended disk, or in the production sample", () => {
-    const sample = join(ROOT, "manifests/samples/cluster-production.yaml");
-    const { storage, server } = parse(readFileSync(sample, "utf8").split("\n---")[0]).spec;
-    const production = [storage.size, server.quotaBackend].map((size) => quantityOf(size) / GIB);
-    for (const [volume, quota] of [[2, 0.25], [9, 2], [33, 8], production])
-      assert.equal(spaceLowOf({ volume, quota, data: quota }, backupOf(quota)).reason, "None");
+  it("does not occur with a full quota on the recommended disk", () => {
+    for (const quota of [0.25, 2, 8]) {
+      const sizes = { volume: 4 * quota + 1, quota, data: quota };
+      assert.equal(spaceLowOf(sizes, backupOf(quota)).reason, "None");
+    }
   });
+
+  it("does not occur with a full quota in any sample, or in the manual's first cluster", () => {
+    const read = (path) => readFileSync(join(ROOT, path), "utf8");
+    const clusters = globSync("manifests/samples/*.yaml", { cwd: ROOT })
+      .flatMap((path) => parseAllDocuments(read(path)).map((document) => [path, document.toJS()]))
+      .filter(([, { kind }]) => kind === "QuorateCluster");
+    assert.ok(clusters.length >= 10);
+    const first = parse(/<<END\n(.*?)^END/ms.exec(read("docs/kubernetes.md"))[1]);
+    clusters.push(["docs/kubernetes.md", first], ["npm run deploy", sampleCluster("a", {}, false)]);
+    const cramped = clusters.filter(([, { spec }]) => {
+      const [volume, quota] = [quantityOf(spec.storage.size) / GIB, quotaBackendBytes(spec) / GIB];
+      // The sample for development has 1Gi, which the longest log would fill beside any quota. Its comment states that limit.
+      const sizes = { volume, quota, data: quota, log: Math.min(LOG_GIB, 0.3 * volume) };
+      return spaceLowOf(sizes, backupOf(quota)).reason !== "None";
+    });
+    assert.deepEqual(
+      cramped.map(([source, { metadata }]) => `${source}: ${metadata.name}`),
+      [],
+    );
+  });
+});
+
+it("npm run deploy keeps the default quota for kept volumes, whose data may fill it", () => {
+  const { spec } = sampleCluster("a", {}, true);
+  assert.equal(quotaBackendBytes(spec), quotaBackendBytes({ storage: { size: "8Gi" } }));
 });
