@@ -62,3 +62,19 @@ it("the CA of three machines stays while its key is kept elsewhere", async (cont
   await type("C=10.0.0.4");
   assert.ok(read("10.0.0.4").verify(ca.publicKey));
 });
+
+for (const [page, key, certificate] of [
+  ["docs/tls.md", "trial/ca.key", "trial/ca.pem"],
+  ["docs/kubernetes-applications.md", "stores-ca.key", "stores-ca.crt"],
+] as const)
+  it(`the CA of ${page} stays while its key is kept elsewhere`, async (context) => {
+    const cwd = mkdtempSync(join(tmpdir(), "quorate-manual-keys-"));
+    context.after(() => rmSync(cwd, { recursive: true }));
+    const blocks = codeBlocks(readFileSync(join(ROOT, page), "utf8"));
+    const block = blocks.find(({ code }) => WRITES_KEY.test(code)) ?? assert.fail("no recipe");
+    await run(["bash", "-c", PRELUDE + block.code], { cwd, timeoutMs: 120_000 });
+    const ca = readFileSync(join(cwd, certificate), "utf8");
+    rmSync(join(cwd, key));
+    await run(["bash", "-c", PRELUDE + block.code], { cwd, timeoutMs: 120_000 });
+    assert.equal(readFileSync(join(cwd, certificate), "utf8"), ca);
+  });
