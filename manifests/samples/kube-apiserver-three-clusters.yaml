@@ -1,6 +1,4 @@
-# One kube-apiserver that keeps events, leases, and everything else in three clusters.
-# The quotas fit the average load of 10,000 nodes, and each volume has room to restore a full database. To allow for bursts,
-# take the larger quotas and disks from docs/production.md.
+# One kube-apiserver that keeps events, leases, and everything else in three clusters, sized for 10,000 nodes (docs/production.md).
 # docs/kubernetes-applications.md creates the Secrets. kube-apiserver has one CA file and one certificate for all of its stores, so
 # the clusters share a CA for clients. Between members, each keeps its own.
 ---
@@ -12,9 +10,9 @@ metadata:
 spec:
   replicas: 3
   storage:
-    size: 25Gi
+    size: 49Gi
   server:
-    quotaBackend: 6Gi
+    quotaBackend: 12Gi
   tls:
     client:
       issuer:
@@ -41,9 +39,9 @@ metadata:
 spec:
   replicas: 3
   storage:
-    size: 5Gi
+    size: 9Gi
   server:
-    quotaBackend: 1Gi
+    quotaBackend: 2Gi
   tls:
     client:
       issuer:
@@ -70,9 +68,9 @@ metadata:
 spec:
   replicas: 3
   storage:
-    size: 5Gi
+    size: 9Gi
   server:
-    quotaBackend: 1Gi
+    quotaBackend: 2Gi
   tls:
     client:
       issuer:
