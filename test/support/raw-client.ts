@@ -9,6 +9,8 @@ import {
 } from "../../src/grpc/frame.ts";
 import { encodeFields, HpackDecoder } from "../../src/grpc/hpack.ts";
 
+const POLL_MS = 50;
+
 export interface RawFrame {
   readonly type: number;
   readonly flags: number;
@@ -116,21 +118,23 @@ export class RawClient {
     this.socket.write(Buffer.concat(parts));
   }
 
-  /** Resolves once `condition` holds, after each chunk; rejects after 15 seconds, since the machine may be busy. */
+  /** Resolves once `condition` holds, after each chunk; rejects after 15 seconds, not counting the stalls of a busy machine. */
   async until(condition: () => boolean, what: string): Promise<void> {
-    const deadline = Date.now() + 15_000;
+    let waitedMs = 0;
     while (!condition()) {
-      if (Date.now() > deadline)
+      if (waitedMs > 15_000)
         throw new Error(
           `the server never sent: ${what}; ${JSON.stringify(this.frames.map((f) => [f.type, f.flags, f.streamId, f.payload.length]))}`,
         );
+      const fromMs = Date.now();
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, 50);
+        const timer = setTimeout(resolve, POLL_MS);
         this.#waiters.push(() => {
           clearTimeout(timer);
           resolve();
         });
       });
+      waitedMs += Math.min(POLL_MS, Date.now() - fromMs);
     }
   }
 

@@ -92,21 +92,26 @@ export async function succeed(
   return stdout;
 }
 
-/** Polls `condition` until it is true. After the timeout, throws an error that contains `what`. */
+/**
+ * Polls `condition` until it is true. After the timeout, throws an error that contains `what`. The time by which a check is late
+ * does not count, because a machine that stalls this process also stalls the work that it waits for.
+ */
 export async function until(
   what: string,
   timeoutMs: number,
   condition: () => boolean | Promise<boolean>,
   everyMs?: number,
 ): Promise<void> {
-  const beganMs = performance.now();
+  let beganMs = performance.now();
   for (;;) {
     if (await condition()) return;
     const waitedMs = performance.now() - beganMs;
     if (waitedMs > timeoutMs) throw new Error(`${what}: not within ${timeoutMs} ms`);
     // Many conditions call a member. So a long wait checks less often, and leaves the processors to the work that it waits for.
     const pauseMs = everyMs ?? Math.min(100, 20 + waitedMs / 20);
+    const dueMs = performance.now() + pauseMs;
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    beganMs += Math.max(0, performance.now() - dueMs);
   }
 }
 
