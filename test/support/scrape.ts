@@ -13,8 +13,11 @@ export interface Sample {
   readonly value: number;
 }
 
+/** Only a scrape that hangs takes this long, even on a busy machine. */
+const SCRAPE_MS = 30_000;
+
 export async function scrape(url: string): Promise<ReadonlyMap<string, Metric>> {
-  const answer = await fetch(`${url}/metrics`, { signal: AbortSignal.timeout(10_000) });
+  const answer = await fetch(`${url}/metrics`, { signal: AbortSignal.timeout(SCRAPE_MS) });
   if (!answer.ok) throw new Error(`${url}/metrics: ${answer.status}`);
   return parseMetrics(await answer.text());
 }
