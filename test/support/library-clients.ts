@@ -126,6 +126,8 @@ export class TcpProxy {
 
   #keep(socket: Socket): void {
     this.#sockets.add(socket);
+    // Nagle's algorithm can hold a small frame for 40 ms, in which seconds pass on a virtual clock.
+    socket.setNoDelay(true);
     // Connections may break at any moment.
     socket.on("error", () => {});
     socket.on("close", () => this.#sockets.delete(socket));
