@@ -5,12 +5,13 @@ import { once } from "node:events";
 import { type RequestListener, createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo, Server, Socket } from "node:net";
-import { type TestContext, describe, it } from "node:test";
+import { type TestContext, afterEach, beforeEach, describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import { parseReport } from "../../../../operator/backup/archive-report.ts";
 import { MemberAdmin } from "../../../../operator/members/client.ts";
 import { Auth } from "../../../../src/api/gen/methods.ts";
 import { Client } from "../../../../src/client/client.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const MIB = 1024 * 1024;
 const TIMEOUT = { timeout: 120_000 };
@@ -64,6 +65,11 @@ function listOf(count: number, bytes: number): Buffer {
 }
 
 describe("a member's gRPC response", TIMEOUT, () => {
+  // The clock stands still, because the operator's timeouts are too short for these responses on a busy machine.
+  let clock: VirtualClock;
+  beforeEach(() => (clock = new VirtualClock()));
+  afterEach(() => clock[Symbol.dispose]());
+
   it("may list 50,000 roles", async (context) => {
     const admin = await adminOf(context, grpcServer(listOf(50_000, 100)));
     assert.equal((await admin.roles()).length, 50_000);

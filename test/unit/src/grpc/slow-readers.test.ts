@@ -81,7 +81,10 @@ describe("a client that does not read its replies", () => {
     assert.equal(server.server.counters.slowReaders, 1);
   });
 
-  it("stays connected as long as it reads now and then", async () => {
+  it("stays connected as long as it reads now and then", async ({ mock }) => {
+    // This is the server's clock. With the real one, a pause of this process would count as a pause of the client.
+    let nowMs = 0;
+    mock.method(performance, "now", () => nowMs);
     const { raw, server } = await open({
       connectionQueueBytesMax: 4 * MEGABYTE,
       keepaliveTimeoutMs: 1_000,
@@ -89,6 +92,7 @@ describe("a client that does not read its replies", () => {
     await reply(raw, server, 30);
     for (let at = 0; at < 15; at++) {
       await new Promise((resolve) => setTimeout(resolve, 100));
+      nowMs += 100;
       raw.write(windowUpdate(0, 1_000));
     }
     assert.ok(!raw.closed);
