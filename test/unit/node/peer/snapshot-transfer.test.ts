@@ -94,6 +94,8 @@ interface Trouble {
   readonly bytes: number;
   /** Whether the network stays down, so that further connections carry nothing. */
   readonly isForGood?: boolean;
+  /** Called when the receiver still answers what it got before the trouble. */
+  readonly onLateReply?: () => void;
 }
 
 interface Receiver {
@@ -149,6 +151,7 @@ function forward(near: Socket, far: Socket, trouble: Trouble | undefined, events
   for (const socket of [near, far]) socket.on("error", close).on("close", close);
   far.pipe(near);
   let left = trouble?.bytes ?? Infinity;
+  far.on("data", () => left <= 0 && trouble?.onLateReply?.());
   near.on("data", (bytes: Buffer) => {
     if (left <= 0) return;
     far.write(bytes);
@@ -240,10 +243,16 @@ describe("a snapshot transfer", () => {
     context.mock.timers.enable({ apis: ["setInterval"] });
     const { target, send } = await receiver(context);
     let connections = 0;
-    const sent = send(1, { kind: "falls silent", bytes: 10 * MIB }).then((n) => (connections = n));
+    // The silence begins with the receiver's last reply, which comes late on a busy machine.
+    let seconds = 0;
+    const trouble = {
+      kind: "falls silent",
+      bytes: 10 * MIB,
+      onLateReply: () => (seconds = 0),
+    } as const;
+    const sent = send(1, trouble).then((n) => (connections = n));
     await until("the sender hangs", WAIT_MS, () => target.events.includes("silent"));
-    let left = NO_PROGRESS_SECONDS - 5;
-    await secondsUntil(context, () => left-- === 0);
+    await secondsUntil(context, () => seconds++ === NO_PROGRESS_SECONDS - 5);
     await sent;
     assert.equal(connections, 2);
     assert.deepEqual(await rowsOf(target.installed), await rowsOf(source));
