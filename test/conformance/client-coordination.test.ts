@@ -110,7 +110,7 @@ function queueTests(): void {
   it("ends a wait at `timeoutMs` or with the signal's reason, and leaves the queue", async () => {
     const controller = new AbortController();
     const held = await admin.lock("door", { ...LONG, signal: controller.signal });
-    const waiting = client.lock("door", { signal: controller.signal });
+    const waiting = client.lock("door", { ...LONG, signal: controller.signal });
     await queued("door", 2);
     controller.abort("enough");
     await assert.rejects(waiting, { code: "cancelled", cause: "enough" });

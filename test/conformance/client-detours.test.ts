@@ -46,7 +46,7 @@ it("a mirror whose member hangs takes no revision from a member that has older r
   await using restored = await Cluster.prepare({ product: "quorate", members: 1 });
   const endpoints = [first.endpoints, restored.endpoints];
   await using client = new Client({ endpoints, timeoutMs: 120_000 });
-  for (const value of ["old", "undone"]) await client.kv.put("m/k", value);
+  for (const value of ["old", "undone"]) await client.kv.put("m/k", value, PATIENT);
   // The client takes its members in turn, so some of these mirrors ask the restored member first.
   const mirrors = await Promise.all([1, 2, 3, 4].map(() => client.mirror({ prefix: "m/" })));
   restored.restart(restored.member(0));
