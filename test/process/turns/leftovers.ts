@@ -45,13 +45,14 @@ async function extraObjects(member: Member, before: Census, classes: RegExp): Pr
     .map(({ name, extra }) => `${extra} of ${name}`);
 }
 
-/** Returns what `find` still finds after `RELEASE_MS`. */
+/** Returns what `find` still finds after `RELEASE_MS`. Only the pauses count, because a census blocks the member. */
 async function lasting(find: () => Promise<string[]>): Promise<string[]> {
-  const endMs = performance.now() + RELEASE_MS;
-  for (let pauseMs = 100; ; pauseMs *= 2) {
+  let leftMs = RELEASE_MS;
+  for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 3_000)) {
     const found = await find();
-    if (found.length === 0 || performance.now() > endMs) return found;
-    await sleep(Math.min(pauseMs, 3_000));
+    if (found.length === 0 || leftMs <= 0) return found;
+    await sleep(pauseMs);
+    leftMs -= pauseMs;
   }
 }
 
