@@ -135,7 +135,8 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   if (name === "help") {
     // After `--`, the flag would be an operand, and the command would run.
     const topic = args.slice(1, args.includes("--") ? args.indexOf("--") : undefined);
-    if (isCommand(topic)) return await runCommand([...topic, "--help"], io);
+    // The first `--help` may become the value of the topic's last flag.
+    if (isCommand(topic)) return await runCommand([...topic, "--help", "--help"], io);
     printHelp(io, (await import("./help.ts")).helpText());
     return 0;
   }

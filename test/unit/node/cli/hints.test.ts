@@ -73,3 +73,8 @@ it("help does not run a command whose arguments have `--`", async () => {
   const help = await command(["help", "ctl", "version"]);
   assert.deepEqual(await command(["help", "ctl", "version", "--"]), help);
 });
+
+it("help does not run a command whose last flag lacks its value", async () => {
+  const help = await command(["help", "ctl", "version"]);
+  assert.deepEqual(await command(["help", "ctl", "version", "--cacert"]), help);
+});
