@@ -6,7 +6,7 @@ import { code, GENERATED, page, table } from "./markdown.ts";
 const INTRODUCTION = `A running member is in one of these states. \`/boot\` and the metric \`quorate_server_state\` show which one.
 [Troubleshooting](../troubleshooting.md#when-one-member-is-slow) explains what clients notice.`;
 
-const COLUMNS_EXPLANATION = `A sick leader hands over only if the members that *vote* form a quorum without it. A member that does not *count* is left out when a
+const COLUMNS_EXPLANATION = `An impaired leader hands over only if the members that *vote* form a quorum without it. A member that does not *count* is left out when a
 membership change or the operator checks that a quorum remains. Leadership goes to a member that *may lead* whenever there is one.`;
 
 function yesOrNo(value: boolean): string {
