@@ -1,4 +1,4 @@
-/** Compares the bundled Node with the releases in npm's registry, because its security fixes reach users only with our releases. */
+/** Compares the bundled Node with those in npm's registry, because its security fixes reach users only with our releases. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, capture } from "./programs.ts";
