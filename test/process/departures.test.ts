@@ -11,7 +11,16 @@ import { Cluster } from "../support/cluster.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
 import { AGAIN, Connection, outcomeOf } from "./bare-connection.ts";
-import { awaitState, putAt, watchAt, readiness, roles, THREE, VERDICT_MS } from "./sick-members.ts";
+import {
+  awaitImpairment,
+  awaitState,
+  putAt,
+  watchAt,
+  readiness,
+  roles,
+  THREE,
+  VERDICT_MS,
+} from "./sick-members.ts";
 import { idOf, readAll, withClient } from "../support/members.ts";
 
 const KEY = { key: Buffer.from("k") };
@@ -71,6 +80,8 @@ it("a member with slow links rejects a call of etcd's Go client once, on whichev
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
     sickness.begin(sick, { kind: "late", ms: 200 });
+    // On a busy machine, the member may first blame its lack of CPU time, for which it rejects no put.
+    await awaitImpairment(sick, /network/);
     await awaitState(sick, "slow");
 
     using alone = new Connection(sick);
