@@ -338,7 +338,7 @@ it("a snapshot crosses a slow link with a long queue in one attempt", async () =
       () => log().includes("installed snapshot"),
       500,
     );
-    assert.equal(log().match(/receiving snapshot/g).length, 1);
+    assert.equal(log().match(/receiving snapshot from peer/g).length, 1);
   });
 });
 
