@@ -51,6 +51,10 @@ export interface Growth {
 }
 
 const RECOVERY_SECONDS_MAX = 2;
+/**
+ * In an hour, the heap misses this limit by a few points. Most of its growth is code, which V8 optimizes once a rarely used
+ * function has run often enough. The records of events and of ended leases also grow, up to their limits.
+ */
 const GROWTH_MAX = 1.1;
 /** Space is freed in whole files, so two like moments can differ by a value file. */
 const STORE_SLACK_MIB = 16;

@@ -48,7 +48,10 @@ export async function live(plan: Plan): Promise<AgeFigures> {
       });
       // The first answer comes when the users exist.
       await clients.order("leader");
+      // On a busy machine, the turnover would leave kube-apiserver too little CPU time for its start.
+      await clients.order("pause");
       await using apiServer = await OldApiServer.start(sickness.cluster, plan, plan.kubernetes);
+      await clients.order("resume");
       await new Life(plan, chronicle, sickness, clients, apiServer).run();
     }),
   );
