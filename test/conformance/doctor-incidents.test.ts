@@ -79,7 +79,7 @@ function firstOf({ findings }: Verdict, staged: Staged): Finding | undefined {
 }
 
 function isOver({ findings }: Verdict, staged: Staged): boolean {
-  const excused = ["checked", ...LATENESS].filter((kind) => kind !== staged.kind);
+  const excused = ["checked", "setAside", ...LATENESS].filter((kind) => kind !== staged.kind);
   return findings.every(({ kind, isOngoing }) => !isOngoing || excused.includes(kind));
 }
 

@@ -1,6 +1,6 @@
 /** Disks that are lost, emptied, or damaged, and data that differs: the procedures of docs/recovery.md. */
 import assert from "node:assert/strict";
-import { renameSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ADDS_AT_ONCE } from "../upgrade-cluster.ts";
 import type { Member } from "../cluster.ts";
@@ -85,6 +85,10 @@ export const DAMAGE: Series = series("damaged data", plain({}), [
       };
     },
   },
+]);
+
+/** Only m0 is ever rebuilt, because the data of a rebuilt member does not count toward a majority. */
+export const DIFFERENCES: Series = series("data that differs", plain({}), [
   {
     title: "a member's data differs, and no member has noticed",
     async stage(scene) {
@@ -104,19 +108,21 @@ export const DAMAGE: Series = series("damaged data", plain({}), [
     title: "the leader finds that a member's data differs, and raises the alarm",
     alerts: ["MembersDiffer", "AlarmCorrupt"],
     async stage(scene) {
-      const [member, ...others] = [1, 0, 2].map((at) => scene.cluster.member(at));
+      const [member, ...others] = [0, 1, 2].map((at) => scene.cluster.member(at));
       assert.ok(member);
       for (const other of others) await scene.restart(other, "--corrupt-check-time=2s");
       await makeDiffer(scene, member, "noticed");
       await scene.start(member, "--corrupt-check-time=2s");
       const follow = async (): Promise<void> => {
-        const rebuilds = (): number => member.logTail().split("rebuilt this member").length;
+        const rebuilds = (): number =>
+          readFileSync(member.logFile, "utf8").split("rebuilt this member").length;
+        const before = rebuilds();
         await scene.start(member, ...REBUILD);
-        await until("it is rebuilt", WAIT_MS, () => rebuilds() > 1, 200);
+        await until("it is rebuilt", WAIT_MS, () => rebuilds() > before, 200);
         await scene.ctl("alarm", "disarm");
       };
       const said = { cause: /alarm CORRUPT/, remedy: /rebuild that member, and then disarm/ };
-      return { kind: "differs", member: "m1", ...said, follow };
+      return { kind: "differs", member: "m0", ...said, follow };
     },
   },
 ]);

@@ -1,6 +1,6 @@
 /** All staged incidents. */
 import { CONNECTIONS, ETCD, FLOODS, READERS } from "./clients.ts";
-import { DAMAGE, FOUNDER, LOST_DISKS, ONLY_MEMBER } from "./disks.ts";
+import { DAMAGE, DIFFERENCES, FOUNDER, LOST_DISKS, ONLY_MEMBER } from "./disks.ts";
 import { MEMORY, PAUSES, PROCESSES, RESOURCES } from "./machines.ts";
 import { CERTIFICATES, NAMES } from "./names-and-certificates.ts";
 import type { Series } from "./scene.ts";
@@ -13,13 +13,13 @@ import { STANDBYS, TAKEOVERS } from "./standbys.ts";
  */
 export const GROUPS: Readonly<Record<string, readonly Series[]>> = {
   "links and standbys": [SICK_LINKS, STANDBYS, TAKEOVERS, SICK_READS, NAMES, MEMORY, ONLY_MEMBER],
-  "disks and processes": [SICK_DISKS, PROCESSES, DAMAGE, LOST_DISKS, FOUNDER, PAUSES],
+  "disks and processes": [SICK_DISKS, PROCESSES, DAMAGE, DIFFERENCES, LOST_DISKS, FOUNDER, PAUSES],
   "clients and resources": [READERS, FLOODS, CERTIFICATES, RESOURCES, CONNECTIONS, ETCD],
 };
 
 /** The short form has one series for each place of a fault: the network, the disk, the process, the setup, and the clients. */
 export const COMMON: typeof GROUPS = {
-  "links, data, and certificates": [SICK_LINKS, DAMAGE, CERTIFICATES],
+  "links, data, and certificates": [SICK_LINKS, DAMAGE, DIFFERENCES, CERTIFICATES],
   "processes and clients": [PROCESSES, READERS],
 };
 
