@@ -1,3 +1,4 @@
+// @needs etcd
 /** Members log who changed a user, a role, or the state of authentication. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
