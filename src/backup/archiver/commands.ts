@@ -265,13 +265,15 @@ export async function run(args: readonly string[], io: ProcessIo): Promise<numbe
   if (maybeHelp(ARCHIVE, args.length > 0 ? args : ["help"], io)) return 0;
   if (args[0] !== runArchiver.words)
     return await runArchive(args, transferIo(io), columnsOf(io.stdout) !== null);
-  // `archive run` is a service, so it has no deadline, and reports errors to its log.
+  // `archive run` is a service, so it has no deadline, and reports warnings and errors to its log.
+  const logger = openLog("info");
   try {
-    await runArchiver.run(scanOptions(args.slice(1)), transferIo(io));
+    const log = (line: string): void => logger.warn({}, line);
+    await runArchiver.run(scanOptions(args.slice(1)), { ...transferIo(io), log });
     return 0;
   } catch (thrown) {
     const { reason, message } = toFailure(thrown);
-    openLog("info").error({ reason }, message);
+    logger.error({ reason }, message);
     return EXIT_PERMANENT;
   }
 }

@@ -53,6 +53,12 @@ describe("quorate archive", () => {
     assert.equal(code, 2);
   });
 
+  it("logs only JSON while it runs, also for a flag of another command", async () => {
+    const { stderr } = await run([...commandOf("quorate"), "archive", "run", "--cluster-id=5"]);
+    const { level, msg } = JSON.parse(stderr.split("\n")[0]);
+    assert.deepEqual([level, msg], ["warn", "Warning: run ignores --cluster-id"]);
+  });
+
   it("extracts keys although quorate is not on the PATH", async () => {
     const { stdout, stderr } = await run(
       [...commandOf("quorate"), "archive", "extract", ...place],
