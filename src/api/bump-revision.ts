@@ -1,5 +1,4 @@
 /** How far a restore, a recovery, or a promotion raises the revision, so that clients never see the revision decrease. */
-export { REVISION_LIMIT } from "../base/revision-limit.ts";
 
 /** The usual raise. A thousand writes a second would not use this many revisions in a week. */
 export const BUMP_REVISION = 1_000_000_000;

@@ -1,5 +1,6 @@
 /** Reads the flags with which `snapshot restore` raises the revision, and says when they may not be enough. */
-import { BUMP_REVISION, minRevisionAt, REVISION_LIMIT } from "../../../src/api/bump-revision.ts";
+import { BUMP_REVISION, minRevisionAt } from "../../../src/api/bump-revision.ts";
+import { REVISION_LIMIT } from "../../../src/base/revision-limit.ts";
 import { parseTime, timeText } from "../../../src/base/time-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
 import { usageError } from "./command.ts";
