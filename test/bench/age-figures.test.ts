@@ -5,6 +5,7 @@ import { type AgeFigures, complaintsOf, type MemberFigures, type Round } from ".
 
 const MEMBER = {
   heapMiB: 100,
+  codeMiB: 40,
   externalMiB: 100,
   anonymousMiB: 300,
   openFiles: 100,
@@ -22,10 +23,18 @@ function endingWith(change: Partial<MemberFigures>, rounds: Round[] = [ROUND]): 
 }
 
 it("one member's growth by more than a tenth is a miss", () => {
-  const within = { heapMiB: 109, externalMiB: 109, openFiles: 109, storeMiB: 125, walMiB: 360 };
+  const within = {
+    heapMiB: 109,
+    codeMiB: 44,
+    externalMiB: 109,
+    openFiles: 109,
+    storeMiB: 125,
+    walMiB: 360,
+  };
   assert.deepEqual(complaintsOf(endingWith(within)), []);
   for (const change of [
-    { heapMiB: 111 },
+    { heapMiB: 111, codeMiB: 51 },
+    { heapMiB: 107 },
     { externalMiB: 121 },
     { openFiles: 111 },
     { storeMiB: 127 },

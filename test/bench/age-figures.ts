@@ -12,6 +12,8 @@ export interface StepFigures {
 
 export interface MemberFigures {
   readonly heapMiB: number;
+  /** The part of the heap that holds machine code, bytecode, and the data for leaving optimized code. */
+  readonly codeMiB: number;
   /** Buffers and typed arrays. */
   readonly externalMiB: number;
   readonly anonymousMiB: number;
@@ -82,6 +84,7 @@ export function growthsOf(first: Measurement, last: Measurement): Growth[] {
     );
   return [
     ...ofEach("heap, MiB", ({ heapMiB }) => heapMiB),
+    ...ofEach("heap without code, MiB", ({ heapMiB, codeMiB }) => heapMiB - codeMiB),
     ...ofEach("heap and buffers, MiB", ({ heapMiB, externalMiB }) => heapMiB + externalMiB),
     ...ofEach("open files", ({ openFiles }) => openFiles),
     ...ofEach("store, MiB", ({ storeMiB }) => storeMiB, STORE_SLACK_MIB),

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { HeapSpaceInfo } from "node:v8";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import type { OldClients } from "./age-clients.ts";
@@ -16,6 +17,9 @@ export interface Occasion {
   /** A brief measurement is noisy, and includes tokens that have yet to expire. */
   readonly isBrief: boolean;
 }
+
+/** What `age-preload.ts` writes. */
+type Heap = NodeJS.MemoryUsage & { readonly spaces: readonly HeapSpaceInfo[] };
 
 const THOROUGH = { warmUps: 3, rounds: 11, samples: 5, seconds: TOKEN_SECONDS + 10 };
 const BRIEF = { warmUps: 1, rounds: 1, samples: 1, seconds: 0 };
@@ -66,6 +70,7 @@ async function lowestOf(member: Member, count: number): Promise<MemberFigures> {
     Math.min(...samples.map((each) => each[name]));
   return {
     heapMiB: lowest("heapMiB"),
+    codeMiB: lowest("codeMiB"),
     externalMiB: lowest("externalMiB"),
     anonymousMiB: lowest("anonymousMiB"),
     openFiles: lowest("openFiles"),
@@ -79,10 +84,12 @@ async function sample(member: Member): Promise<MemberFigures> {
   rmSync(file, { force: true });
   member.signal("SIGUSR2");
   await until(`${member.name} has collected`, COLLECTION_MS_MAX, () => existsSync(file));
-  const { heapUsed, external } = JSON.parse(readFileSync(file, "utf8")) as NodeJS.MemoryUsage;
+  const { heapUsed, external, spaces } = JSON.parse(readFileSync(file, "utf8")) as Heap;
+  const codeSpaces = spaces.filter(({ space_name }) => /^(code|trusted)_/.test(space_name));
   const walMiB = diskMiB(join(member.dataDir, "member/wal"));
   return {
     heapMiB: heapUsed / MIB,
+    codeMiB: codeSpaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0) / MIB,
     externalMiB: external / MIB,
     anonymousMiB: ownMemoryMiB([member.pid ?? 0]),
     openFiles: readdirSync(`/proc/${member.pid}/fd`).length,
