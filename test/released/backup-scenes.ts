@@ -41,12 +41,13 @@ export function findNothing(): Promise<void> {
   });
 }
 
-/** The search fails once, and then finds an archive. Later, an archive at the root of the bucket is restored in place. */
+/** The search fails once, and then finds an archive but skips a backup. Later, an archive at the bucket's root is restored. */
 export function restoreNewest(): Promise<void> {
   const bootstrap = { restoreNewest: { backups: BACKUPS } };
   return withBucket({ bootstrap }, async (sandbox, bucket) => {
     const { time } = sandbox;
     bucket.addHistory(EARLIER, [7]);
+    bucket.skipped = ["kv/last has no manifest"];
     bucket.setReachable(false);
     await time.until("it is stalled", 5 * MINUTE, () => sandbox.condition("Stalled") === "True");
     bucket.setReachable(true);
@@ -58,7 +59,7 @@ export function restoreNewest(): Promise<void> {
   });
 }
 
-/** The user dismisses two histories: that of another cluster by its ID, and one with this cluster's ID by ID and time. */
+/** The user dismisses two histories, of another cluster and with this cluster's ID. The other cluster then stores more. */
 export function dismissHistories(): Promise<void> {
   return withBucket({}, async (sandbox, { archive }) => {
     const { time } = sandbox;
@@ -73,6 +74,10 @@ export function dismissHistories(): Promise<void> {
     await time.until("they are reported", 10 * MINUTE, isReported);
     dismissAsTold(sandbox);
     await time.until("they are dismissed", 10 * MINUTE, () => !isReported());
+    const state = { clusterID: EARLIER, time: new Date(time.wall()).toISOString(), revision: 10 };
+    const leftBehind = [{ ...state, storedBytes: 400, afterDismissal: true }];
+    sandbox.archives.report = () => ({ leftBehind });
+    await time.until("a later state is reported", 10 * MINUTE, isReported);
   });
 }
 
@@ -96,4 +101,25 @@ export async function checkBackup(): Promise<void> {
     else await sandbox.succeed("kv-exists", { kind: "exists", ...finding });
     await sandbox.settleSchedule("kv");
   }
+}
+
+/** A schedule keeps a confirmed backup beyond its retention. A later one reports more data of a cluster that was dismissed. */
+export async function holdBackup(): Promise<void> {
+  const sandbox = new BackupSandbox();
+  await sandbox.furnish();
+  const time = new Date(sandbox.time.wall()).toISOString();
+  const state = { clusterID: EARLIER, time, revision: 90, key: "kv/old/snapshot.db.gz" };
+  const leftBehind = [{ ...state, storedBytes: 400, afterDismissal: true }];
+  const results = { first: { confirmed: true }, second: { confirmed: false, leftBehind } };
+  for (const [name, result] of Object.entries(results)) {
+    const metadata = { ...at(name), labels: { "quorate.io/schedule": "kv" } };
+    await sandbox.make(QUORATE_BACKUP, name, { metadata, spec: backupSpec() });
+    await sandbox.settle(at(name));
+    await sandbox.succeed(`${name}-backup`, { ...RESULT, ...result });
+    await sandbox.settle(at(name));
+  }
+  const backupTemplate = { spec: backupSpec() };
+  const spec = { schedule: "@daily", retention: { keepLast: 1 }, backupTemplate };
+  await sandbox.make(QUORATE_BACKUP_SCHEDULE, "kv", { spec });
+  await sandbox.settleSchedule("kv");
 }

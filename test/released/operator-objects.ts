@@ -6,7 +6,21 @@ import { parseAllDocuments } from "yaml";
 import type { Journal } from "../../operator/cluster/model/journal.ts";
 import { Watches } from "../model/operator/fake-api/watches.ts";
 import { runSchedule } from "../model/operator/schedule.ts";
-import { checkBackup, dismissHistories, findNothing, restoreNewest } from "./backup-scenes.ts";
+import { recordAccess } from "./access.ts";
+import {
+  checkBackup,
+  dismissHistories,
+  findNothing,
+  holdBackup,
+  restoreNewest,
+} from "./backup-scenes.ts";
+import {
+  outvoteMember,
+  recoverOverDoubt,
+  refuseSeed,
+  restoreDataBeforeSeed,
+  restoreOverDoubt,
+} from "./data-scenes.ts";
 import {
   abandonRemoval,
   abandonReplacement,
@@ -35,11 +49,18 @@ const SCENES = [
   dismissHistories,
   checkBackup,
   abandonRemoval,
+  holdBackup,
+  outvoteMember,
+  restoreOverDoubt,
+  recoverOverDoubt,
+  restoreDataBeforeSeed,
+  refuseSeed,
 ];
 /** Other keys are indexes, or names that a user has chosen. */
 const FIELD_NAME = /^([a-zA-Z]+|quorate\.io\/[a-z-]+)$/;
 /** Each value of these fields counts as a field of its own. */
-const PATHS_WITH_CASES = /\.(bootstrapped\.reason|archive\.path)$/;
+const PATHS_WITH_CASES =
+  /\.(bootstrapped\.reason|archive\.path|authentication|doubts\.reason|isConfirmed|isFromSeed|setAside\.cause|confirmed)$/;
 const SAMPLES = new URL("../../manifests/samples/", import.meta.url);
 
 /** Keeps the objects that have a field which no earlier one had. */
@@ -89,6 +110,7 @@ export async function recordOperatorObjects(target: string): Promise<void> {
     publish.call(this, change);
   };
   for (const scene of SCENES) await scene();
+  await recordAccess(target);
   for (let seed = 0; seed < RUNS; seed++) await runSchedule(seed, { strokes: 8 });
   for (const [name, { kept }] of Object.entries({ journals, resources, claims }))
     writeFileSync(join(target, `${name}.json.gz`), gzipSync(JSON.stringify(kept), { level: 9 }));

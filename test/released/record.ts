@@ -14,6 +14,7 @@ import { recordMembers } from "./members.ts";
 import { recordOperatorObjects } from "./operator-objects.ts";
 import { pack } from "./programs.ts";
 import { recordRequests } from "./request-records.ts";
+import { recordSetAside } from "./set-aside.ts";
 import { recordSuccession } from "./succession.ts";
 import { surface } from "./surface.ts";
 import { recordValueFiles } from "./value-files.ts";
@@ -41,6 +42,7 @@ try {
   await recordMembers(folder, target);
   await recordCopies(folder, target);
   await recordSuccession(folder, target);
+  await recordSetAside(folder, target);
 } finally {
   rmSync(folder, { recursive: true });
 }

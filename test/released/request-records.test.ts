@@ -1,7 +1,6 @@
 /** The operator understands what a release has recorded about tasks, backups, and deleted users. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { KubeObject } from "../../operator/kube/api.ts";
 import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
@@ -13,14 +12,7 @@ import { at } from "../model/operator/problems.ts";
 import { MINUTE, settled } from "../model/operator/settled.ts";
 import { backUp, restoreBackup } from "../model/operator/users.ts";
 import { jsonOf, releasesSince } from "../support/releases.ts";
-import { type RequestRecords, runBackup } from "./request-records.ts";
-
-/** The object as a backup tool creates it again: without its UID and its status. */
-function copyOf(stored: KubeObject & { readonly status?: unknown }): KubeObject {
-  const { status: _, ...object } = stored;
-  const { name, labels = {}, annotations = {} } = object.metadata;
-  return { ...object, metadata: { ...at(name), labels, annotations } };
-}
+import { copyOf, type RequestRecords, runBackup } from "./request-records.ts";
 
 for (const release of releasesSince("743dfa22"))
   describe(`records of release ${release}`, () => {

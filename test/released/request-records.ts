@@ -28,6 +28,13 @@ export interface RequestRecords {
   readonly deletedUsers?: KubeObject;
 }
 
+/** The object as a backup tool creates it again: without its UID and its status. */
+export function copyOf(stored: KubeObject & { readonly status?: unknown }): KubeObject {
+  const { status: _, ...object } = stored;
+  const { name, labels = {}, annotations = {} } = object.metadata;
+  return { ...object, metadata: { ...at(name), labels, annotations } };
+}
+
 /** Reconciles a backup for a minute. */
 export async function runBackup(
   { api, time, gauges, world }: Sandbox,

@@ -27,14 +27,14 @@ export function backupFlags(folder: string): readonly string[] {
   return [`--store-dir=${folder}`, "--path=backups", "--cluster=kv", "--backup-namespace=data"];
 }
 
-async function transfer(...args: readonly string[]): Promise<Record<string, unknown>> {
+export async function transfer(...args: readonly string[]): Promise<Record<string, unknown>> {
   const { code, result } = await captured(runTransfer, args);
   assert.equal(code, 0, JSON.stringify(result));
   return result;
 }
 
 /** Backs up and archives a new cluster, which adds a note about the one before it. */
-async function storeCluster(
+export async function storeCluster(
   folder: string,
   name: Name,
   lineage: Lineage,
