@@ -11,7 +11,11 @@ import { run, succeed } from "../support/tools.ts";
 import { ROOT } from "../support/scan.ts";
 import { type Release, releasesSince } from "../support/releases.ts";
 
-const PROGRAM_COUNTS: Partial<Record<Release, number>> = { f4ed1419: 8, "64cfac89": 10 };
+const PROGRAM_COUNTS = new Map<Release, number>([
+  ["f4ed1419", 8],
+  ["64cfac89", 10],
+  ["a7650d3d", 10],
+]);
 const LOCAL_ENDPOINTS = /\["127\.0\.0\.1:2379".*?\]/;
 
 /** The last line that each example prints. */
@@ -66,7 +70,7 @@ for (const { release, product } of CASES)
         save(`manual-${at}.mjs`, code.replace(LOCAL_ENDPOINTS, `["${cluster.endpoints}"]`));
         programs.push(`manual-${at}.mjs`);
       }
-      assert.equal(programs.length, PROGRAM_COUNTS[release]);
+      assert.equal(programs.length, PROGRAM_COUNTS.get(release));
     });
     after(async () => {
       await cluster.stop();

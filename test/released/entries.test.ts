@@ -31,18 +31,10 @@ import { MemoryBackend } from "../support/memory-backend.ts";
 import { runs } from "../support/runs.ts";
 import { testScheduler } from "../support/fixtures/mvcc.ts";
 import { text } from "../support/fixtures/state-machine.ts";
-import { type Release, RELEASES } from "../support/releases.ts";
+import { RELEASES } from "../support/releases.ts";
 
 type MachineClass = Pick<typeof StateMachine, "open">;
 
-const MACHINES: Readonly<Record<Release, readonly [file: string, name: string]>> = {
-  ca9daa4: ["src/machine/machine.ts", "Machine"],
-  "9eda67a4": ["src/state-machine/state-machine.ts", "StateMachine"],
-  "743dfa22": ["src/state-machine/state-machine.ts", "StateMachine"],
-  c00d1e95: ["src/state-machine/state-machine.ts", "StateMachine"],
-  f4ed1419: ["src/state-machine/state-machine.ts", "StateMachine"],
-  "64cfac89": ["src/state-machine/state-machine.ts", "StateMachine"],
-};
 const [READ, WRITE, READ_WRITE] = [0, 1, 2];
 const USERS = ["root", "writer", "editor"];
 
@@ -146,7 +138,10 @@ describe("entries that this build proposes", { skip: NO_RELEASED_BUILD }, () => 
     for (const release of RELEASES) {
       const build = unpackReleasedBuild(release);
       builds.push(build);
-      const [file, name] = MACHINES[release];
+      const [file, name] =
+        release === "ca9daa4"
+          ? ["src/machine/machine.ts", "Machine"]
+          : ["src/state-machine/state-machine.ts", "StateMachine"];
       const url = pathToFileURL(join(build.folder, file)).href;
       classes.push(Reflect.get((await import(url)) as object, name) as MachineClass);
     }

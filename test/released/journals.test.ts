@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { isSearching, revised } from "../../operator/cluster/model/journal.ts";
+import type { QuorateCluster } from "../../operator/api/gen/types.ts";
+import { idOfMismatch, RELEASE_ANNOTATION } from "../../operator/cluster/model/doubts.ts";
+import type { Doubt } from "../../operator/cluster/model/findings.ts";
+import { isSearching, type Journal, revised } from "../../operator/cluster/model/journal.ts";
+import { DELETED_ANNOTATION, SEED_PREFIX } from "../../operator/cluster/model/set-aside.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { unusedRevisionOf } from "../../operator/cluster/plan/restore/reached-revision.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
@@ -108,6 +112,76 @@ describe("what 0.4.0 has added to the journal, or recorded for the first time", 
 
   it("keeps an image that is pinned by its digest", () => {
     assert.ok(journals.some(({ accepted }) => accepted.spec.image.digest?.startsWith("sha256:")));
+  });
+});
+
+describe("what 0.5.0 has added to the journal", () => {
+  const journals = Object.values(jsonOf("a7650d3d", "journals.json.gz") as object).map((stored) =>
+    parseJournal(JSON.stringify(stored)),
+  );
+  const resources = jsonOf("a7650d3d", "resources.json.gz") as Record<string, QuorateCluster>;
+  const annotated = (name: string): string[] =>
+    Object.values(resources).flatMap(({ metadata }) => metadata.annotations?.[name] ?? []);
+
+  it("says what is known against each claim, and which state a restore or a recovery may discard", () => {
+    const doubts = journals.flatMap(({ doubts = {} }) => Object.values(doubts));
+    const reasons = new Set<Doubt["reason"]>(["differs", "apart", "otherHistory"]);
+    assert.deepEqual(new Set(doubts.map(({ reason }) => reason)), reasons);
+    for (const field of ["clusterId", "end", "isFenced", "isGivenUp"] as const)
+      assert.ok(
+        doubts.some((doubt) => doubt[field]),
+        field,
+      );
+    assert.ok(doubts.some(({ earlierTasks }) => earlierTasks.length > 0));
+    for (const type of ["Restore", "RecoverQuorum"] as const) {
+      const covered = journals.flatMap(({ operation }) =>
+        operation?.type === type ? operation.claimUids.map((uid) => operation.covered?.[uid]) : [],
+      );
+      assert.ok(
+        covered.some((state) => state?.clusterId && state.end && state.doubt),
+        type,
+      );
+    }
+  });
+
+  it("has the last comparison, with a mismatch that the cluster's annotation still releases", () => {
+    const comparisons = journals.flatMap(({ comparison }) => comparison ?? []);
+    assert.ok(
+      comparisons.every(({ count, at, clusterId }) => count && Date.parse(at) && clusterId),
+    );
+    assert.ok(comparisons.some(({ witnesses }) => Object.keys(witnesses).length === 3));
+    assert.ok(comparisons.some(({ repair }) => repair?.operation && repair.alarms.length > 0));
+    const mismatches = comparisons.flatMap(({ mismatch }) => mismatch ?? []);
+    const released = mismatches.filter((each) =>
+      annotated(RELEASE_ANNOTATION).includes(idOfMismatch(each)),
+    );
+    assert.deepEqual(new Set(released.map((each) => each.isConfirmed)), new Set([false, true]));
+    assert.ok(released.every((each) => each.outvoted.length === 1 && each.earlierTasks.length > 0));
+  });
+
+  it("lists the data that is set aside, under the IDs that the cluster's annotation uses", () => {
+    const copies = journals.flatMap(({ setAside }) => (setAside?.claimUid ? setAside.copies : []));
+    assert.deepEqual(new Set(copies.map((copy) => copy.isFromSeed)), new Set([true, false]));
+    for (const { id, bytes, isFromSeed } of copies)
+      assert.ok(bytes > 0 && id.startsWith(SEED_PREFIX) === isFromSeed, id);
+    const [deleted] = annotated(DELETED_ANNOTATION);
+    assert.ok(copies.some(({ id }) => id === deleted));
+    const restores = journals.flatMap(({ operation }) =>
+      operation?.type === "Restore" ? [operation] : [],
+    );
+    assert.ok(restores.some(({ source }) => source.setAside === deleted));
+  });
+
+  it("says why a seed was refused, what a search has skipped, and whether authentication is on", () => {
+    const [refused] = journals.flatMap(({ refusedSeed }) => refusedSeed ?? []);
+    assert.equal(refused.reason, "SeedWouldDelete");
+    assert.ok(refused.message && refused.digest && Date.parse(refused.at));
+    const { skippedBySearch, bootstrapped } =
+      journals.find((each) => each.skippedBySearch && each.bootstrapped) ?? assert.fail();
+    assert.equal(skippedBySearch?.digest, bootstrapped?.digest);
+    assert.equal(skippedBySearch?.messages[0], "kv/last has no manifest");
+    const states = new Set<Journal["authentication"]>([undefined, "Awaited", "Enforced"]);
+    assert.deepEqual(new Set(journals.map(({ authentication }) => authentication)), states);
   });
 });
 

@@ -1,10 +1,18 @@
 /** Custom resources of a release, with the status that its operator wrote, fit today's definitions. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { QuorateBackup, QuorateCluster, QuorateTask } from "../../operator/api/gen/types.ts";
+import type {
+  QuorateBackup,
+  QuorateBackupSchedule,
+  QuorateCluster,
+  QuorateTask,
+  QuorateUser,
+} from "../../operator/api/gen/types.ts";
 import type { Claim } from "../../operator/cluster/model/kube-types.ts";
 import { DISMISSED_ANNOTATION } from "../../operator/cluster/model/lineage.ts";
 import { asCreated } from "../../operator/cluster/model/proven-volumes.ts";
+import { SKIP_ANNOTATION } from "../../operator/cluster/model/trust.ts";
+import { REVOKE_ANNOTATION } from "../../operator/users/secret.ts";
 import { isDismissed } from "../../src/api/dismissal.ts";
 import { jsonOf, LATER_RELEASES, releasesSince } from "../support/releases.ts";
 import { invalidFields, type Resource } from "./validation.ts";
@@ -56,6 +64,32 @@ describe("the resources that 0.4.0 has stored", () => {
       [true, true],
     );
   });
+});
+
+it("the resources that 0.5.0 has stored have the fields and annotations that it has added", () => {
+  const stored = Object.values(jsonOf("a7650d3d", "resources.json.gz") as Record<string, Resource>);
+  const ofKind = (name: string): unknown[] => stored.filter(({ kind }) => kind === name);
+  const clusters = ofKind("QuorateCluster") as QuorateCluster[];
+  assert.ok(clusters.some(({ spec }) => spec.repair?.compareMembers));
+  assert.ok(clusters.some(({ spec }) => spec.tls?.client?.trustedCAs?.length === 2));
+  assert.ok(clusters.some(({ metadata }) => metadata.annotations?.[SKIP_ANNOTATION]));
+  assert.ok(clusters.some(({ status }) => status?.archive?.leftBehind?.[0]?.afterDismissal));
+  const copies = clusters.flatMap(({ status }) => status?.setAside ?? []);
+  assert.deepEqual(new Set(copies.map(({ cause }) => cause)), new Set(["Seed", "Restore"]));
+  const tasks = ofKind("QuorateTask") as QuorateTask[];
+  assert.ok(tasks.some(({ spec }) => copies.some(({ id }) => id === spec.restore?.from.setAside)));
+  const backups = (ofKind("QuorateBackup") as QuorateBackup[]).flatMap(
+    ({ status }) => status ?? [],
+  );
+  assert.deepEqual(
+    new Set(backups.flatMap(({ confirmed }) => confirmed ?? [])),
+    new Set([true, false]),
+  );
+  assert.ok(backups.some(({ leftBehind }) => leftBehind?.[0]?.afterDismissal));
+  const schedules = ofKind("QuorateBackupSchedule") as QuorateBackupSchedule[];
+  assert.ok(schedules.some(({ status }) => status?.beyondRetention?.backups[0]?.name === "first"));
+  const users = ofKind("QuorateUser") as QuorateUser[];
+  assert.ok(users.some(({ metadata }) => metadata.annotations?.[REVOKE_ANNOTATION]));
 });
 
 for (const release of releasesSince("64cfac89"))

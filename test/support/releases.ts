@@ -7,7 +7,14 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 
-export type Release = "ca9daa4" | "9eda67a4" | "743dfa22" | "c00d1e95" | "f4ed1419" | "64cfac89";
+export type Release =
+  | "ca9daa4"
+  | "9eda67a4"
+  | "743dfa22"
+  | "c00d1e95"
+  | "f4ed1419"
+  | "64cfac89"
+  | "a7650d3d";
 
 export const RELEASES: readonly Release[] = [
   "ca9daa4",
@@ -16,6 +23,7 @@ export const RELEASES: readonly Release[] = [
   "c00d1e95",
   "f4ed1419",
   "64cfac89",
+  "a7650d3d",
 ];
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
 export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
