@@ -24,6 +24,7 @@ import type { SOURCE_FLAGS } from "./restore-flags.ts";
 /** The flags that select the source. Only `snapshot restore` has the optional ones. */
 type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {
   readonly follow?: string | null;
+  readonly "store-format"?: string | null;
   readonly "bump-revision"?: number | null;
   readonly "min-revision"?: string | null;
 };
@@ -43,14 +44,13 @@ export async function openRestoreSource(
   if (folder === null && target.kind !== "end")
     throw usageError("--to-time and --to-revision need --log, the folder with the archived log");
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  if (isDirectory && folder !== null)
-    throw usageError(`--log needs a snapshot file, but ${path} is a directory`);
   const follow = parseFollowSource(flags);
+  const isGiven = (name: keyof SourceFlags): boolean => (flags[name] ?? null) !== null;
+  const flagForFile = (["log", "follow", "store-format"] as const).find(isGiven);
+  if (isDirectory && flagForFile !== undefined)
+    throw usageError(`--${flagForFile} needs a snapshot file, but ${path} is a directory`);
   if (follow !== null) {
-    if (isDirectory) throw usageError(`--follow needs a snapshot file, but ${path} is a directory`);
-    const conflictingFlag = (["log", "bump-revision", "min-revision"] as const).find(
-      (name) => (flags[name] ?? null) !== null,
-    );
+    const conflictingFlag = (["log", "bump-revision", "min-revision"] as const).find(isGiven);
     if (conflictingFlag !== undefined)
       throw usageError(
         `--follow requires the snapshot to be restored unchanged: remove --${conflictingFlag}`,
