@@ -81,6 +81,10 @@ describe("a full disk of the log alone", () => {
       fill(path);
       cluster.restart(member);
       await member.awaitHealthy();
+      // The member creates its next file in the background, and needs no write to find that the disk is full.
+      await until("the log names the full disk", 30_000, () =>
+        /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
+      );
       await withClient(member, async (client) => {
         await assert.rejects(client.call("KV/Put", { key: Buffer.from("more") }, 20_000), {
           code: status.RESOURCE_EXHAUSTED,
@@ -92,9 +96,6 @@ describe("a full disk of the log alone", () => {
         await client.call("KV/Compact", { revision, physical: true }, 20_000);
         await client.call("KV/Range", { key, serializable: true }, 20_000);
         assert.deepEqual([...(await readAll(client)).keys()], ["kept"]);
-        await until("the log names the full disk", 30_000, () =>
-          /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
-        );
         rmSync(join(path, "ballast"));
         await until("writes go on", 30_000, accepts(client));
       });
