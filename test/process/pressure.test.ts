@@ -27,7 +27,8 @@ async function withSession(
   { endpoint }: Member,
   body: (session: ClientHttp2Session) => Promise<void>,
 ): Promise<void> {
-  const session = connect(`http://${endpoint.replace("http://", "")}`);
+  // Node's client counts unread data toward this limit, in megabytes. At the default of 10, it stops receiving from etcd too.
+  const session = connect(`http://${endpoint.replace("http://", "")}`, { maxSessionMemory: 100 });
   try {
     await body(session);
   } finally {
