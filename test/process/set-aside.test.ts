@@ -95,6 +95,8 @@ describe("a member that has copied another one", () => {
       await moveLeaderTo(cluster, right);
       await makeOdd(cluster, odd, REPAIR);
       await odd.awaitHealthy();
+      // A member that is rebuilt copies the leader.
+      await moveLeaderTo(cluster, odd);
       await damageAndRestart(cluster, copy);
       assert.deepEqual(
         [await valueAt(copy), await isWitness(copy), kept(copy)],
