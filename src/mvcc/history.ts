@@ -63,7 +63,7 @@ export async function readChanges(
     largeDelete?.main === from ? readDeletedKeys(core.index, largeDelete, fromSub) : null;
   if (part !== null) return part;
   // Only the backend gets all deletes of a large write.
-  while (core.pending.firstIncompleteMain < end) {
+  while (core.pending.hasIncomplete(from, end)) {
     await core.scheduler.turn();
     await core.buffer.drain();
   }

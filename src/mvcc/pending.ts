@@ -69,9 +69,9 @@ export class PendingChanges {
     return this.#changes[this.#head]?.main ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The oldest main revision that can be read in full only after its commit; infinite if there is none. */
-  get firstIncompleteMain(): number {
-    return this.#incomplete[0] ?? Number.POSITIVE_INFINITY;
+  /** Whether a main revision from `from` on, and below `end`, can be read in full only after its commit. */
+  hasIncomplete(from: number, end: number): boolean {
+    return this.#incomplete.some((main) => main >= from && main < end);
   }
 
   /** Notes that some deletes of the newest revision are not pushed. */
@@ -97,7 +97,7 @@ export class PendingChanges {
       head = 0;
     }
     this.#head = head;
-    while (this.firstIncompleteMain < this.firstMain) this.#incomplete.shift();
+    while (this.hasIncomplete(0, this.firstMain)) this.#incomplete.shift();
   }
 
   /** The record of the put at (main, sub); undefined if that is not pending. */

@@ -112,6 +112,27 @@ describe("the changes of a large delete", () => {
     assert.equal(views.mock.callCount(), 0);
   });
 
+  it("do not delay a read of later revisions until they are stored", async (t) => {
+    const f = await filled();
+    const main = f.delete("tenant/", "tenant0");
+    f.put("later");
+    const drains = t.mock.method(f.buffer, "drain");
+    assert.deepEqual(await changesOf(f, main + 1), ["+later"]);
+    assert.equal(drains.mock.callCount(), 0);
+  });
+
+  it("are complete in a read that begins between two large deletes", async () => {
+    const f = await filled();
+    const main = f.delete("tenant/", keyOf(4_500));
+    f.put("between");
+    f.delete("tenant/", "tenant0");
+    const [from, end] = [(main + 1) as Revision, (main + 3) as Revision];
+    const { changes, nextSub } = await f.store.readChanges(from, end, 2);
+    const found = changes.map(({ key }) => key);
+    assert.deepEqual(found, ["between", ...keys.slice(4_500)].slice(0, found.length));
+    assert.equal(nextSub ?? 5_500, found.length - 1);
+  });
+
   it("are complete if keys were written again", async () => {
     const f = await filled();
     const main = f.delete("tenant/", "tenant0");
