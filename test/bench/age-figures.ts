@@ -54,8 +54,9 @@ export interface Growth {
 
 const RECOVERY_SECONDS_MAX = 2;
 /**
- * In an hour, the heap misses this limit by a few points. Most of its growth is code, which V8 optimizes once a rarely used
- * function has run often enough. The records of events and of ended leases also grow, up to their limits.
+ * In an hour, the heap comes close to this limit, and the heap with its buffers can exceed it. Half of the heap's growth is code,
+ * which V8 optimizes once a rarely used function has run often enough. The records of events, ended leases, and authors also
+ * grow, up to their limits.
  */
 const GROWTH_MAX = 1.1;
 /** Space is freed in whole files, so two like moments can differ by a value file. */
