@@ -8,7 +8,7 @@ import { Prng } from "../../src/base/prng.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { SEED } from "../support/seed.ts";
 import { until } from "../support/tools.ts";
-import { CopyPair, FILLED_BYTES, hasLogged, MIB, WAIT_MS } from "./copy-pair.ts";
+import { CopyPair, FILLED_BYTES, MIB, WAIT_MS } from "./copy-pair.ts";
 import { mountSmall } from "../support/small-disk.ts";
 
 const DISK_MIB = 256;
@@ -36,7 +36,7 @@ const FAULTS: Readonly<Record<string, (round: Round) => Promise<void>>> = {
     });
     // The member may get by with its reserve.
     const ended = /rejected snapshot|installed snapshot/;
-    await until("the copy ends", WAIT_MS, () => !learner.running || hasLogged(learner, ended));
+    await until("the copy ends", WAIT_MS, () => !learner.running || learner.hasLogged(ended));
     rmSync(ballast);
     assert.ok(learner.running, learner.logTail());
   },

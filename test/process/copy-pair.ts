@@ -1,7 +1,7 @@
 /** A leader with data, and a learner that copies it through a link which the test controls. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { Client, compare, op } from "../../src/client/client.ts";
 import { Cluster, type ClusterOptions, freePorts, type Member } from "../support/cluster.ts";
 import { type Link, PeerProxy } from "../support/peer-proxy.ts";
@@ -42,10 +42,6 @@ export async function growLog(client: Client, entries: number): Promise<void> {
       .do(op.put("grown", Buffer.alloc(0.25 * MIB, at)))
       .else(unused)
       .commit();
-}
-
-export function hasLogged({ logFile }: Member, pattern: RegExp): boolean {
-  return pattern.test(readFileSync(logFile, "utf8"));
 }
 
 export class CopyPair {
@@ -135,7 +131,7 @@ export class CopyPair {
       ({ key, value }) => expected.get(key.toString()) === value.toString("base64"),
     );
     assert.deepEqual([rows.length, right.length], [expected.size, expected.size]);
-    assert.ok(!hasLogged(learner, /rebuilding this member/), learner.logTail());
+    assert.ok(!learner.hasLogged(/rebuilding this member/), learner.logTail());
     // A learner does not serve HashKV.
     await learner.stop("SIGTERM");
     const { hash } = await this.client.maintenance.hashKv();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { commandOf } from "../support/cluster.ts";
-import { CopyPair, FILLED_BYTES, hasLogged } from "./copy-pair.ts";
+import { CopyPair, FILLED_BYTES } from "./copy-pair.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 
 describe("a snapshot resumes after a cut, and is complete", { skip: NO_RELEASED_BUILD }, () => {
@@ -16,8 +16,8 @@ describe("a snapshot resumes after a cut, and is complete", { skip: NO_RELEASED_
         await pair.join();
         await pair.atByte(FILLED_BYTES / 2, (_, source) => source.destroy());
         await pair.assertSameData();
-        assert.ok(hasLogged(pair.learner, /resuming snapshot/), pair.learner.logTail());
-        assert.ok(!hasLogged(pair.learner, /checksum does not match/), pair.learner.logTail());
+        assert.ok(pair.learner.hasLogged(/resuming snapshot/), pair.learner.logTail());
+        assert.ok(!pair.learner.hasLogged(/checksum does not match/), pair.learner.logTail());
       });
     });
 });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { parseBootReport } from "../../operator/members/boot-report.ts";
 import { until } from "../support/tools.ts";
-import { CopyPair, growLog, hasLogged, SHORT_LOG, WAIT_MS } from "./copy-pair.ts";
+import { CopyPair, growLog, SHORT_LOG, WAIT_MS } from "./copy-pair.ts";
 import { mountSmall } from "../support/small-disk.ts";
 
 const DISK_MIB = 384;
@@ -25,10 +25,10 @@ it("a slow copy goes on while the leader has room, and is given up before a writ
       return answer !== null && parseBootReport(await answer.text()).copy?.stage === "snapshot";
     });
     await growLog(client, DISK_MIB / 6);
-    assert.ok(!hasLogged(leader, GAVE_UP), leader.logTail());
-    for (let written = 0; written < DISK_MIB && !hasLogged(leader, GAVE_UP); written++)
+    assert.ok(!leader.hasLogged(GAVE_UP), leader.logTail());
+    for (let written = 0; written < DISK_MIB && !leader.hasLogged(GAVE_UP); written++)
       await growLog(client, 1);
-    assert.ok(hasLogged(leader, GAVE_UP), leader.logTail());
+    assert.ok(leader.hasLogged(GAVE_UP), leader.logTail());
     link.kbitPerSecond = Infinity;
     await growLog(client, 16);
     await pair.assertSameData();

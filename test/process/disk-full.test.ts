@@ -2,7 +2,7 @@
 // @always
 /** Members with a full disk: of the write-ahead log alone, or of log and store together. */
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, rmSync, statSync } from "node:fs";
+import { appendFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
@@ -83,7 +83,7 @@ describe("a full disk of the log alone", () => {
       await member.awaitHealthy();
       // The member creates its next file in the background, and needs no write to find that the disk is full.
       await until("the log names the full disk", 30_000, () =>
-        /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
+        member.hasLogged(/"walDir":.*"disk is full/),
       );
       await withClient(member, async (client) => {
         await assert.rejects(client.call("KV/Put", { key: Buffer.from("more") }, 20_000), {

@@ -4,7 +4,6 @@
  * configured.
  */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { status } from "@grpc/grpc-js";
 
@@ -52,7 +51,7 @@ async function withDivergent(
 
 async function awaitRebuilt(cluster: Cluster, member: Member): Promise<void> {
   await until("the member is rebuilt", 30_000, () =>
-    readFileSync(member.logFile, "utf8").includes("rebuilt this member from its peers"),
+    member.hasLogged("rebuilt this member from its peers"),
   );
   await member.awaitHealthy();
   const { kvs } = (await ask(member, "KV/Range", { key: KEY })) as { kvs: Fields[] };

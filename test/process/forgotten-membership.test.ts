@@ -18,14 +18,7 @@ import {
   withMembers,
 } from "../support/members.ts";
 import { ADDS_AT_ONCE } from "../support/upgrade-cluster.ts";
-import {
-  awaitSeen,
-  awaitSidelined,
-  grow,
-  hasLogged,
-  replaceDisk,
-  restartAll,
-} from "./wrong-disks.ts";
+import { awaitSeen, awaitSidelined, grow, replaceDisk, restartAll } from "./wrong-disks.ts";
 
 describe("a member that has forgotten", () => {
   it("goes on after it has replaced the peer with the other history, and removed another one", async () => {
@@ -56,7 +49,7 @@ describe("a member that has forgotten", () => {
       await added.stop("SIGTERM");
       cluster.join(added);
       await until("the cluster serves", 60_000, () => {
-        assert.equal(hasLogged(staying, "this member is kept out"), false);
+        assert.equal(staying.hasLogged("this member is kept out"), false);
         return added.healthy();
       });
     });
@@ -78,7 +71,7 @@ describe("a member that has forgotten", () => {
       for (const member of added) cluster.join(member);
       cluster.restart(cluster.member(2));
       for (const member of minority) {
-        await until(`${member.name} is kept out`, 60_000, () => hasLogged(member, "is kept out"));
+        await until(`${member.name} is kept out`, 60_000, () => member.hasLogged("is kept out"));
         await awaitSidelined(member, OTHER_HISTORY);
       }
       for (const member of added) await member.awaitHealthy(60_000);
@@ -96,8 +89,8 @@ describe("a member that has forgotten", () => {
       await changeMembers(staying, "MemberRemove", { ID: await idOf(leaving) });
       await leaving.stop("SIGTERM");
       cluster.restart(returning);
-      await until("they have met", 60_000, () => hasLogged(staying, "another history"));
-      assert.equal(hasLogged(staying, "this member is kept out"), false);
+      await until("they have met", 60_000, () => staying.hasLogged("another history"));
+      assert.equal(staying.hasLogged("this member is kept out"), false);
       await staying.awaitHealthy(60_000);
       assert.equal(await returning.healthy(), false);
     });
@@ -109,7 +102,7 @@ describe("a member that has forgotten", () => {
       const learner = await cluster.prepareMember();
       await changeMembers(staying, "MemberAdd", { peerURLs: [learner.peerUrl], isLearner: true });
       cluster.join(learner);
-      await until("the learner serves", 60_000, () => hasLogged(learner, "ready to serve"));
+      await until("the learner serves", 60_000, () => learner.hasLogged("ready to serve"));
       await awaitSeen(learner);
       const voters = [staying, leaving];
       // The learner would otherwise object in time.
@@ -119,8 +112,8 @@ describe("a member that has forgotten", () => {
       await restartAll(cluster, voters);
       await changeMembers(staying, "MemberRemove", { ID: await idOf(leaving) });
       signalTo(learner, "SIGCONT");
-      await until("they have met", 60_000, () => hasLogged(staying, "another history"));
-      assert.equal(hasLogged(staying, "this member is kept out"), false);
+      await until("they have met", 60_000, () => staying.hasLogged("another history"));
+      assert.equal(staying.hasLogged("this member is kept out"), false);
       await staying.awaitHealthy(60_000);
     });
   });
@@ -132,7 +125,7 @@ describe("a member that has forgotten", () => {
       await first.stop("SIGTERM");
       replaceDisk(first, null);
       cluster.restart(first);
-      await until("a peer connects", 90_000, () => hasLogged(first, "is kept out"));
+      await until("a peer connects", 90_000, () => first.hasLogged("is kept out"));
       await awaitSidelined(first, OTHER_HISTORY);
       const { cause } = await awaitFinding([`--endpoints=${cluster.endpoints}`], "differs", "m0");
       assert.match(cause, /is kept out/);

@@ -32,7 +32,6 @@ import {
   awaitSeen,
   awaitSidelined,
   grow,
-  hasLogged,
   replaceDisk,
   restart,
   restartAll,
@@ -173,7 +172,7 @@ describe("a member that has forgotten", () => {
       const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
       cluster.restart(returning);
       for (const member of majority)
-        await until("they have met", 90_000, () => hasLogged(member, "another history"));
+        await until("they have met", 90_000, () => member.hasLogged("another history"));
       for (const member of majority) await member.stop("SIGTERM");
       await restartAll(cluster, majority);
       for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
@@ -222,7 +221,7 @@ describe("a member that has forgotten", () => {
       rmSync(wiped.logFile);
       wiped.command = commandOf("quorate");
       cluster.restart(wiped);
-      await until("it runs alone", 90_000, () => hasLogged(wiped, "peer is unreachable"));
+      await until("it runs alone", 90_000, () => wiped.hasLogged("peer is unreachable"));
       cluster.restart(peer);
       await awaitSidelined(wiped, SUSPENDED);
     },

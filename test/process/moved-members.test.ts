@@ -1,5 +1,4 @@
 /** Members that return at other peer URLs, before the member list has them. */
-import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
@@ -34,7 +33,7 @@ describe("two of three members that have moved", () => {
         return ids.map(String).includes(String(leader)) && succeeds("Lease/LeaseLeases", {});
       });
       await until("the log names the way out", WAIT_MS, () =>
-        readFileSync(stays.logFile, "utf8").includes("if it has moved, run member update"),
+        stays.hasLogged("if it has moved, run member update"),
       );
       for (const [at, ID] of ids.entries()) {
         await until("the member is updated", WAIT_MS, () =>

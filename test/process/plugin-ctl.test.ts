@@ -287,7 +287,7 @@ describe("kubectl quorate ctl", () => {
     setCluster({ auth: { rootSecretRef: { name: "root" } } });
     await prepare("member", "add", "kv-1", `--peer-urls=https://${refusing.endpoint}`, ROOT);
     await until("the leader steps down", WAIT_MS_MAX, () =>
-      readFileSync(cluster.member(0).logFile, "utf8").includes("lost contact with the quorum"),
+      cluster.member(0).hasLogged("lost contact with the quorum"),
     );
     setPods(["kv-1", false], ["kv-0", false]);
     const { code, stdout, stderr } = await plugin("doctor", "kv", "--quick");

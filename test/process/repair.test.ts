@@ -26,7 +26,7 @@ async function awaitRebuilt(
   written: ReadonlyMap<string, string>,
 ) {
   await until("the member is rebuilt", 30_000, () =>
-    readFileSync(member.logFile, "utf8").includes("rebuilt this member from its peers"),
+    member.hasLogged("rebuilt this member from its peers"),
   );
   await awaitWhole(cluster, member, written);
 }
@@ -132,7 +132,7 @@ describe("a damaged member", () => {
       writeFileSync(path, bytes.fill(0, Math.min(end, Math.floor(last / 4096 - 5) * 4096)));
       cluster.restart(member);
       await until("the member is suspended, and votes again", 30_000, () =>
-        /suspended the vote[^]*votes again/.test(readFileSync(member.logFile, "utf8")),
+        member.hasLogged(/suspended the vote[^]*votes again/),
       );
       await awaitWhole(cluster, member, written);
     });

@@ -22,7 +22,7 @@ import {
   withClient,
   withMembers,
 } from "../support/members.ts";
-import { hasLogged, restart } from "./wrong-disks.ts";
+import { restart } from "./wrong-disks.ts";
 
 const QUORATE = commandOf("quorate");
 const REPAIR = "--corruption-repair";
@@ -106,7 +106,7 @@ describe("a member that has copied another one", () => {
       right.start(cluster.initialCluster, "new", [REPAIR, "--corrupt-check-time=1s"]);
       await right.awaitHealthy();
       await moveLeaderTo(cluster, right);
-      await until("a split", 30_000, () => hasLogged(right, "quorate ctl move-leader"));
+      await until("a split", 30_000, () => right.hasLogged("quorate ctl move-leader"));
       assert.equal(await valueAt(right), RIGHT);
       // A leader of 0.4.0 would count the copy.
       const identityOf = ({ dataDir }: Member) => new DataDir(dataDir, null).readIdentity();
@@ -115,7 +115,7 @@ describe("a member that has copied another one", () => {
       const report = encodeCondemnRequest(condemnRequest({ handshake, condemned: [memberId] }));
       const peer = { endpoint: new URL(right.peerUrl).host };
       await withClient(peer, (client) => client.send(Peer.condemn.path, report));
-      assert.ok(!hasLogged(right, "differs from that of the majority"));
+      assert.ok(!right.hasLogged("differs from that of the majority"));
       // Changing the same bit again makes all members equal.
       for (const member of [odd, copy]) {
         await member.stop("SIGTERM");
@@ -137,7 +137,7 @@ describe("a store", () => {
       await put(leader, "late", "unflushed");
       await divert(odd.dataDir, "account");
       cluster.restart(odd);
-      await until("a rebuild", 60_000, () => hasLogged(odd, "rebuilt this member"));
+      await until("a rebuild", 60_000, () => odd.hasLogged("rebuilt this member"));
       await odd.awaitHealthy();
       await damageAndRestart(cluster, odd);
       assert.deepEqual(kept(odd), ["kept-store.1"]);

@@ -1,6 +1,6 @@
 /** Members that start on another disk than the one they used last. */
 import assert from "node:assert/strict";
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { DataDir } from "../../node/storage/data-dir.ts";
 import { ReadOnlyDevice, recoverReadOnly } from "../../node/storage/read-only-log.ts";
 import { readSeen } from "../../node/admission/runs.ts";
@@ -28,10 +28,6 @@ export async function awaitSidelined(member: Member, reason: string): Promise<vo
     withClient(member, (client) => client.call("Cluster/MemberList", { linearizable: true })),
     { code: 14, details: reason },
   );
-}
-
-export function hasLogged({ logFile }: Member, text: string): boolean {
-  return readFileSync(logFile, "utf8").includes(text);
 }
 
 export function replaceDisk({ dataDir }: Member, copy: string | null): void {

@@ -1,11 +1,8 @@
 /** Like `operator-scenes.ts`, for the fields that say which data is in doubt or set aside. */
-import assert from "node:assert/strict";
-import { PERSISTENT_VOLUME_CLAIM } from "../../operator/kube/resources.ts";
 import { OTHER_HISTORY } from "../../src/api/boot.ts";
-import type { Disk } from "../model/operator/consensus.ts";
 import { releaseAsTold } from "../model/operator/decider.ts";
 import { identityOf } from "../model/operator/identities.ts";
-import { at } from "../model/operator/problems.ts";
+import { diskOf } from "../model/operator/problems.ts";
 import type { Sandbox } from "../model/operator/sandbox.ts";
 import {
   EARLIER_IMAGE,
@@ -16,11 +13,6 @@ import {
 } from "../model/operator/set-aside.ts";
 import { idOf, MINUTE, settled } from "../model/operator/settled.ts";
 import { backUp, restoreBackup } from "../model/operator/users.ts";
-
-function diskOf({ api, world }: Sandbox, pod: string): Disk {
-  const uid = api.store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`))?.metadata.uid ?? "";
-  return world.disks.get(uid) ?? assert.fail(`${pod} has no disk`);
-}
 
 async function untilStalled(sandbox: Sandbox): Promise<void> {
   const isStalled = (): boolean => sandbox.condition("Stalled") === "True";

@@ -189,6 +189,11 @@ export class Member {
     await until(`${this.name} (${this.command.join(" ")}) is healthy`, timeoutMs, isHealthy, 100);
   }
 
+  hasLogged(wanted: string | RegExp): boolean {
+    const log = readFileSync(this.logFile, "utf8");
+    return typeof wanted === "string" ? log.includes(wanted) : wanted.test(log);
+  }
+
   logTail(): string {
     return readFileSync(this.logFile, "utf8").slice(-4000);
   }

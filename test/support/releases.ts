@@ -7,16 +7,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 
-export type Release =
-  | "ca9daa4"
-  | "9eda67a4"
-  | "743dfa22"
-  | "c00d1e95"
-  | "f4ed1419"
-  | "64cfac89"
-  | "a7650d3d";
-
-export const RELEASES: readonly Release[] = [
+export const RELEASES = [
   "ca9daa4",
   "9eda67a4",
   "743dfa22",
@@ -24,7 +15,9 @@ export const RELEASES: readonly Release[] = [
   "f4ed1419",
   "64cfac89",
   "a7650d3d",
-];
+] as const;
+export type Release = (typeof RELEASES)[number];
+
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
 export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
 /** These know only store format 1. */

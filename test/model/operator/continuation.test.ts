@@ -14,13 +14,13 @@ import {
   STATEFUL_SET,
 } from "../../../operator/kube/resources.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../../src/api/boot.ts";
-import type { Disk } from "./consensus.ts";
 import {
   type BackedUpObject,
   asFrom,
   backUpNamespace,
   restoreNamespace,
 } from "./namespace-backup.ts";
+import { diskOf } from "./problems.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 import { MINUTE, lineageOf, settled } from "./settled.ts";
 import { NAMESPACE } from "./world.ts";
@@ -67,14 +67,6 @@ async function recover(sandbox: Sandbox, survivor: string): Promise<void> {
     2 * MINUTE,
     () => sandbox.taskStatus(name)?.phase === "Complete",
   );
-}
-
-function diskOf({ api, world }: Sandbox, pod: string): Disk {
-  const disk = world.disks.get(
-    api.store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`))?.metadata.uid ?? "",
-  );
-  assert.ok(disk !== undefined);
-  return disk;
 }
 
 async function deleteCluster({ api: { store }, time }: Sandbox): Promise<void> {

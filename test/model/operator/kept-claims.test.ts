@@ -5,24 +5,13 @@ import { OTHER_HISTORY } from "../../../src/api/boot.ts";
 import { sleep } from "../../../src/process/time.ts";
 import { isTerminating } from "../../../operator/cluster/model/kube-types.ts";
 import { PERSISTENT_VOLUME_CLAIM, POD } from "../../../operator/kube/resources.ts";
-import type { Disk } from "./consensus.ts";
 import { releaseAsTold } from "./decider.ts";
 import { identityOf } from "./identities.ts";
-import { SHELVED, at, shelve } from "./problems.ts";
+import { SHELVED, at, claimUidOf, diskOf, shelve } from "./problems.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { MINUTE, conditionOf, idOf, lineageOf, settled, voters } from "./settled.ts";
 
 const DAY_MS = 24 * 60 * MINUTE;
-
-function uidOf({ api }: Sandbox, pod: string): string {
-  return api.store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`))?.metadata.uid ?? "";
-}
-
-function diskOf(sandbox: Sandbox, pod: string): Disk {
-  const disk = sandbox.world.disks.get(uidOf(sandbox, pod));
-  assert.ok(disk !== undefined);
-  return disk;
-}
 
 function isKept({ api }: Sandbox, uid: string): boolean {
   const claims = api.store.all(PERSISTENT_VOLUME_CLAIM);
@@ -58,7 +47,7 @@ async function loseLongerLogs(sandbox: Sandbox): Promise<void> {
 describe("a claim with writes that the others lack", () => {
   it("holds a scale-in before its member is removed, although the member no longer answers", async () => {
     await settled(1, async (sandbox) => {
-      const uid = uidOf(sandbox, "kv-2");
+      const uid = claimUidOf(sandbox, "kv-2");
       diskOf(sandbox, "kv-2").sidelined = OTHER_HISTORY;
       await says(sandbox, /^DataLost: the claim data-kv-2 \(8Gi\) is kept.*recover.*replace/);
       diskOf(sandbox, "kv-2").isDamaged = true;
@@ -73,7 +62,7 @@ describe("a claim with writes that the others lack", () => {
 
   it("is not given up by a task that is older than the finding", async () => {
     await settled(2, async (sandbox) => {
-      const uid = uidOf(sandbox, "kv-2");
+      const uid = claimUidOf(sandbox, "kv-2");
       sandbox.edit({ paused: true });
       await sandbox.time.run(5_000);
       sandbox.task("early", { replaceMember: { member: "kv-2" } });
@@ -89,7 +78,7 @@ describe("a claim with writes that the others lack", () => {
     await settled(3, async (sandbox) => {
       const { world, time } = sandbox;
       const before = lineageOf(sandbox);
-      const uid = uidOf(sandbox, "kv-1");
+      const uid = claimUidOf(sandbox, "kv-1");
       await loseLongerLogs(sandbox);
       sandbox.task("first", { recoverQuorum: { survivor: "kv-0", acknowledgeDataLoss: true } });
       await time.until("kv-0 continues", 5 * MINUTE, () => before.isGivenUp);
@@ -106,7 +95,7 @@ describe("a claim with writes that the others lack", () => {
   it("stays after a restore if its member returns before the members stop", async () => {
     await settled(4, async (sandbox) => {
       const { world, time } = sandbox;
-      const uids = ["kv-1", "kv-2"].map((pod) => uidOf(sandbox, pod));
+      const uids = ["kv-1", "kv-2"].map((pod) => claimUidOf(sandbox, pod));
       await loseLongerLogs(sandbox);
       shelve(sandbox);
       sandbox.task("back", { restore: { from: SHELVED, acknowledgeDataLoss: true } });
@@ -124,7 +113,7 @@ describe("a claim with writes that the others lack", () => {
 describe("the volume of another cluster under a member", () => {
   it("stays until a person gives it up", async () => {
     await settled(5, async (sandbox) => {
-      const uid = uidOf(sandbox, "kv-2");
+      const uid = claimUidOf(sandbox, "kv-2");
       sandbox.world.stop("kv-2");
       diskOf(sandbox, "kv-2").identity = identityOf("abc", "def", 1, "elsewhere");
       await says(sandbox, /^RetainedClaim: .*another cluster, abc/);
@@ -199,7 +188,7 @@ describe("the daily comparison", () => {
   it("holds deletions and joins for a mismatch, and nothing else, until that mismatch is released", async () => {
     await settled(9, async (sandbox) => {
       const { world, time } = sandbox;
-      const [odd, damaged] = [uidOf(sandbox, "kv-1"), uidOf(sandbox, "kv-2")];
+      const [odd, damaged] = [claimUidOf(sandbox, "kv-1"), claimUidOf(sandbox, "kv-2")];
       world.odd.add(idOf(sandbox, "kv-1"));
       sandbox.clockAheadMs = DAY_MS;
       await says(sandbox, /^MembersDiffer: .*kv-0 and kv-2 against kv-1.*release this hold/);
@@ -230,7 +219,7 @@ describe("copies of a wrong leader", () => {
     await says(sandbox, /kv-0 against kv-1\. No side has a majority/);
     await sandbox.time.run(2 * MINUTE);
     assert.equal(lineageOf(sandbox).seats.length, 2, "no member joins");
-    return uidOf(sandbox, "kv-1");
+    return claimUidOf(sandbox, "kv-1");
   }
 
   it("do not outvote the right member", async () => {

@@ -115,6 +115,10 @@ export function claimUidOf({ api }: Sandbox, pod: string): string {
   return api.store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`))?.metadata.uid ?? "";
 }
 
+export function diskOf(sandbox: Sandbox, pod: string): Disk {
+  return sandbox.world.disks.get(claimUidOf(sandbox, pod)) ?? assert.fail(`${pod} has no disk`);
+}
+
 function swapDisk(sandbox: Sandbox, pod: string, disk: Disk = emptyDisk()): void {
   sandbox.world.disks.set(claimUidOf(sandbox, pod), disk);
   sandbox.world.stop(pod);
@@ -286,12 +290,10 @@ export const lostQuorum: Problem = {
 export const emptySurvivor: Problem = {
   spec: THREE,
   later: async (sandbox) => {
-    const diskOf = (pod: string): Disk =>
-      sandbox.world.disks.get(claimUidOf(sandbox, pod)) ?? emptyDisk();
-    for (const pod of ["kv-0", "kv-1"]) diskOf(pod).isOlderCopy = true;
+    for (const pod of ["kv-0", "kv-1"]) diskOf(sandbox, pod).isOlderCopy = true;
     await untilQuorumLost(sandbox);
     sandbox.task("first", { recoverQuorum: { survivor: "kv-0", acknowledgeDataLoss: true } });
-    diskOf("kv-0").identity = null;
+    diskOf(sandbox, "kv-0").identity = null;
   },
 };
 

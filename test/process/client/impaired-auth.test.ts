@@ -1,7 +1,7 @@
 /** With TLS and a password, the client library leaves an impaired member too. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -85,7 +85,7 @@ it("watches and renewals go on at a member whose disk stalls, although their tok
     sickness.begin(sick, { kind: "writes", ms: Infinity });
     const isImpaired = async (): Promise<boolean> => {
       await admin.kv.put("nudge", "");
-      return readFileSync(sick.logFile, "utf8").includes("this member is impaired");
+      return sick.hasLogged("this member is impaired");
     };
     await until(`${sick.name} is impaired`, PATIENCE_MS, isImpaired, 200);
     await admin.kv.put("k", "");
@@ -124,7 +124,7 @@ for (const scheme of ["simple", "jwt"]) {
         sickness.begin(sick, { kind: "writes", ms: Infinity });
         const isImpaired = async (): Promise<boolean> => {
           await writer.kv.put("nudge", "");
-          return readFileSync(sick.logFile, "utf8").includes("this member is impaired");
+          return sick.hasLogged("this member is impaired");
         };
         await until(`${sick.name} is impaired`, PATIENCE_MS, isImpaired, 200);
         // The client has to log in again.
