@@ -9,6 +9,7 @@
 import { access, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { copyBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/checksum.ts";
 import { QuorateError } from "../../base/errors.ts";
 
@@ -277,7 +278,8 @@ class Edit {
   #userKey(): Uint8Array {
     const key = this.#lengthPrefixedBytes();
     if (key.length < KEY_TAIL_BYTES) throw this.#damaged("it contains a key that is too short");
-    return key.subarray(0, key.length - KEY_TAIL_BYTES);
+    // The key lives as long as its table. Without a copy, it would keep 64 KiB of Node's pool of buffers in memory.
+    return copyBytes(key.subarray(0, key.length - KEY_TAIL_BYTES));
   }
 
   #lengthPrefixedBytes(): Uint8Array {

@@ -65,6 +65,15 @@ async function scanned(directory: string): Promise<string[]> {
   return found;
 }
 
+it("the list of tables keeps only their keys in memory", async () => {
+  const directory = fresh();
+  await manyLayers(directory, 1);
+  const tables = (await readLayers(directory)).flat();
+  assert.ok(tables.length > 2);
+  for (const key of tables.flatMap(({ smallest, largest }) => [smallest, largest]))
+    assert.equal(key.buffer.byteLength, key.length);
+});
+
 describe("scanTables", () => {
   it("visits the same records as LevelDB's iterator, whichever levels they are in", async () => {
     for (const seed of [1, 2, 3]) {
