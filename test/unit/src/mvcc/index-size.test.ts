@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import type { Key } from "../../../../src/base/bytes.ts";
 import { estimateIndexSize } from "../../../../src/mvcc/index-size.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
-import { usedMemory } from "./used-memory.ts";
+import { usedMemory } from "../../../support/used-memory.ts";
 
 const KEYS = 50_000;
 

@@ -17,7 +17,7 @@ import {
   query,
   showOutcome,
 } from "../../../support/fixtures/mvcc.ts";
-import { usedMemory } from "./used-memory.ts";
+import { usedMemory } from "../../../support/used-memory.ts";
 
 const KEYS = 60_000;
 const keyOf = (at: number): Key => k(`tenant/${100_000_000 + at}`);

@@ -1,5 +1,5 @@
-import type { MemorySize } from "../../../../src/mvcc/index-size.ts";
-import { collectGarbage } from "../../../../src/process/collect-garbage.ts";
+import type { MemorySize } from "../../src/mvcc/index-size.ts";
+import { collectGarbage } from "../../src/process/collect-garbage.ts";
 
 /** The memory of this process's live objects and buffers. */
 export function usedMemory(): MemorySize {
