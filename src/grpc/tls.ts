@@ -182,7 +182,8 @@ export function createTlsListener(
   const { onRejected } = tls;
   const listener = createServer({
     ...tls.options,
-    ALPNProtocols: ["h2", "http/1.1"],
+    // Node.js would copy the option `ALPNProtocols` into its pool of buffers for each socket, which then keeps 64 KiB in memory.
+    ALPNCallback: ({ protocols }) => ["h2", "http/1.1"].find((each) => protocols.includes(each)),
     handshakeTimeout: deadlineMs,
     noDelay: true,
   });

@@ -18,6 +18,7 @@ import { Crowding } from "../../../../src/grpc/crowding.ts";
 import { HandshakeQueue } from "../../../../src/grpc/tls.ts";
 import { issueSelfSigned } from "../../../../src/x509/authority.ts";
 import { until } from "../../../support/tools.ts";
+import { usedMemory } from "../../../support/used-memory.ts";
 import { startEcho, type EchoServer } from "./support/echo-server.ts";
 import { frame, RawClient, requestBlock, unaryRequest } from "../../../support/raw-client.ts";
 
@@ -212,6 +213,37 @@ describe("TLS", () => {
       const text = await overTls(port, { ca: cert, ALPNProtocols });
       assert.match(text, /GET \/bare 0$/);
     }
+  });
+
+  it("prefers HTTP/2, and rejects a client that offers only other protocols", async () => {
+    echo = await startEcho({}, { key, cert });
+    const options = { port: echo.port, host: "127.0.0.1", ca: cert };
+    const socket = connectTls({ ...options, ALPNProtocols: ["grpc-exp", "http/1.1", "h2"] });
+    await event(socket, "secureConnect");
+    assert.equal(socket.alpnProtocol, "h2");
+    socket.destroy();
+    const stranger = connectTls({ ...options, ALPNProtocols: ["imap"] });
+    await assert.rejects(event(stranger, "secureConnect"), /no application protocol/);
+  });
+
+  it("keeps no slab of Node's pool of buffers for each connection", async () => {
+    echo = await startEcho({}, { key, cert });
+    const bufferBytes = (): number => {
+      const { bytes, heapBytes } = usedMemory();
+      return bytes - heapBytes;
+    };
+    const before = bufferBytes();
+    const sockets: Socket[] = [];
+    while (sockets.length < 50) {
+      // As between the connections of a real member, other work uses up the current slab.
+      for (let quarter = 0; quarter < 4; quarter++) Buffer.allocUnsafe(Buffer.poolSize / 4);
+      const socket = connectTls({ port: echo.port, host: "127.0.0.1", ca: cert });
+      sockets.push(socket);
+      await event(socket, "secureConnect");
+    }
+    const bytesOfEach = (bufferBytes() - before) / sockets.length;
+    for (const socket of sockets) socket.destroy();
+    assert.ok(bytesOfEach < Buffer.poolSize / 2, `${bytesOfEach} bytes for each connection`);
   });
 
   it("gives services the client's certificate only if it was verified", async () => {
