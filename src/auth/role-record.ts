@@ -3,7 +3,7 @@
  * the bytes of the affected permissions, because encoding the whole role each time would get slower with every permission.
  * This works because protobuf encodes a repeated field as its items, one after the other, without a count or a total length.
  */
-import { EMPTY } from "../base/bytes.ts";
+import { copyBytes, EMPTY } from "../base/bytes.ts";
 import type { Permission } from "./permission.ts";
 
 /** The same fields as authpb.Role. */
@@ -31,7 +31,7 @@ export class RoleRecord {
     this.#codec = codec;
     this.#nameSize = codec.encode({ name: role.name, keyPermission: [] }).length;
     this.#sizes = role.keyPermission.map((each) => this.#encode(each).length);
-    this.#buffer = Buffer.from(codec.encode(role));
+    this.#buffer = copyBytes(codec.encode(role));
     this.#size = this.#buffer.length;
   }
 
