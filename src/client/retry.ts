@@ -94,6 +94,7 @@ const UNSENT_TEXTS = [
   "Name resolution failed",
   "Channel closed before call started",
   "Stream refused by server",
+  "Write error: Stream closed with error code NGHTTP2_REFUSED_STREAM",
 ];
 
 /** Returns whether the text of an "unavailable" error proves that no member has processed the request. */
