@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
-# Checksum of the templates: 20efa069c5a127fc
+# Checksum of the templates: 396515acffad319e
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,7 +16,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   maxUnavailable: 1
   selector:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 automountServiceAccountToken: false
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -2953,13 +2953,19 @@ spec:
                 unsafe:
                   default:
                     acceptPlaintext: false
+                    compactBeyondRetention: false
                     evenReplicas: false
                     plaintext: false
+                    usersWithoutAuth: false
                   description: Allows settings that are unsafe in production.
                   properties:
                     acceptPlaintext:
                       default: false
                       description: If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS. Defaults to false.
+                      type: boolean
+                    compactBeyondRetention:
+                      default: false
+                      description: If true, the repair of a NOSPACE alarm can discard all history, even if server.autoCompaction has a retention other than the default. Defaults to false.
                       type: boolean
                     evenReplicas:
                       default: false
@@ -2968,6 +2974,10 @@ spec:
                     plaintext:
                       default: false
                       description: If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
+                      type: boolean
+                    usersWithoutAuth:
+                      default: false
+                      description: If true, a QuorateUser with limited permissions gets its Secret while authentication is off, although the Secret then gives access to all keys. Set this field to hand out Secrets before you set spec.auth. Defaults to false.
                       type: boolean
                   type: object
                 update:
@@ -4396,7 +4406,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups:
       - quorate.io
@@ -4660,7 +4670,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4695,7 +4705,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups:
@@ -4719,7 +4729,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4737,7 +4747,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups:
       - coordination.k8s.io
@@ -4763,7 +4773,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4781,7 +4791,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   replicas: 2
   selector:
@@ -4842,7 +4852,7 @@ spec:
                   },
                 {
                     name: OPERATOR_IMAGE,
-                    value: ghcr.io/quorate/quorate:0.5.0
+                    value: ghcr.io/quorate/quorate:0.6.0
                   }
               ],
             ports:
@@ -4883,7 +4893,7 @@ spec:
                 limits: { memory: 1Gi },
                 requests: { cpu: 50m, memory: 256Mi }
               },
-            image: ghcr.io/quorate/quorate:0.5.0, imagePullPolicy: Never
+            image: ghcr.io/quorate/quorate:0.6.0, imagePullPolicy: Never
           }
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:

@@ -2,8 +2,8 @@ apiVersion: v2
 name: quorate-operator
 description: Runs clusters of Quorate, a replicated key-value store that speaks the etcd v3 protocol, from custom resources
 type: application
-version: 0.5.0
-appVersion: 0.5.0
+version: 0.6.0
+appVersion: 0.6.0
 kubeVersion: ">=1.31.0-0"
 keywords: [quorate, etcd, key-value, operator, database]
 annotations:

@@ -1743,6 +1743,14 @@ spec:
                       type: boolean
                       description: If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
                       default: false
+                    usersWithoutAuth:
+                      type: boolean
+                      description: If true, a QuorateUser with limited permissions gets its Secret while authentication is off, although the Secret then gives access to all keys. Set this field to hand out Secrets before you set spec.auth. Defaults to false.
+                      default: false
+                    compactBeyondRetention:
+                      type: boolean
+                      description: If true, the repair of a NOSPACE alarm can discard all history, even if server.autoCompaction has a retention other than the default. Defaults to false.
+                      default: false
                     acceptPlaintext:
                       type: boolean
                       description: If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS. Defaults to false.
@@ -1751,6 +1759,8 @@ spec:
                   default:
                     evenReplicas: false
                     plaintext: false
+                    usersWithoutAuth: false
+                    compactBeyondRetention: false
                     acceptPlaintext: false
                 paused:
                   type: boolean

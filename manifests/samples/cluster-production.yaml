@@ -6,7 +6,7 @@ metadata:
   name: orders
 spec:
   replicas: 5
-  version: 0.5.0
+  version: 0.6.0
   layoutRevision: v3
   storage:
     size: 65Gi # four times the quota plus 1Gi, so that a full cluster can restore its own backup

@@ -31,6 +31,7 @@ export const KNOWN_RELEASES: readonly Release[] = [
   { series: "0.3", reads: formats(2, 5), writes: formats(2, 3) },
   { series: "0.4", reads: formats(2, 5), writes: formats(2, 3) },
   { series: "0.5", reads: formats(2, 5), writes: formats(2, 3) },
+  { series: "0.6", reads: formats(2, 5), writes: formats(2, 3) },
 ];
 
 /**

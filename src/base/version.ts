@@ -1,5 +1,5 @@
 /** `npm run generate` copies this version from package.json. */
-export const QUORATE_VERSION = "0.5.0";
+export const QUORATE_VERSION = "0.6.0";
 /** The served version of etcd's API. Clients and kube-apiserver choose features by it. */
 export const ETCD_VERSION = "3.7.4";
 

@@ -40,6 +40,7 @@ const RECORDED: Readonly<Record<string, readonly string[]>> = {
   "0.3": FORMATS_OF_0_2,
   "0.4": FORMATS_OF_0_2,
   "0.5": FORMATS_OF_0_2,
+  "0.6": FORMATS_OF_0_2,
 };
 
 const DECLARATION =

@@ -769,6 +769,17 @@ export interface UnsafeSpec {
    */
   readonly plaintext?: boolean;
   /**
+   * If true, a QuorateUser with limited permissions gets its Secret while authentication is off, although the
+   * Secret then gives access to all keys. Set this field to hand out Secrets before you set spec.auth. Defaults to
+   * false.
+   */
+  readonly usersWithoutAuth?: boolean;
+  /**
+   * If true, the repair of a NOSPACE alarm can discard all history, even if server.autoCompaction has a retention
+   * other than the default. Defaults to false.
+   */
+  readonly compactBeyondRetention?: boolean;
+  /**
    * If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate.
    * Set this field while clients migrate to or from TLS. Defaults to false.
    */
@@ -1362,6 +1373,17 @@ export interface DefaultedUnsafeSpec {
    * field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
    */
   readonly plaintext: boolean;
+  /**
+   * If true, a QuorateUser with limited permissions gets its Secret while authentication is off, although the
+   * Secret then gives access to all keys. Set this field to hand out Secrets before you set spec.auth. Defaults to
+   * false.
+   */
+  readonly usersWithoutAuth: boolean;
+  /**
+   * If true, the repair of a NOSPACE alarm can discard all history, even if server.autoCompaction has a retention
+   * other than the default. Defaults to false.
+   */
+  readonly compactBeyondRetention: boolean;
   /**
    * If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate.
    * Set this field while clients migrate to or from TLS. Defaults to false.

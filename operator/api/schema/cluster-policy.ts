@@ -224,6 +224,14 @@ export const unsafe: ObjectNode = object(
       "If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this field on a running cluster, each pod restarts twice, one at a time.",
       { value: false },
     ),
+    usersWithoutAuth: boolean(
+      "If true, a QuorateUser with limited permissions gets its Secret while authentication is off, although the Secret then gives access to all keys. Set this field to hand out Secrets before you set spec.auth.",
+      { value: false },
+    ),
+    compactBeyondRetention: boolean(
+      "If true, the repair of a NOSPACE alarm can discard all history, even if server.autoCompaction has a retention other than the default.",
+      { value: false },
+    ),
     acceptPlaintext: boolean(
       "If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.",
       { value: false },
