@@ -357,7 +357,7 @@ const OBSERVE = {
   ),
   "log-outputs": free(map(list("default", "default, stdout, stderr or file paths, comma-separated"), logOutputs), "logOutputs"),
   "host-whitelist": free(list("*", "host names accepted in HTTP requests without TLS"), "hostWhitelist"),
-  cors: free(list("*", "origins allowed to use the HTTP API"), "corsOrigins"),
+  cors: free(list("", "origins whose web pages may use the HTTP API, or * for all"), "corsOrigins"),
   "enable-grpc-gateway": free(boolean(true, "serve JSON under /v3 on the client port"), "gateway"),
   "config-file": owned(text("", "YAML file with these names as keys; other flags and the environment are then ignored")),
 };

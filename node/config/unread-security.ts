@@ -18,7 +18,7 @@ export interface Unread {
 
 /** Matches the names of the flags that protect a member. */
 const SECURITY_FLAG =
-  /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
+  /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist)$/;
 /** Matches the variables that Kubernetes sets for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
 const SERVICE_VARIABLE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
 /** Matches names such as `enable-tls` and `auth-enabled`, and captures the feature. */
@@ -28,7 +28,7 @@ const ON = /^(1|t|true|y|yes|on)$/i;
 const OFF = /^(0|f|false|n|no|off|)$/i;
 /**
  * How many letters a misspelled variable may differ from a flag. With more, ETCD_CONF_FILE would count as ETCD_CERT_FILE. Short
- * names allow fewer, so that ETCD_CORES does not count as ETCD_CORS.
+ * names allow fewer, so that ETCD_AUTO_TTL does not count as ETCD_AUTO_TLS.
  */
 const TYPOS_MAX = 2;
 const ENABLE_AUTH_REMEDY =

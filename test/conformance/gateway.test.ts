@@ -8,10 +8,13 @@ import { b64, differences, GatewaySession, type GatewayStep, plain } from "./sup
 import { Normalizer } from "./support/normalize.ts";
 import { withTwins } from "./support/twins.ts";
 
+/** etcd's default. By default, Quorate allows no web page, and sends no CORS headers. */
+const ALL_ORIGINS = "--cors=*";
+
 function sameAsEtcd(
   claim: string,
   steps: readonly GatewayStep[],
-  flags: readonly string[] = [],
+  flags: readonly string[] = [ALL_ORIGINS],
 ): void {
   it(claim, async () => {
     await withTwins({ flags }, async (etcd, quorate) => {
@@ -210,10 +213,10 @@ describe("the gateway", () => {
   ]);
 
   sameAsEtcd(
-    "allows only the origins in --cors",
+    "sends CORS headers only to the origins in --cors",
     [
       { path: "/v3/kv/range", body: "{}", headers: { origin: "https://a.example:443" } },
-      { path: "/v3/kv/range", body: "{}", headers: { origin: "https://b.example:443" } },
+      // etcd also executes the request of another origin, which Quorate rejects (test/process/web-pages.test.ts).
       { path: "/v3/kv/range", method: "GET", headers: { origin: "https://a.example:443" } },
       { path: "/v3/kv/range", method: "OPTIONS" },
     ],

@@ -1,11 +1,15 @@
-/** Checks the Host header (--host-whitelist) and the path of HTTP requests, and writes the CORS headers (--cors). */
+/** Checks the Host header (--host-whitelist), the Origin header (--cors), and the path of HTTP requests. Writes the CORS headers. */
+import { isIP } from "node:net";
 import { posix } from "node:path";
+import { dialHost, parseHostUrl } from "../../../src/base/urls.ts";
 import type { HttpHead, HttpResponse } from "../../../src/grpc/service.ts";
 
 export interface AccessOptions {
-  /** In both lists, `*` allows everything, and so does an empty list. */
+  /** `*` allows every host, and so does an empty list. */
   readonly hostWhitelist: readonly string[];
+  /** `*` allows every origin. */
   readonly corsOrigins: readonly string[];
+  readonly advertiseClientUrls: readonly string[];
 }
 
 /** etcd's answer to a client that presents a certificate, because the gateway does not authenticate by certificates. */
@@ -24,6 +28,8 @@ const PLAIN_TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" } as co
 export class Access {
   readonly #hosts: ReadonlySet<string>;
   readonly #origins: ReadonlySet<string>;
+  /** The host names that are known to belong to this member, in lowercase. */
+  readonly #ownNames: ReadonlySet<string>;
   readonly #usesCertificates: () => boolean;
 
   /**
@@ -33,6 +39,13 @@ export class Access {
     this.#usesCertificates = usesCertificates;
     this.#hosts = new Set(options.hostWhitelist);
     this.#origins = new Set(options.corsOrigins);
+    const advertised = options.advertiseClientUrls.flatMap(
+      (url) => parseHostUrl(url)?.hostname ?? [],
+    );
+    const listed = options.hostWhitelist.filter((name) => name !== "*");
+    this.#ownNames = new Set(
+      ["localhost", ...advertised, ...listed].map((name) => name.toLowerCase()),
+    );
   }
 
   /** Returns the response to a request that must not reach a route: an error, a CORS preflight, or a redirect. Otherwise null. */
@@ -41,6 +54,10 @@ export class Access {
     if (!head.secure && !this.#isAllowedHost(host)) {
       return { status: 421, headers: PLAIN_TEXT_HEADERS, body: describeForbiddenHost(host) };
     }
+    // Leaving out the CORS headers is not enough: a browser opens a WebSocket, or sends a simple POST, without asking first.
+    const origin = head.headers.get("origin");
+    if (origin !== undefined && !this.#allowsOrigin(origin) && !this.#isOwnOrigin(origin, head))
+      return { status: 403, headers: PLAIN_TEXT_HEADERS, body: describeForbiddenOrigin(origin) };
     const commonName = head.certificate?.subject.CN ?? "";
     if (commonName.length > 0 && isGatewayPath(head.target) && this.#usesCertificates())
       return CERTIFICATE_IGNORED;
@@ -52,14 +69,26 @@ export class Access {
 
   /** CORS headers of the response. */
   headers(head: HttpHead): Readonly<Record<string, string>> {
-    if (this.#allowsOrigin("*")) return { ...CORS_HEADERS, "access-control-allow-origin": "*" };
+    if (this.#origins.has("*")) return { ...CORS_HEADERS, "access-control-allow-origin": "*" };
     const origin = head.headers.get("origin") ?? "";
     if (!this.#allowsOrigin(origin)) return {};
     return { ...CORS_HEADERS, "access-control-allow-origin": origin, vary: "Origin" };
   }
 
   #allowsOrigin(origin: string): boolean {
-    return this.#origins.size === 0 || this.#origins.has("*") || this.#origins.has(origin);
+    return this.#origins.has("*") || this.#origins.has(origin);
+  }
+
+  /**
+   * Whether the origin is the member itself, as many WebSocket libraries say. Without TLS, the name must be known, because any
+   * site can resolve its own name to this member (DNS rebinding). The scheme does not count, since a proxy may have ended TLS.
+   */
+  #isOwnOrigin(origin: string, { headers, secure }: HttpHead): boolean {
+    const page = URL.parse(origin);
+    if (page === null || page.host === "") return false;
+    const target = URL.parse(`${page.protocol}//${headers.get("host") ?? ""}`);
+    if (target?.host !== page.host) return false;
+    return secure || isIP(dialHost(page.hostname)) !== 0 || this.#ownNames.has(page.hostname);
   }
 
   /**
@@ -98,6 +127,10 @@ function cleanTarget(target: string): string | null {
 function hostOf({ headers }: HttpHead): string {
   const named = headers.get("host") ?? "";
   return named.replace(/:\d*$/, "").replace(/^\[(.*)\]$/, "$1");
+}
+
+function describeForbiddenOrigin(origin: string): string {
+  return `the Origin header names ${JSON.stringify(origin)}, whose pages may not use this member: add it to --cors\n`;
 }
 
 function describeForbiddenHost(host: string): string {
