@@ -21,6 +21,7 @@ import type { OperationType } from "../../api/operations.ts";
 import type { RestoreStage, SearchedPlace, SnapshotLocation } from "./backup-port.ts";
 import type { Comparison, CoveredState, Doubt, SetAsideRecord } from "./findings.ts";
 import type { FollowedCluster } from "./followed.ts";
+import type { RevisionSample } from "./space.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
 /**
@@ -39,6 +40,8 @@ export interface PinnedSettings {
   readonly transport: Transport;
   /** The database quota while the spec's quota is too large for the volumes, or too small for the data. Otherwise absent. */
   readonly quotaBytes?: number;
+  /** Set if the cluster has started empty, so that its default quota leaves room for a restore. Without it, that quota is higher. */
+  readonly leavesRestoreRoom?: true;
   /** Set if Kubernetes assigns the user and group IDs of pods, as OpenShift does. If absent, pods use the IDs of the image. */
   readonly assignsIds?: true;
   /** The cluster that `spec.follow` names, as it was last found. Absent if this cluster follows no other. */
@@ -454,7 +457,9 @@ export interface Journal {
       }
     | undefined;
   /** The last compaction for the alarm NOSPACE. Absent if there was none. */
-  readonly compacted?: { readonly revision: number; readonly at: string };
+  readonly compacted?: RevisionSample;
+  /** The oldest is first. Absent unless the spec has had a periodic retention of its own (`plan/repair/kept-history.ts`). */
+  readonly revisionSamples?: readonly RevisionSample[];
   /**
    * The UIDs of the claims that were larger than the size in the spec when that size was lowered, or when the journal was
    * created. Any other large claim was enlarged on purpose, for example by an autoresizer. Absent in a journal of 0.3.0.

@@ -24,6 +24,8 @@ export const REMEDIES = {
   shrinkKeys: (): string => "delete keys and compact",
   deleteKeys: (): string =>
     "delete keys. The operator then compacts the database, and repeats the repair",
+  discardHistory: (cluster: string): string =>
+    `kubectl patch qc ${cluster} --type=merge -p '{"spec":{"unsafe":{"compactBeyondRetention":true}}}'`,
   removeOtherFiles: (): string => "remove other files from the volume",
   deletePrefixKeys: (): string => "delete keys with that prefix",
   raiseReachedLimit: (): string => "raise the limit in spec.server.prefixLimits",

@@ -7,6 +7,12 @@ export const SPACE_LOW_SHARE = 0.8;
 /** The member's default quota, for members that report none. */
 const DEFAULT_QUOTA = 2 * 2 ** 30;
 
+/** A revision that the cluster had reached by a time. */
+export interface RevisionSample {
+  readonly revision: number;
+  readonly at: string;
+}
+
 /** Returns `bytes` as a share of the member's quota. `bytes` defaults to what the member itself counts toward the quota. */
 export function shareOf(
   { dbSize, dbSizeQuota, disk }: MemberState,

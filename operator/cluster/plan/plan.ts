@@ -109,6 +109,7 @@ import {
 import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./rollout/version-skew.ts";
 import { type ClusterView, buildView, mayServe, slotOf } from "../model/cluster-view.ts";
+import { planRevisionSamples } from "./repair/kept-history.ts";
 import { planReachedRevision } from "./restore/reached-revision.ts";
 import { planRestoreTimeout } from "./restore/restore-cancel.ts";
 import { planStuckCheck } from "./restore/restore-check.ts";
@@ -180,6 +181,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planPasswordRecord, holdsUp: "nothing" },
   { decide: planSetAsideRecord, holdsUp: "nothing" },
   { decide: planReachedRevision, holdsUp: "nothing" },
+  { decide: planRevisionSamples, holdsUp: "nothing" },
   { decide: planAbandonedReplacementCleanup, holdsUp: "nothing" },
   { decide: planEarlyRolloutFailure, holdsUp: "nothing" },
   { decide: planUnfencing, holdsUp: "nothing" },

@@ -31,6 +31,7 @@ import { CLUSTER } from "./sandbox.ts";
 import { SEED_CASES } from "./set-aside.ts";
 import { MINUTE, lineageOf } from "./settled.ts";
 import * as storage from "./storage-problems.ts";
+import { discardHistoryAsTold, fillWithHistory } from "./theme-history.ts";
 import { deleteKeys } from "./theme-space.ts";
 
 type Remedies = typeof REMEDIES;
@@ -135,6 +136,16 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: storage.quotaBelowData, follow: shrinkData },
     ],
     deleteKeys: [{ problem: problems.full(), follow: ({ world }) => void deleteKeys(world) }],
+    discardHistory: [
+      {
+        problem: {
+          spec: { server: { autoCompaction: { retention: "0" } } },
+          later: (sandbox) => fillWithHistory(sandbox, 1),
+        },
+        about: [CLUSTER],
+        follow: (sandbox) => void discardHistoryAsTold(sandbox),
+      },
+    ],
     removeOtherFiles: [{ problem: calls.fullDisks(), follow: endHindrances }],
     deletePrefixKeys: [{ problem: calls.fullPrefix, follow: endHindrances }],
     raiseReachedLimit: [{ problem: calls.fullPrefix, follow: edit(calls.limitOf("2Mi")) }],

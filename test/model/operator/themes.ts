@@ -11,6 +11,7 @@ import { drains } from "./theme-drains.ts";
 import { ENVIRONMENT_THEMES, PAIR_THEMES } from "./theme-environments.ts";
 import { logins, namedLogins, passwords } from "./theme-logins.ts";
 import { certificates, fencing, pause, sleep, tasks } from "./themes-of-care.ts";
+import { history } from "./theme-history.ts";
 import { issuers } from "./theme-issuers.ts";
 import { machines } from "./theme-machines.ts";
 import { moves } from "./theme-moves.ts";
@@ -118,7 +119,7 @@ function bothSpecs(one: NonNullable<Theme["spec"]>, other: NonNullable<Theme["sp
 
 /** Throws if there is no theme with this name. */
 export function themeNamed(name: string): Theme {
-  const found = [...THEMES, ...ENVIRONMENT_THEMES, ...PAIR_THEMES, trust, standby].find(
+  const found = [...THEMES, ...ENVIRONMENT_THEMES, ...PAIR_THEMES, trust, standby, history].find(
     (theme) => theme.name === name,
   );
   if (found === undefined) throw new Error(`there is no theme ${name}`);

@@ -1,7 +1,7 @@
 /**
  * Handles the alarm NOSPACE. The operation RepairSpace compacts the history, defragments the members one by one with the leader
  * last, and clears the alarm when there is space again. If the live data is too large, the repair fails. The operator then
- * compacts whenever keys have been deleted, until it is time for another repair.
+ * compacts whenever more history may go, until it is time for another repair. `kept-history.ts` says how much that is.
  *
  * The operation Defragment, which only defragments, is planned here too.
  */
@@ -9,7 +9,7 @@ import { quotaBackendBytes } from "../../../api/apply-defaults.ts";
 import { type Action, wait } from "../../model/action.ts";
 import type { FinishedOperation, Journal, Operation } from "../../model/journal.ts";
 import { revised, templateSource } from "../../model/journal.ts";
-import { begin, finish } from "../../model/step.ts";
+import { begin, finish, proceed } from "../../model/step.ts";
 import { isBackupReading, valueOf, isFollowing } from "../../model/observed-state.ts";
 import type { MemberState, RaisedAlarm } from "../../../members/port.ts";
 import { type MemberSlot, type ClusterView } from "../../model/cluster-view.ts";
@@ -19,6 +19,7 @@ import { shareOf } from "../../model/space.ts";
 import { quotaOf } from "../../model/volumes.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { corruptAlarms } from "./comparison.ts";
+import { compactionLimit, keptHistory } from "./kept-history.ts";
 import { lostMember } from "./member-repair.ts";
 import { isWindowOpen } from "../rollout/update-windows.ts";
 import { volumeProblem } from "../volumes/volume-problems.ts";
@@ -82,7 +83,8 @@ function isCompactedSince({ compacted }: Journal, { finishedAt }: FinishedOperat
  */
 function planCompactionOfDeletes(view: ClusterView): Action | null {
   const { journal, observed } = view;
-  const revision = view.leader?.state?.revision ?? null;
+  const newest = view.leader?.state?.revision;
+  const revision = newest === undefined ? null : compactionLimit(view, newest);
   // While another operation is in progress, `planSpaceRepairStart` is called only to find out whether a repair should replace
   // that operation. A mere compaction cannot.
   if (revision === null || journal.operation !== null) return null;
@@ -124,7 +126,10 @@ export function planSpaceRepairStep(
   if (operation.step === "Compact") {
     const revision = view.leader?.state?.revision ?? null;
     if (revision === null) return wait("AwaitLeader", "the cluster has no leader now");
-    return compaction(view, revision, { operation: { ...operation, step: "Defragment" } });
+    const limit = compactionLimit(view, revision);
+    return limit === null
+      ? proceed(view, operation, { step: "Defragment" })
+      : compaction(view, limit, { operation: { ...operation, step: "Defragment" } });
   }
   const next = nextToDefragment(view, operation.defragmented, ALL_MEMBERS);
   if (next.kind === "wait") return next.wait;
@@ -134,7 +139,13 @@ export function planSpaceRepairStep(
     return { kind: "defragment", member: next.slot.name, afterwards };
   }
   if (quotaShare(view) < FULL) return { kind: "disarm", alarm };
-  return finish(view, "Failed", "live data fills the database");
+  return finish(view, "Failed", whyFull(view));
+}
+
+function whyFull({ spec }: ClusterView): string {
+  return keptHistory(spec).kind === "none"
+    ? "live data fills the database"
+    : "live data and the history that spec.server.autoCompaction keeps fill the database";
 }
 
 export function planDefragmentStep(view: ClusterView, operation: Operation<"Defragment">): Action {
@@ -237,7 +248,7 @@ export function spaceAdviceForAdmin(view: ClusterView): string | null {
       : `the members get the larger quota only in the next update window. To apply the quota sooner, ${REMEDIES.restartPods()}`;
   }
   if (!awaitsLargerQuota(view))
-    return `live data fills the database: ${spaceRemedy(view)}. Alternatively, ${REMEDIES.deleteKeys()}`;
+    return `${whyFull(view)}: ${spaceRemedy(view)}. Alternatively, ${shrinkRemedy(view)}`;
   // `volumeProblem` has advice of its own.
   const needsMove =
     view.journal.volumeMove === undefined &&
@@ -246,6 +257,12 @@ export function spaceAdviceForAdmin(view: ClusterView): string | null {
   return needsMove
     ? `the larger quota needs new volumes: ${inNamespace(view, REMEDIES.moveVolumes(view.observed.cluster.metadata.name))}`
     : null;
+}
+
+function shrinkRemedy(view: ClusterView): string {
+  if (keptHistory(view.spec).kind === "none") return REMEDIES.deleteKeys();
+  const command = REMEDIES.discardHistory(view.observed.cluster.metadata.name);
+  return `let the operator discard the history, now and whenever the quota is reached: ${inNamespace(view, command)}`;
 }
 
 /** Returns the advice for getting more space. A quota that the spec sets explicitly does not grow with the volumes. */
