@@ -335,7 +335,7 @@ With a pause of seconds (docs/live-migration.md):
 With downtime (docs/backup-and-migration.md):
   1. Stop the clients that write, and run: etcdctl snapshot save backup.db
   2. Stop etcd on all members, and move their data directories aside.
-  3. For each member, with its --name, --data-dir, --initial-cluster and --initial-advertise-peer-urls: quorate snapshot restore backup.db
+  3. For each member, with its --name, --data-dir, --initial-cluster and --initial-advertise-peer-urls: quorate snapshot restore backup.db --keep-revision
   4. Start the members with etcd's flags.
 
 If the other members are lost for good, start this one once with --force-new-cluster.`,

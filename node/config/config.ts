@@ -88,7 +88,7 @@ function withFileAndLine(error: unknown, places: Settings["places"]): unknown {
     : new QuorateError(error.code, `${place}: ${error.message}`, error);
 }
 
-function readConfigFile(path: string): string {
+export function readConfigFile(path: string): string {
   return decodeText(path, readUserBytes(path, `--config-file=${path}`));
 }
 

@@ -54,6 +54,7 @@ export const FEATURES = {
   relay: { since: "0.2", error: /unknown (command|flag|option)/i }, // Serves a backup claim to Jobs on other nodes.
   minRevision: { since: "0.4", flag: "--min-revision" }, // Reaches a given revision in one restore.
   closesUntrusted: { since: "0.5" }, // Closes the connections of a CA that is no longer trusted.
+  keepRevision: { since: "0.6", flag: "--keep-revision" }, // Raises the revision in a restore, unless it gets this flag.
 } as const;
 
 /** Returns the known releases that a program with this version may be, oldest first. Empty for a version newer than ours. */

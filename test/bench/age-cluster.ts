@@ -86,7 +86,7 @@ async function raiseRevision(cluster: Cluster, { side, tls, revisionLimit }: Set
       `--initial-cluster=${cluster.initialCluster}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
       `--bump-revision=${revisionLimit - REVISIONS_BELOW_LIMIT}`,
-      "--mark-compacted",
+      "--min-revision=0",
     ]);
   }
 }

@@ -68,7 +68,7 @@ it("a fragmented snapshot of etcd gives the same records with lent pages, and is
     assert.deepEqual([lent.records.length, lent.facts], [kept.records.length, kept.facts]);
     assert.ok(Buffer.concat(lent.records).equals(Buffer.concat(kept.records)));
 
-    await succeeds("snapshot", "restore", file, dataDir);
+    await succeeds("snapshot", "restore", file, dataDir, "--keep-revision");
     const restored = JSON.parse(await succeeds("hashkv", dataDir, "--output=json")) as {
       hash: number;
     };

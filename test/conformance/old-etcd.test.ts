@@ -110,13 +110,13 @@ for (const { version, restorer } of VERSIONS.filter((each) => IS_LONG || each.ve
       assert.deepEqual(await contentOf(site.member), last);
     });
 
-    for (const [by, program] of [
-      ["Quorate", commandOf("quorate")],
+    for (const [by, program, ...flags] of [
+      ["Quorate", commandOf("quorate"), "--keep-revision"],
       [restorer, [tool(restorer)]],
     ] as const)
       it(`saves a snapshot that Quorate serves after a restore by ${by}`, async () => {
         await using site = await Site.open();
-        await restore(program, backup, site);
+        await restore(program, backup, site, ...flags);
         await site.start("quorate");
         assert.deepEqual(withoutIdentity(await contentOf(site.member)), withoutIdentity(content));
         await assertReaderIsLimited(site.member);
@@ -126,7 +126,7 @@ for (const { version, restorer } of VERSIONS.filter((each) => IS_LONG || each.ve
       it("restores a snapshot that Quorate has saved after `downgrade enable`", async () => {
         await using from = await Site.open();
         await using to = await Site.open();
-        await restore(commandOf("quorate"), backup, from);
+        await restore(commandOf("quorate"), backup, from, "--keep-revision");
         await from.start("quorate");
         await from.put("later", "from Quorate");
         const flags = [`--endpoints=${from.member.endpoint}`, AS_ROOT];

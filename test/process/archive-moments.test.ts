@@ -72,7 +72,7 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
         assert.ok(fetched.stderr.includes(` '${target}' `), fetched.stderr);
         const { base, log } = JSON.parse(fetched.stdout) as { base: string; log: string };
         const data = `--data-dir=${join(folder, "data")}`;
-        await quorate("snapshot", "restore", base, `--log=${log}`, target, data);
+        await quorate("snapshot", "restore", base, `--log=${log}`, target, data, "--keep-revision");
         const { hash, hashRevision: revision } = await quorate("hashkv", data);
         const before = writes.filter(({ acknowledgedMs }) => acknowledgedMs < timeMs - 1_000);
         const after = writes.filter(({ sentMs }) => sentMs > timeMs);

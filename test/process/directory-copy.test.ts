@@ -45,7 +45,7 @@ async function restore(from: string, { member, cluster }: Target): Promise<Comma
     `--initial-cluster=${cluster.initialCluster}`,
     `--initial-advertise-peer-urls=${member.peerUrl}`,
     `--bump-revision=${BUMP}`,
-    "--mark-compacted",
+    "--min-revision=0",
     "--write-out=json",
   ]);
 }

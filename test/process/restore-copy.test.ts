@@ -20,7 +20,13 @@ async function copiedVolume(): Promise<{ readonly dataDir: string } & Disposable
   const folder = scratch();
   const [file, dataDir] = [join(folder.path, "snapshot.db"), join(folder.path, "data")];
   writeFileSync(file, snapshot);
-  const { code, stderr } = await command(["snapshot", "restore", file, `--data-dir=${dataDir}`]);
+  const { code, stderr } = await command([
+    "snapshot",
+    "restore",
+    file,
+    `--data-dir=${dataDir}`,
+    "--keep-revision",
+  ]);
   assert.equal(code, 0, stderr);
   rmSync(file);
   return { dataDir, [Symbol.dispose]: () => folder[Symbol.dispose]() };

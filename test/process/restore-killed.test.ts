@@ -31,7 +31,7 @@ describe("a restore that is killed", async () => {
       using folder = scratch();
       const [file, dataDir] = [join(folder.path, "snapshot.db"), join(folder.path, "data")];
       writeFileSync(file, snapshot);
-      const restore = ["snapshot", "restore", file, `--data-dir=${dataDir}`];
+      const restore = ["snapshot", "restore", file, `--data-dir=${dataDir}`, "--keep-revision"];
 
       const child = spawn(process.execPath, [MAIN, ...restore], { stdio: "ignore" });
       const ended = once(child, "exit");

@@ -60,6 +60,7 @@ describe("a cluster that was restored with the archived log", () => {
             `--name=${member.name}`,
             `--initial-cluster=${next.initialCluster}`,
             `--initial-advertise-peer-urls=${member.peerUrl}`,
+            "--keep-revision",
           ]);
           assert.equal(code, 0, stderr);
         }

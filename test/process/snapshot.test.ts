@@ -78,6 +78,7 @@ describe("a snapshot of a member", () => {
         `--name=${member.name}`,
         `--initial-cluster=${next.initialCluster}`,
         `--initial-advertise-peer-urls=${member.peerUrl}`,
+        "--keep-revision",
       ]);
       try {
         assert.equal(restored.code, 0, restored.stderr);

@@ -181,7 +181,7 @@ describe(
     it("keeps format 2 in a copy, and in a forced cluster", async () => {
       const { dataDir } = subject.member;
       const copy = `${dataDir}-copy`;
-      await quorate("snapshot", "restore", dataDir, `--data-dir=${copy}`);
+      await quorate("snapshot", "restore", dataDir, `--data-dir=${copy}`, "--keep-revision");
       assert.equal(recordedFormat(copy), 2);
       assert.equal(await offlineHash("--data-dir", copy), subject.history.hash);
       await using client = await subject.start(CURRENT, "--force-new-cluster");

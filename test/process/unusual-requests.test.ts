@@ -85,7 +85,7 @@ it("what a member accepts is the same after a restart, and after a backup and a 
     rmSync(member.dataDir, { recursive: true });
     const place = [`--data-dir=${member.dataDir}`, `--initial-cluster=${cluster.initialCluster}`];
     const self = [`--name=${member.name}`, `--initial-advertise-peer-urls=${member.peerUrl}`];
-    await quorate("snapshot", "restore", file, ...place, ...self);
+    await quorate("snapshot", "restore", file, ...place, ...self, "--keep-revision");
     assert.deepEqual(await restart(cluster, member), before);
 
     assert.equal(refused.filter((text) => /name has more than 32768 bytes/.test(text)).length, 4);

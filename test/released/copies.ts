@@ -79,7 +79,7 @@ export async function restoredHash(
     ...whose,
   ]);
   const source = [join(fetched, "base.db"), `--log=${join(fetched, "log")}`];
-  await quorate("snapshot", "restore", ...source, `--data-dir=${data}`, ...when);
+  await quorate("snapshot", "restore", ...source, `--data-dir=${data}`, "--keep-revision", ...when);
   return await offlineHash("--data-dir", data);
 }
 

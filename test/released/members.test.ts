@@ -59,7 +59,7 @@ for (const release of RELEASES)
       writeFileSync(file, gunzipSync(readFileSync(fileOf(release, "snapshot.db.gz"))));
       assert.equal(await offlineHash(file), history.hash);
       const target = join(folder, "restored");
-      await quorate("snapshot", "restore", file, `--data-dir=${target}`);
+      await quorate("snapshot", "restore", file, `--data-dir=${target}`, "--keep-revision");
       assert.equal(await offlineHash("--data-dir", target), history.hash);
       const forOldReleases = join(folder, "restored-1");
       await quorate(
@@ -68,6 +68,7 @@ for (const release of RELEASES)
         file,
         `--data-dir=${forOldReleases}`,
         "--store-format=1",
+        "--keep-revision",
       );
       assert.equal(await offlineHash("--data-dir", forOldReleases), history.hash);
       assertFormat1(forOldReleases);

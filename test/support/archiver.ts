@@ -188,7 +188,15 @@ export class Archiver {
     };
     const dataDir = `--data-dir=${join(folder, "data")}`;
     const log = `--log=${String(found["log"])}`;
-    await quorate("snapshot", "restore", String(found["base"]), log, target, dataDir);
+    await quorate(
+      "snapshot",
+      "restore",
+      String(found["base"]),
+      log,
+      target,
+      dataDir,
+      "--keep-revision",
+    );
     const compacted = compactRevision > 0 ? [`--compact-revision=${compactRevision}`] : [];
     const restored = await quorate("hashkv", dataDir, `--rev=${revision}`, ...compacted);
     assert.equal(restored["hash"], hash, `revision ${revision}`);

@@ -36,7 +36,7 @@ export async function startStandby(
         "snapshot",
         "restore",
         file,
-        ...(kind === null ? [] : [`--follow=${kind}`]),
+        kind === null ? "--keep-revision" : `--follow=${kind}`,
         `--data-dir=${member.dataDir}`,
         `--name=${member.name}`,
         `--initial-cluster=${standby.initialCluster}`,

@@ -5,7 +5,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
-import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
+import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
 import { markOriginal } from "../../storage/origin.ts";
 import {
   beginRestore,
@@ -28,18 +28,18 @@ export interface MemberSource {
   close(): Promise<void>;
 }
 
-export interface BuildOptions {
-  readonly source: MemberSource;
-  readonly config: Config;
+/** Returns the identity, the members, and the raise of the cluster that continues with the data of `old`. */
+type PlanCluster = (old: OldCluster) => {
   readonly bootstrap: Bootstrap;
   readonly raise: Raise | null;
-}
+};
 
-/**
- * Creates the data directory, and resolves with the member's revision. After an error, deletes everything that it has created.
- */
-export async function buildMember(options: BuildOptions): Promise<number> {
-  const { source, config, bootstrap, raise } = options;
+/** Creates the data directory. After an error, deletes everything that it has created. */
+export async function buildMember(
+  source: MemberSource,
+  config: Config,
+  planCluster: PlanCluster,
+): Promise<{ readonly revision: number; readonly identity: Identity }> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
   // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below.
   // `interruptedWalDir` is null if no restore was interrupted.
@@ -58,6 +58,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
       beginRestore(dataDir);
       dataDir.writeStoreFormat(source.storeFormat);
       const old = await source.fill(dataDir.storePath());
+      const { bootstrap, raise } = planCluster(old);
       const cluster = { members: bootstrap.members ?? [], raise };
       // `failed` rejects if the disk fails in the background.
       const { options: openOptions, failed } = quietOptions(config);
@@ -69,7 +70,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
       ]);
       markOriginal(dataDir.storePath(), bootstrap.identity);
       endRestore(dataDir);
-      return revision;
+      return { revision, identity: bootstrap.identity };
     } finally {
       await lock.close();
     }

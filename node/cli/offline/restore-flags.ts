@@ -50,16 +50,27 @@ export const SOURCE_FLAGS = {
 
 export const RESTORE_FLAGS = {
   ...MEMBER_FLAGS,
+  "config-file": flag.text(
+    null,
+    "the member's configuration file; other flags override its values",
+    {
+      placeholder: "FILE",
+    },
+  ),
   ...SOURCE_FLAGS,
   "bump-revision": flag.integer(
     null,
-    "add N to the snapshot's revision; --min-revision also covers earlier restores",
+    "raise the revision to at least the snapshot's revision plus N",
     { min: 0 },
   ),
   "min-revision": flag.text(
     null,
-    "raise the revision above that of earlier restores: 'now', the current time, or a revision; must be the same for all members; implies --mark-compacted, and by default --bump-revision=1000000000",
+    "raise the revision above all that clients have seen: 'now', the current time, or a revision; several members need the same value (default for one member: now, except in etcdutl and etcdctl)",
     { placeholder: "WHEN" },
+  ),
+  "keep-revision": flag.boolean(
+    false,
+    "keep the snapshot's revision and history, to compare hashes; clients that have seen a later revision then miss changes",
   ),
   incarnation: flag.integer(
     1,
@@ -68,7 +79,7 @@ export const RESTORE_FLAGS = {
   ),
   "mark-compacted": flag.boolean(
     false,
-    "mark older revisions as compacted, so that clients restart their watches; must be used together with --bump-revision or --min-revision",
+    "mark older revisions as compacted, as every raise of the revision does; etcdutl and etcdctl require it with --bump-revision",
   ),
   follow: flag.text(
     null,

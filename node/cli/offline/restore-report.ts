@@ -5,25 +5,15 @@
 import { type HostUrl, hostUrl, portOf } from "../../../src/base/urls.ts";
 import type { Config } from "../../config/config.ts";
 import { commandLine } from "../base/greeting.ts";
+import type { MemberFlag, RestoreSettings } from "./restore-settings.ts";
 
-export interface Restored {
-  readonly config: Config;
+export interface Restored extends RestoreSettings {
   readonly revision: number;
   readonly warning: string | null;
   /** Ids are hexadecimal. */
   readonly clusterId: string;
   readonly memberId: string;
 }
-
-type ReportedFlag =
-  | "name"
-  | "data-dir"
-  | "wal-dir"
-  | "initial-advertise-peer-urls"
-  | "initial-cluster"
-  | "initial-cluster-token"
-  | "min-revision"
-  | "follow";
 
 const LABEL_COLUMNS = 17;
 /** By default, clients use port 2379 and peers use port 2380. */
@@ -37,15 +27,14 @@ const CERTIFICATE_FLAGS = ["", "peer-"].flatMap((side) => [
 /** `flags` has the values that the user gave, and null for each flag that was left out. */
 export function restoreReport(
   restored: Restored,
-  flags: Readonly<Record<ReportedFlag, string | null>>,
+  flags: Readonly<Record<"min-revision" | "follow", string | null>>,
 ): string {
-  const { config, revision, warning, clusterId, memberId } = restored;
-  const isFollowing = flags.follow !== null;
+  const { config, given, revision, warning, clusterId, memberId } = restored;
   const members = [...config.initialCluster].flatMap(([name, urls]) =>
     urls.map((url) => `${name}=${url}`),
   );
-  const line = (label: string, value: string, flag: ReportedFlag): string =>
-    `  ${label.padEnd(LABEL_COLUMNS)}${value}${flags[flag] === null ? " (default)" : ""}\n`;
+  const line = (label: string, value: string, flag: MemberFlag): string =>
+    `  ${label.padEnd(LABEL_COLUMNS)}${value}${given.has(flag) ? "" : " (default)"}\n`;
   return [
     `Restored revision ${revision} for member ${memberId} of the new cluster ${clusterId}:\n\n`,
     line("name", config.name, "name"),
@@ -56,6 +45,14 @@ export function restoreReport(
     line("cluster's token", config.initialClusterToken, "initial-cluster-token"),
     warning === null ? "" : `\n${warning}\n`,
     otherMembersReminder(config, flags["min-revision"]),
+    startAdvice(restored, flags.follow !== null),
+  ].join("");
+}
+
+function startAdvice({ config, hasMemberSettings }: Restored, isFollowing: boolean): string {
+  if (hasMemberSettings)
+    return `Start this member with its usual settings, which must agree with those above${isFollowing ? ", and with --follow-endpoints" : ""}.\n`;
+  return [
     `Start this member:\n\n  ${startCommand(config, isFollowing)}\n`,
     hasTls(config)
       ? "\nReplace CERT, KEY, and CA with the files of the member's certificate, its key, and your CA.\n"

@@ -1,8 +1,9 @@
-/** Reads the flags with which `snapshot restore` raises the revision, and says when they may not be enough. */
+/** Decides how far `snapshot restore` raises the revision, and says when that may not be enough. */
 import { BUMP_REVISION, minRevisionAt } from "../../../src/api/bump-revision.ts";
 import { REVISION_LIMIT } from "../../../src/base/revision-limit.ts";
 import { parseTime, timeText } from "../../../src/base/time-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
+import { programOf } from "../../runtime/program.ts";
 import { usageError } from "./command.ts";
 import type { RESTORE_FLAGS } from "./restore-flags.ts";
 
@@ -16,35 +17,69 @@ export interface Raise {
   readonly minRevision: number | null;
 }
 
+export interface RequestedRaise extends Raise {
+  /** Set if the minimum comes from a time, and the bump is only the default. */
+  readonly followsTime?: true;
+}
+
 /** Returns null if the revision stays as it is. */
 export function raiseOf(
   flags: FlagValues<typeof RESTORE_FLAGS>,
   memberCount: number,
   unixMs: number,
-): Raise | null {
+): RequestedRaise | null {
   const { "bump-revision": bump, "min-revision": minimum, "mark-compacted": compacts } = flags;
-  if (minimum !== null)
-    return { bump: bump ?? BUMP_REVISION, minRevision: parseMinimum(minimum, memberCount, unixMs) };
-  if (bump === null || bump === 0) {
-    if (compacts) throw usageError("--mark-compacted needs --bump-revision above 0: add it");
-    return null;
-  }
-  if (!compacts) throw usageError("--bump-revision needs --mark-compacted: add it");
-  return { bump, minRevision: null };
-}
-
-function parseMinimum(text: string, memberCount: number, unixMs: number): number {
-  if (text === "now") {
-    if (memberCount === 1) return minRevisionAt(unixMs);
+  if (flags.follow !== null || flags["keep-revision"]) {
+    const raising = (["min-revision", "bump-revision", "mark-compacted"] as const).find(
+      (name) => flags[name] !== null && flags[name] !== false,
+    );
+    if (raising === undefined) return null;
+    const keeping = flags.follow === null ? "--keep-revision" : "--follow";
     throw usageError(
-      `--min-revision=now would give each member another revision: pass --min-revision=${timeText(unixMs)} for all of them`,
+      `${keeping} requires the snapshot to be restored unchanged: remove --${raising}`,
     );
   }
-  if (/^\d{4}-/.test(text)) return minRevisionAt(parseTime("--min-revision", text));
-  if (/^\d+$/.test(text) && Number(text) < REVISION_LIMIT) return Number(text);
-  throw usageError(
-    `--min-revision=${text} must be 'now', a time such as ${timeText(unixMs)}, or a revision below ${REVISION_LIMIT}`,
-  );
+  if (minimum === null && programOf() !== "quorate") return etcdRaise(bump ?? 0, compacts);
+  if (minimum !== null && /^\d+$/.test(minimum) && Number(minimum) < REVISION_LIMIT)
+    return { bump: bump ?? BUMP_REVISION, minRevision: Number(minimum) };
+  const minRevision = minRevisionAt(timeOf(minimum ?? "now", memberCount, unixMs));
+  return bump === null
+    ? { bump: BUMP_REVISION, minRevision, followsTime: true }
+    : { bump, minRevision };
+}
+
+/** etcd's programs raise the revision only if they get both flags. */
+function etcdRaise(bump: number, compacts: boolean): Raise | null {
+  if (bump > 0 !== compacts)
+    throw usageError("--mark-compacted required if --bump-revision > 0, and only then");
+  return compacts ? { bump, minRevision: null } : null;
+}
+
+function timeOf(text: string, memberCount: number, unixMs: number): number {
+  if (text === "now") {
+    if (memberCount === 1) return unixMs;
+    throw usageError(
+      `the revision must rise above all that clients have seen, and to the same value on each member: pass --min-revision=${timeText(unixMs)} for all of them`,
+    );
+  }
+  if (!/^\d{4}-/.test(text))
+    throw usageError(
+      `--min-revision=${text} must be 'now', a time such as ${timeText(unixMs)}, or a revision below ${REVISION_LIMIT}`,
+    );
+  const givenMs = parseTime("--min-revision", text);
+  // The time may be left from an earlier restore. A single member has no others to agree with.
+  return memberCount === 1 ? Math.max(givenMs, unixMs) : givenMs;
+}
+
+/**
+ * Returns the raise for data at `revision`. If the time alone raises the revision, the default bump must not take it beyond the
+ * time, because the next restore would then end lower.
+ */
+export function raiseFor(requested: RequestedRaise | null, revision: number): Raise | null {
+  if (requested?.followsTime !== true) return requested;
+  const { bump, minRevision } = requested;
+  const distance = (minRevision ?? 0) - revision;
+  return { bump: distance > 0 ? Math.min(bump, distance) : bump, minRevision };
 }
 
 /**

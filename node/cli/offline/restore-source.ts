@@ -25,8 +25,6 @@ import type { SOURCE_FLAGS } from "./restore-flags.ts";
 type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {
   readonly follow?: string | null;
   readonly "store-format"?: string | null;
-  readonly "bump-revision"?: number | null;
-  readonly "min-revision"?: string | null;
 };
 
 /**
@@ -49,13 +47,8 @@ export async function openRestoreSource(
   const flagForFile = (["log", "follow", "store-format"] as const).find(isGiven);
   if (isDirectory && flagForFile !== undefined)
     throw usageError(`--${flagForFile} needs a snapshot file, but ${path} is a directory`);
-  if (follow !== null) {
-    const conflictingFlag = (["log", "bump-revision", "min-revision"] as const).find(isGiven);
-    if (conflictingFlag !== undefined)
-      throw usageError(
-        `--follow requires the snapshot to be restored unchanged: remove --${conflictingFlag}`,
-      );
-  }
+  if (follow !== null && folder !== null)
+    throw usageError("--follow requires the snapshot to be restored unchanged: remove --log");
   if (isDirectory && isStore(path)) return new StoreSource(path, config);
   if (isDirectory) return await DirectorySource.open(path, io, config);
   const skipHashCheck = flags["skip-hash-check"];

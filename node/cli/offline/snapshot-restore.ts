@@ -2,21 +2,21 @@
 import { createHash } from "node:crypto";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
-import { loadConfig } from "../../config/config.ts";
 import { type Bootstrap, bootstrapNew, checkAdvertised } from "../../boot/bootstrap.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";
 import { restoreReport } from "./restore-report.ts";
 import { buildMember } from "./build-member.ts";
-import { MEMBER_FLAGS, RESTORE_FLAGS } from "./restore-flags.ts";
-import { type Raise, raiseOf, raiseWarning } from "./restore-revision.ts";
+import { RESTORE_FLAGS } from "./restore-flags.ts";
+import { type Raise, raiseFor, raiseOf, raiseWarning } from "./restore-revision.ts";
+import { readRestoreSettings } from "./restore-settings.ts";
 import { openRestoreSource } from "./restore-source.ts";
 
 export const COMMAND = command({
   usage: "FILE --data-dir DIR",
   about:
-    "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. The new cluster keeps the\nkeys, leases, users, and roles, but has new members. Run the command once for each member, with the same file and the same\n--initial-cluster. FILE may also be a stopped member's data directory, a volume snapshot of one, or what a member has set aside.\nWith --log, the command also replays the archived log after the snapshot, up to a given time or to the end of the log.",
+    "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. The new cluster keeps the\nkeys, leases, users, and roles, but has new members. Its revision is raised, so that watches restart and fencing tokens keep\ngrowing. Run the command once for each member, with the same file, --initial-cluster, and --min-revision. The member's name,\nURLs, and directories may also come from its environment variables or its configuration file.\nFILE may also be a stopped member's data directory, a volume snapshot of one, or what a member has set aside.\nWith --log, the command also replays the archived log after the snapshot, up to a given time or to the end of the log.",
   flags: { ...RESTORE_FLAGS, ...FORMAT_FLAGS },
   async run(flags, io, [path]) {
     const format = formatOf(flags);
@@ -34,26 +34,22 @@ export async function restore(
   io: CommandIo,
 ): Promise<{ readonly report: string; readonly result: Result }> {
   const incarnation = Math.max(1, flags.incarnation);
-  // Flags such as --name and --initial-cluster mean the same as for a member, so the member's own parser reads them.
-  const memberFlags = Object.entries(flags).filter(
-    ([name, value]) => name in MEMBER_FLAGS && value !== null,
-  );
-  const config = loadConfig(
-    memberFlags.map(([name, value]) => `--${name}=${value}`),
-    {},
-  );
+  const settings = readRestoreSettings(flags, io.environment);
+  const { config } = settings;
   const beganMs = Date.now();
-  const raise = raiseOf(flags, config.initialCluster.size, beganMs);
+  const requested = raiseOf(flags, config.initialCluster.size, beganMs);
   await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
-    const idSeed = idSeedOf(source.digest, raise, incarnation);
-    const bootstrap = withIncarnation(bootstrapNew(config, idSeed), incarnation);
-    const revision = await buildMember({ source, config, bootstrap, raise });
-    const { clusterId, memberId } = bootstrap.identity;
+    const { revision, identity } = await buildMember(source, config, (old) => {
+      const raise = raiseFor(requested, old.revision);
+      const idSeed = idSeedOf(source.digest, raise, incarnation);
+      return { raise, bootstrap: withIncarnation(bootstrapNew(config, idSeed), incarnation) };
+    });
+    const { clusterId, memberId } = identity;
     const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
-    const warning = raiseWarning(raise, revision, beganMs);
-    const restored = { config, revision, warning, clusterId: cluster, memberId: member };
+    const warning = raiseWarning(requested, revision, beganMs);
+    const restored = { ...settings, revision, warning, clusterId: cluster, memberId: member };
     const result = {
       header: ["data directory", "cluster", "member", "revision"],
       rows: [[config.dataDir, cluster, member, `${revision}`]],

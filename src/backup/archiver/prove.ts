@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { ClientError } from "../../client/client.ts";
 import { type Time, sleep } from "../../process/time.ts";
 import { NEWEST_REVISION, hashOf } from "../transfer/comparison.ts";
-import { runQuorate } from "../transfer/quorate.ts";
+import { keepRevisionFlags, runQuorate } from "../transfer/quorate.ts";
 import { type ArchiveProveResult, TransferError } from "../transfer/result.ts";
 import {
   type Choice,
@@ -142,9 +142,10 @@ async function hashOfArchive(
   const dataDir = join(folder, "data");
   const sourceArgs = [files.base, `--log=${files.log}`, `--to-revision=${revision}`];
   const dataDirFlag = `--data-dir=${dataDir}`;
+  const keepFlags = await keepRevisionFlags(quorate, signal);
   await runQuorate(
     quorate,
-    ["snapshot", "restore", ...sourceArgs, dataDirFlag, "--write-out=json"],
+    ["snapshot", "restore", ...sourceArgs, ...keepFlags, dataDirFlag, "--write-out=json"],
     signal,
   );
   // The hash must use the member's compact revision, because the cluster may have compacted after `revision`.

@@ -62,6 +62,7 @@ export async function restoreMember(
     `--incarnation=${member.incarnation}`,
     ...(member.follow === undefined ? [] : [`--follow=${member.follow}`]),
     ...(bump > 0 ? [`--bump-revision=${bump}`, "--mark-compacted"] : []),
+    ...(bump === 0 && member.follow === undefined ? await keepRevisionFlags(quorate, signal) : []),
     ...extraFlags,
   ];
   return parseBuiltMember(await runQuorate(quorate, args, signal, log));
@@ -121,7 +122,11 @@ async function run(
   onProgress: (line: string) => void,
 ): Promise<Finished> {
   signal.throwIfAborted();
-  const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
+  // A restore would read the settings of a member on this machine, such as the directory of its log.
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(?:ETCD|QUORATE)_/.test(name)),
+  );
+  const child = spawn(program, args, { env, stdio: ["ignore", "pipe", "pipe"] });
   const stop = (): void => void child.kill("SIGTERM");
   signal.addEventListener("abort", stop, { once: true });
   let [stdout, stderr] = ["", ""];
@@ -152,11 +157,21 @@ export function cannotRun(program: string, { message }: Error): TransferError {
 /** Whether this `quorate` program, which may be from an earlier release, has a feature of `snapshot restore`. */
 export async function restoreSupports(
   quorate: readonly string[],
-  feature: "archiveRestore" | "minRevision",
+  feature: "archiveRestore" | "minRevision" | "keepRevision",
   signal: AbortSignal,
 ): Promise<boolean> {
   const help = await runQuorate(quorate, ["snapshot", "restore", "--help"], signal);
   return help.includes(FEATURES[feature].flag);
+}
+
+/** Returns the flags with which this `quorate` program restores a snapshot at the snapshot's own revision. */
+export async function keepRevisionFlags(
+  quorate: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  return (await restoreSupports(quorate, "keepRevision", signal))
+    ? [FEATURES.keepRevision.flag]
+    : [];
 }
 
 /** Rejects if this `quorate` program cannot restore archives, as in the first release. */

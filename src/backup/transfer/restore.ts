@@ -278,16 +278,18 @@ async function buildMember(
   };
   const bump = bumpOf(member);
   if (bump === 0) return await buildWith(bump);
-  const isOneBuildEnough =
-    raiseTo >= minRevision + bump && (await restoreSupports(quorate, "minRevision", signal));
-  if (isOneBuildEnough) return await buildWith(bump, `--min-revision=${raiseTo}`);
-  const built = await buildWith(bump);
+  const takesMinimum = await restoreSupports(quorate, "minRevision", signal);
+  if (takesMinimum && raiseTo >= minRevision + bump)
+    return await buildWith(bump, `--min-revision=${raiseTo}`);
+  // Without a minimum, `quorate` would take one from the clock, and the result would not show the source's revision.
+  const bumpOnly = takesMinimum ? ["--min-revision=0"] : [];
+  const built = await buildWith(bump, ...bumpOnly);
   const missingBumps = Math.ceil((minRevision - built.revision) / bump);
   const missing = Math.max(missingBumps * bump, raiseTo - built.revision);
   if (missing <= 0) return built;
   log(`building the member again, because the cluster may have used revision ${built.revision}`);
   await rm(path, { recursive: true });
-  return await buildWith(bump + missing);
+  return await buildWith(bump + missing, ...bumpOnly);
 }
 
 interface SourceFiles {

@@ -27,6 +27,7 @@ export async function restore(cluster: Cluster, file: string): Promise<void> {
       `--data-dir=${dataDir}`,
       `--initial-cluster=${cluster.initialCluster}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
+      ...(cluster.product === "etcd" ? [] : ["--keep-revision"]),
     ]);
   }
   for (const member of cluster.members) cluster.restart(member);

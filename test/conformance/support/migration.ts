@@ -98,6 +98,8 @@ async function restored(
 ): Promise<Cluster> {
   const cluster = await Cluster.prepare(stabilized({ product, members }));
   const command = product === "etcd" ? [tool("etcdutl")] : commandOf("quorate");
+  // These flags make Quorate end at the same revision as etcd, so that their hashes can be compared.
+  const likeEtcd = flags.includes("--mark-compacted") ? "--min-revision=0" : "--keep-revision";
   for (const member of cluster.members) {
     await succeed([
       ...command,
@@ -109,6 +111,7 @@ async function restored(
       `--initial-cluster=${cluster.initialCluster}`,
       `--initial-advertise-peer-urls=${member.peerUrl}`,
       ...flags,
+      ...(product === "etcd" ? [] : [likeEtcd]),
     ]);
   }
   for (const member of cluster.members) cluster.restart(member);

@@ -84,7 +84,13 @@ async function restore(machine: Machine): Promise<Finished> {
     `--initial-advertise-peer-urls=${peerUrl}`,
   ];
   const target = [`--name=${name}`, `--data-dir=${machine.dataDir}`, ...cluster];
-  return await machine.run(["snapshot", "restore", snapshotOf(machine), ...target]);
+  return await machine.run([
+    "snapshot",
+    "restore",
+    snapshotOf(machine),
+    "--keep-revision",
+    ...target,
+  ]);
 }
 
 function conversion(name: string, from: number, to: number): Phase {

@@ -181,6 +181,8 @@ export class Member implements ProcessOwner, Endpoint {
       `--initial-cluster=${initialCluster}`,
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       "--write-out=json",
+      // The checks compare revisions with those of the history. The last release keeps them without a flag.
+      ...(this.#release?.program === this.#program ? [] : ["--keep-revision"]),
       ...more,
     ];
     const { promise, resolve, reject } = Promise.withResolvers<string>();

@@ -70,7 +70,7 @@ describe("an archive", () => {
     assert.equal(fetched.code, 0, String(fetched.result["message"]));
     const [base, log] = [join(dir, "base.db"), join(dir, "log")];
     const dataDir = `--data-dir=${join(work.path, "data")}`;
-    const flags = [`--log=${log}`, dataDir, "--output=json", ...target];
+    const flags = [`--log=${log}`, dataDir, "--output=json", "--keep-revision", ...target];
     const { stdout, stderr } = await command(["snapshot", "restore", base, ...flags]);
     assert.notEqual(stdout, "", stderr);
     return [JSON.parse(stdout).revision, readdirSync(log).length];

@@ -78,7 +78,7 @@ async function sourcesOf(old: MachineFixture, commands, folder: string) {
     builder.build().bytes,
   );
 
-  await restore(directory, base);
+  await restore(directory, base, "--keep-revision");
   await withStoppedMember(
     directory,
     null,
@@ -101,7 +101,7 @@ describe("a restored cluster", () => {
       for (const [source, args] of Object.entries(sources))
         await context.test(source, async () => {
           const dataDir = join(folder.path, `from-${source}`);
-          await restore(dataDir, ...args, "--bump-revision=100", "--mark-compacted");
+          await restore(dataDir, ...args, "--bump-revision=100", "--min-revision=0");
           await withStoppedMember(dataDir, null, async ({ machine, identity }) => {
             assert.deepEqual(
               stateOf(machine),

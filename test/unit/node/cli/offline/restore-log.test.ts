@@ -95,7 +95,14 @@ describe("a restore with the archived log", () => {
   ): Promise<{ readonly code: number; readonly stderr: string; readonly hash: unknown }> {
     using target = scratch();
     const dataDir = join(target.path, "data");
-    const args = ["snapshot", "restore", file, `--data-dir=${dataDir}`, ...flags];
+    const args = [
+      "snapshot",
+      "restore",
+      file,
+      `--data-dir=${dataDir}`,
+      "--keep-revision",
+      ...flags,
+    ];
     const { code, stderr } = await command(args);
     assert.equal(existsSync(dataDir), code === 0, "there are all data or none");
     if (code !== 0) return { code, stderr, hash: null };
@@ -156,6 +163,7 @@ describe("a restore with the archived log", () => {
         `--log=${log}`,
         `--to-time=${timeAt(time)}`,
         "--output=json",
+        "--keep-revision",
         `--data-dir=${join(target.path, "data")}`,
         `--name=${name}`,
         "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2",

@@ -1,5 +1,5 @@
 // @slow
-/** `snapshot restore --min-revision`. */
+/** How `snapshot restore` raises the revision. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -44,27 +44,63 @@ describe("the revision of a restore", () => {
     mock,
   }) => {
     mock.timers.enable({ apis: ["Date"], now: Date.UTC(2027, 0) });
-    const first = await restore(newer, "--min-revision=now");
-    mock.timers.tick(60_000);
-    const second = await restore(older, "--min-revision=now");
-    assert.deepEqual([first.revision, second.revision], [6_307_200_000_000, 6_307_206_000_000]);
-    assert.doesNotMatch(second.stderr, /--min-revision/);
+    let expected = 6_307_200_000_000;
+    for (const args of [
+      [newer],
+      [older],
+      [older, "--min-revision=now"],
+      [older, "--min-revision=2027-01-01T00:00:00Z"],
+      [older, "--bump-revision=1000000000", "--mark-compacted"],
+      [older, "--bump-revision=0"],
+    ]) {
+      const { revision, stderr } = await restore(...args);
+      assert.equal(revision, expected, args.join(" "));
+      assert.doesNotMatch(stderr, /--min-revision/);
+      mock.timers.tick(60_000);
+      expected += 6_000_000;
+    }
   });
 
-  it("comes with a warning if the time of an earlier restore is used again", async ({ mock }) => {
+  it("grows with each restore of data that was itself restored a moment ago", async ({ mock }) => {
     mock.timers.enable({ apis: ["Date"], now: Date.UTC(2027, 0) });
-    const flag = "--min-revision=2027-01-01T00:00:00Z";
-    assert.doesNotMatch((await restore(newer, flag)).stderr, /--min-revision/);
+    using restored = scratch();
+    await command(["snapshot", "restore", older, `--data-dir=${restored.path}`]);
+    const revisions = [];
+    for (const source of [restored.path, restored.path, older]) {
+      mock.timers.tick(60_000);
+      revisions.push((await restore(source)).revision - 6_307_200_000_000);
+    }
+    assert.deepEqual(revisions, [6_000_000, 12_000_000, 18_000_000]);
+    mock.timers.setTime(Date.UTC(2026, 0));
+    assert.equal((await restore(restored.path)).revision, 6_308_200_000_000, "the clock is behind");
+  });
+
+  it("stays with --keep-revision, which no flag may contradict", async () => {
+    assert.equal((await restore(newer, "--keep-revision")).revision, 3);
+    assert.equal((await restore(newer, ...oneOfTwo("a"), "--keep-revision")).revision, 3);
+    for (const flag of ["--min-revision=now", "--bump-revision=1", "--mark-compacted"]) {
+      const { code, stderr } = await restore(newer, "--keep-revision", flag);
+      assert.equal(code, 2);
+      assert.match(stderr, new RegExp(`remove ${flag.split("=")[0]}\n`));
+    }
+  });
+
+  it("comes with a warning if several members get the time of an earlier restore", async ({
+    mock,
+  }) => {
+    mock.timers.enable({ apis: ["Date"], now: Date.UTC(2027, 0) });
+    const flags = [...oneOfTwo("a"), "--min-revision=2027-01-01T00:00:00Z"];
+    assert.doesNotMatch((await restore(newer, ...flags)).stderr, /instead/);
     mock.timers.tick(600_000);
     assert.match(
-      (await restore(older, flag)).stderr,
+      (await restore(older, ...flags)).stderr,
       /--min-revision=2027-01-01T00:10:00Z instead/,
     );
   });
 
   it("is at least the bumped one, and below 10^14, whatever the time", async () => {
     for (const [flags, expected] of [
-      [["--min-revision=2001-01-01T00:00:00Z"], 1_000_000_002],
+      [[...oneOfTwo("a"), "--min-revision=2001-01-01T00:00:00Z"], 1_000_000_002],
       [["--min-revision=2999-01-01T00:00:00Z"], 9e13],
       [["--min-revision=50", "--bump-revision=10"], 50],
       [["--min-revision=50", "--bump-revision=100", "--mark-compacted"], 102],
@@ -73,7 +109,9 @@ describe("the revision of a restore", () => {
   });
 
   it("is the same for all members of one cluster", async () => {
-    const rejected = await restore(older, ...oneOfTwo("a"), "--min-revision=now");
+    for (const flags of [["--min-revision=now"], ["--bump-revision=10", "--mark-compacted"]])
+      assert.equal((await restore(older, ...oneOfTwo("a"), ...flags)).code, 2);
+    const rejected = await restore(older, ...oneOfTwo("a"));
     assert.equal(rejected.code, 2);
     const advised = /pass (\S+) for all/.exec(rejected.stderr)?.[1] ?? assert.fail(rejected.stderr);
     const a = await restore(older, ...oneOfTwo("a"), advised);
@@ -83,10 +121,7 @@ describe("the revision of a restore", () => {
     assert.notEqual(other.clusterId, a.clusterId);
   });
 
-  it("comes with the safe flag if it, or the next one, may be too low", async () => {
-    const bumped = await restore(older, "--bump-revision=10", "--mark-compacted");
-    assert.equal(bumped.revision, 12);
-    assert.match(bumped.stderr, /with --min-revision=\d{4}-/);
+  it("comes with the safe flag if the next one may be too low", async () => {
     const ahead = await restore(older, "--min-revision=95000000000000");
     assert.match(ahead.stderr, /use --min-revision=95001000000000/);
   });

@@ -87,7 +87,7 @@ describe("quorate snapshot", () => {
     using at = place(withDigest(database));
     const expected = { hash, hashRevision: revision, compactRevision };
     assert.deepEqual(await json("hashkv", at.file), expected);
-    assert.equal((await restore(at)).code, 0);
+    assert.equal((await restore(at, "--keep-revision")).code, 0);
     assert.deepEqual(await json("hashkv", `--data-dir=${at.dataDir}`), expected);
     const old = await json("hashkv", at.file, "--rev=250");
     assert.deepEqual(await json("hashkv", `--data-dir=${at.dataDir}`, "--rev=250"), old);
@@ -104,6 +104,7 @@ describe("quorate snapshot", () => {
         "restore",
         at.file,
         `--data-dir=${at.dataDir}`,
+        "--min-revision=0",
         ...flags,
       );
       return `${String(found["clusterId"])}/${String(found["memberId"])}`;
@@ -119,7 +120,7 @@ describe("quorate snapshot", () => {
 
   it("restore with --bump-revision raises the last revision, and compacts all older ones", async () => {
     using at = place(withDigest(database));
-    const { code, stderr } = await restore(at, "--bump-revision=1000", "--mark-compacted");
+    const { code, stderr } = await restore(at, "--bump-revision=1000", "--min-revision=0");
     assert.equal(code, 0, stderr);
     const found = await json("hashkv", `--data-dir=${at.dataDir}`);
     assert.equal(found["hashRevision"], revision + 1000);
@@ -184,7 +185,7 @@ describe("quorate snapshot restore", () => {
     using at = place(withDigest(database));
     const logDir = join(at.dataDir, "..", "log");
     mkdirSync(at.dataDir);
-    const outcome = await restore(at, `--wal-dir=${logDir}`);
+    const outcome = await restore(at, `--wal-dir=${logDir}`, "--keep-revision");
     assert.equal(outcome.code, 0, outcome.stderr);
     assert.equal(existsSync(join(at.dataDir, "member", "wal")), false);
     const dirs = [`--data-dir=${at.dataDir}`, `--wal-dir=${logDir}`];
@@ -202,7 +203,11 @@ describe("quorate snapshot restore", () => {
   it("writes store format 2 with value files, or format 1 if asked, with the same data", async () => {
     for (const format of [2, 1]) {
       using at = place(withDigest(database));
-      const { code, stderr } = await restore(at, ...(format === 1 ? ["--store-format=1"] : []));
+      const { code, stderr } = await restore(
+        at,
+        "--keep-revision",
+        ...(format === 1 ? ["--store-format=1"] : []),
+      );
       assert.equal(code, 0, stderr);
       assert.equal(recordedFormat(at.dataDir), format);
       assert.equal(valueFiles(at.dataDir).length > 0, format === 2);
@@ -222,7 +227,7 @@ describe("quorate snapshot restore", () => {
   it("accepts the database file of an etcd data directory up to 3.7, but no newer one", async () => {
     for (const version of ["", "3.6.0", "3.7.0"]) {
       using at = place(await databaseOf(example, version));
-      const { code, stderr } = await restore(at, "--skip-hash-check");
+      const { code, stderr } = await restore(at, "--skip-hash-check", "--keep-revision");
       assert.equal(code, 0, stderr);
       assert.equal((await json("hashkv", `--data-dir=${at.dataDir}`))["hash"], hash);
     }
@@ -275,20 +280,6 @@ describe("quorate snapshot restore rejects, and writes nothing", () => {
     ["a damaged page with --skip-hash-check", broken, 1, /damaged.*page/, ["--skip-hash-check"]],
     ["a file that is not a database", withDigest(foreign), 1, /not an etcd database/, []],
     ["an empty file", Buffer.alloc(0), 1, /not an etcd database/, []],
-    [
-      "--bump-revision without --mark-compacted",
-      withDigest(database),
-      2,
-      /needs --mark-compacted/,
-      ["--bump-revision=5"],
-    ],
-    [
-      "--mark-compacted without --bump-revision",
-      withDigest(database),
-      2,
-      /needs --bump-revision/,
-      ["--mark-compacted"],
-    ],
     [
       "a member that is not in the cluster",
       withDigest(database),
@@ -375,6 +366,7 @@ describe("quorate snapshot restore reports", () => {
     const { code, stdout, stderr } = await restore(
       at,
       "--name=a",
+      "--keep-revision",
       "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
       "--initial-advertise-peer-urls=http://10.0.0.1:2380",
     );

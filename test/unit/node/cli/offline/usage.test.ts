@@ -35,7 +35,8 @@ it("a usage error of an offline command leaves all files as they were", async ()
     ...each(
       [restore],
       [
-        "--bump-revision=5",
+        "--bump-revision=5 --keep-revision",
+        `--config-file=${absent}`,
         "--bump-revision=soon --mark-compacted",
         "--incarnation=soon",
         "--name=a --initial-cluster=b=http://127.0.0.1:1",
