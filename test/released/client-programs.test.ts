@@ -15,6 +15,7 @@ const PROGRAM_COUNTS = new Map<Release, number>([
   ["f4ed1419", 8],
   ["64cfac89", 10],
   ["a7650d3d", 10],
+  ["f4af8784", 10],
 ]);
 const LOCAL_ENDPOINTS = /\["127\.0\.0\.1:2379".*?\]/;
 

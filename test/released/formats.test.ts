@@ -74,13 +74,16 @@ const SIGNS: Readonly<Record<string, string>> = {
   closesUntrusted: "its CA is no longer trusted",
 };
 
+/** The tree of each row of KNOWN_RELEASES. 0.5.0 is recorded twice: on Node 24, and on Node 26. */
+const TREES = [...RELEASES.filter((release) => release !== "f4af8784"), "--untracked"];
+
 for (const [feature, { since, protocol, flag, error }] of Object.entries(FEATURES))
   it(`${since} is the first release with ${feature}`, () => {
     const ownSign = flag ? `"${flag.slice(2)}":` : `PROTOCOL_MAX = [${protocol}-9]`;
     const grep = ["-C", ROOT, "grep", "-qe", SIGNS[feature] ?? ownSign];
     const folder = error ? "src/backup" : "node";
     const has = (tree: string) => spawnSync("git", [...grep, tree, folder]).status === 0;
-    const { series, commit } = KNOWN_RELEASES[[...RELEASES, "--untracked"].findIndex(has)];
+    const { series, commit } = KNOWN_RELEASES[TREES.findIndex(has)];
     assert.equal(commit ?? series, since);
     assert.equal(supports(`${series}.0`, feature), commit === undefined ? true : null);
   });

@@ -15,6 +15,7 @@ export const RELEASES = [
   "f4ed1419",
   "64cfac89",
   "a7650d3d",
+  "f4af8784",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 

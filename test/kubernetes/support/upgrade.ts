@@ -23,6 +23,7 @@ const COMMITS: Readonly<Record<string, string>> = {
   "0.2.0": "c00d1e955bf7a5ddad583da389eefe2dcf2dbd56",
   "0.3.0": "f4ed14199b207d8abf7c3e88010bc54e896865d5",
   "0.4.0": "64cfac895ad14822118885ff40e35ccef1acd83f",
+  "0.5.0": "f4af87847634dfe5be739cfe8860be9a3c2618f7",
 };
 
 const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0", "release-0.3.0"]
