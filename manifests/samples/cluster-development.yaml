@@ -9,7 +9,5 @@ spec:
     size: 1Gi
     retention:
       onDelete: Delete
-  server:
-    quotaBackend: 128Mi # leaves room for a restore while the log takes less than 300Mi
   unsafe:
     plaintext: true

@@ -6,9 +6,7 @@ metadata:
 spec:
   replicas: 3
   storage:
-    size: 8Gi
-  server:
-    quotaBackend: 1792Mi # a restore needs a volume of four times the quota plus 1Gi; raise both for a larger backup
+    size: 8Gi # at least as much as the original has
   bootstrap:
     restoreFrom:
       backupRef:

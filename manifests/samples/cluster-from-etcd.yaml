@@ -6,9 +6,7 @@ metadata:
 spec:
   replicas: 3
   storage:
-    size: 8Gi
-  server:
-    quotaBackend: 1792Mi # a restore needs a volume of four times the quota plus 1Gi; raise both if etcd may hold more
+    size: 8Gi # the quota is 40% of this; raise it if etcd may hold more
   follow:
     etcd:
       endpoints:

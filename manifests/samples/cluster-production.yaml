@@ -15,7 +15,7 @@ spec:
       onScaleIn: Delete
       onDelete: Retain
   server:
-    quotaBackend: 16Gi
+    quotaBackend: 16Gi # without it, the cluster would get a higher quota after a disaster
     autoCompaction:
       mode: Periodic
       retention: 10m

@@ -6,9 +6,7 @@ metadata:
 spec:
   replicas: 3
   storage:
-    size: 8Gi
-  server:
-    quotaBackend: 1792Mi # as in kv; if kv has a larger quota or volume, copy both
+    size: 8Gi # as in kv; if kv sets server.quotaBackend, copy that too
   follow:
     cluster:
       clusterRef:

@@ -7,5 +7,3 @@ spec:
   replicas: 3
   storage:
     size: 8Gi
-  server:
-    quotaBackend: 1792Mi # a restore needs a volume of four times the quota plus 1Gi

@@ -7,8 +7,6 @@ spec:
   replicas: 3
   storage:
     size: 8Gi
-  server:
-    quotaBackend: 1792Mi # a restore needs a volume of four times the quota plus 1Gi
   # For everything that the operator creates for the cluster. Running pods get them in place.
   inheritedMetadata:
     labels:

@@ -13,6 +13,8 @@ spec:
     size: 49Gi
   server:
     quotaBackend: 12Gi
+  unsafe:
+    compactBeyondRetention: true # kube-apiserver needs writes more than history
   tls:
     client:
       issuer:
@@ -42,6 +44,8 @@ spec:
     size: 9Gi
   server:
     quotaBackend: 2Gi
+  unsafe:
+    compactBeyondRetention: true # kube-apiserver needs writes more than history
   tls:
     client:
       issuer:
@@ -71,6 +75,8 @@ spec:
     size: 9Gi
   server:
     quotaBackend: 2Gi
+  unsafe:
+    compactBeyondRetention: true # kube-apiserver needs writes more than history
   tls:
     client:
       issuer:

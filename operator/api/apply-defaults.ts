@@ -17,7 +17,6 @@ import type {
   QuorateTaskSpec,
   QuorateUserSpec,
 } from "./gen/types.ts";
-import { quantityOf } from "./quantity.ts";
 import { BACKUP_SPEC, SCHEDULE_SPEC, STORE_SPEC } from "./schema/backup.ts";
 import { CLUSTER_SPEC } from "./schema/cluster-spec.ts";
 import { tls } from "./schema/cluster-tls.ts";
@@ -25,9 +24,6 @@ import { fillIn } from "./schema/fill-in.ts";
 import type { JsonObject, ObjectNode } from "./schema/node.ts";
 import { TASK_SPEC } from "./schema/task.ts";
 import { USER_SPEC } from "./schema/user.ts";
-
-/** Part of a volume that the database may use. The rest is for the WAL, snapshots, and the copy during a defragmentation. */
-const QUOTA_SHARE = 0.4;
 
 /** The cast is safe because the types in `gen/` are generated from the same schemas. */
 function fillDefaults<T>(schema: ObjectNode, spec: object): T {
@@ -64,10 +60,4 @@ export function withTaskDefaults(spec: QuorateTaskSpec): DefaultedTaskSpec {
 
 export function withUserDefaults(spec: QuorateUserSpec): DefaultedUserSpec {
   return fillDefaults(USER_SPEC, spec);
-}
-
-/** The size of the database in bytes at which members reject writes. */
-export function quotaBackendBytes({ server, storage }: QuorateClusterSpec): number {
-  if (server?.quotaBackend !== undefined) return quantityOf(server.quotaBackend);
-  return Math.floor(quantityOf(storage.size) * QUOTA_SHARE);
 }

@@ -91,7 +91,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
     createMissing(kubectl, [
       { apiVersion: "v1", kind: "Namespace", metadata: { name: kubectl.namespace } },
     ]);
-    kubectl.send(["create"], [sampleCluster(kubectl.namespace, newStorage, hasData)]);
+    kubectl.send(["create"], [sampleCluster(kubectl.namespace, newStorage)]);
   }
   try {
     await progress.sample();

@@ -65,18 +65,15 @@ export function operatorObjects(image?: Image): {
   };
 }
 
-/**
- * Returns the sample QuorateCluster. The fields of `storage` replace those in its `spec.storage`. If kept volumes have data, the
- * cluster gets the default quota, because data from an earlier sample may exceed this sample's quota.
- */
-export function sampleCluster(namespace: string, storage: object, hasData: boolean): KubeObject {
+/** Returns the sample QuorateCluster. The fields of `storage` replace those in its `spec.storage`. */
+export function sampleCluster(namespace: string, storage: object): KubeObject {
   const { metadata, spec, ...sample } = parse(
     readFileSync(join(ROOT, SAMPLE_PATH), "utf8"),
   ) as QuorateCluster;
   return labeled({
     ...sample,
     metadata: { ...metadata, namespace },
-    spec: { ...spec, storage: { ...spec.storage, ...storage }, ...(hasData ? { server: {} } : {}) },
+    spec: { ...spec, storage: { ...spec.storage, ...storage } },
   });
 }
 

@@ -105,7 +105,9 @@ export interface AutoCompactionSpec {
 export interface ServerSpec {
   /**
    * Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at
-   * least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
+   * least 16Mi, and less than half of storage.size. For a cluster that starts empty, the default leaves room for a
+   * restore: (storage.size - 1Gi) / 4, but at least an eighth of storage.size. For a cluster that gets its data
+   * from elsewhere, or was created before 0.6.0, the default is 40% of storage.size.
    */
   readonly quotaBackend?: string | number;
   /**
@@ -971,7 +973,9 @@ export interface DefaultedAutoCompactionSpec {
 export interface DefaultedServerSpec {
   /**
    * Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at
-   * least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
+   * least 16Mi, and less than half of storage.size. For a cluster that starts empty, the default leaves room for a
+   * restore: (storage.size - 1Gi) / 4, but at least an eighth of storage.size. For a cluster that gets its data
+   * from elsewhere, or was created before 0.6.0, the default is 40% of storage.size.
    */
   readonly quotaBackend?: string | number;
   /**

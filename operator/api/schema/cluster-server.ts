@@ -243,7 +243,7 @@ export const server: ObjectNode = object(
   "Settings of the Quorate server that each member runs.",
   {
     quotaBackend: quantity(
-      'Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.',
+      'Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. For a cluster that starts empty, the default leaves room for a restore: (storage.size - 1Gi) / 4, but at least an eighth of storage.size. For a cluster that gets its data from elsewhere, or was created before 0.6.0, the default is 40% of storage.size.',
       { rules: sizeRules("16Mi", "a smaller database is full at once") },
     ),
     prefixLimits,

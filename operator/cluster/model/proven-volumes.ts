@@ -8,13 +8,13 @@
  * The first such volume usually comes from a move, which is a QuorateTask that puts all members on new volumes. A move begins by
  * adding a surge member with the new settings.
  */
-import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { parseQuantity, quantityOf } from "../../api/quantity.ts";
 import { type ClusterView, type MemberSlot, memberClaims } from "./cluster-view.ts";
 import type { Claim } from "./kube-types.ts";
 import { INITIAL_SIZE_ANNOTATION } from "./names.ts";
 import { specOf } from "./observed-state.ts";
+import { type QuotaDefault, askedQuota } from "./quota.ts";
 import { isDiskLow } from "./space.ts";
 import { isSurge } from "./surge.ts";
 import {
@@ -80,7 +80,10 @@ export function awaitsProof({ observed, spec }: ClusterView): boolean {
  */
 export function withProvenVolumes(
   asked: DefaultedClusterSpec,
-  accepted: DefaultedClusterSpec,
+  {
+    spec: accepted,
+    pinned,
+  }: { readonly spec: DefaultedClusterSpec; readonly pinned: QuotaDefault },
   claims: readonly Claim[],
   fallbackClass?: string,
 ): DefaultedClusterSpec {
@@ -92,7 +95,7 @@ export function withProvenVolumes(
     const onlyReturnsToFallbackClass =
       demand.size === undefined && demand.storageClassName === fallbackClass;
     if (!onlyReturnsToFallbackClass && !bound.some((claim) => meetsDemand(claim, demand)))
-      return withEarlierVolumes(asked, accepted);
+      return withEarlierVolumes(asked, accepted, pinned);
   }
   // The default class is not known to work, so a spec without a class keeps the accepted class.
   const { storageClassName = accepted.storage.storageClassName } = asked.storage;
@@ -156,7 +159,7 @@ export function isMoveWanted({ journal: { volumeMove }, observed }: ClusterView)
  * large if that quota is lower than a member's current one, and would leave little space.
  */
 export function sizeOfExcessData(view: ClusterView): number | null {
-  const quota = quotaBackendBytes(specOf(view.observed.cluster));
+  const quota = askedQuota(specOf(view.observed.cluster), view.journal.pinned);
   const lowersQuota = view.slots.some(({ state }) => state !== null && state.dbSizeQuota > quota);
   return lowersQuota && !hasRoomIn(view, quota) ? largestDatabase(view) : null;
 }

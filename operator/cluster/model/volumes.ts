@@ -3,7 +3,6 @@
  *
  * The newest spec is that of the QuorateCluster. The accepted spec may be older.
  */
-import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { type ClusterView, memberClaims } from "./cluster-view.ts";
@@ -11,6 +10,7 @@ import type { Journal, PinnedSettings, TemplateSource } from "./journal.ts";
 import { type Claim, type StatefulSet, isTerminating } from "./kube-types.ts";
 import { CONTAINER } from "./names.ts";
 import { specOf } from "./observed-state.ts";
+import { type QuotaDefault, askedQuota, withRestoreRoom } from "./quota.ts";
 import { SPACE_LOW_SHARE } from "./space.ts";
 import { argumentsOf } from "./transport.ts";
 
@@ -52,6 +52,7 @@ export function withStorageClass(storage: Storage, name: string | undefined): St
 export function withEarlierVolumes(
   asked: DefaultedClusterSpec,
   earlier: DefaultedClusterSpec,
+  quotaDefault: QuotaDefault,
 ): DefaultedClusterSpec {
   const {
     storageClassName: earlierClass,
@@ -71,9 +72,9 @@ export function withEarlierVolumes(
   if (asksForSmallerSize) {
     storage = { ...storage, size: earlierSize };
     const { quotaBackend: _asked, ...withoutQuota } = server;
-    const [askedQuota, earlierQuota] = [quotaBackendBytes(asked), quotaBackendBytes(earlier)];
+    const quota = askedQuota(asked, quotaDefault);
     const quotaBackend =
-      askedQuota > earlierQuota ? String(askedQuota) : earlier.server.quotaBackend;
+      quota > askedQuota(earlier, quotaDefault) ? String(quota) : earlier.server.quotaBackend;
     server = quotaBackend === undefined ? withoutQuota : { ...withoutQuota, quotaBackend };
   }
   return { ...asked, server, storage: withStorageClass(storage, earlierClass) };
@@ -88,7 +89,7 @@ export function specForClaims(
   journal: Journal | undefined,
 ): DefaultedClusterSpec {
   const asked = specOf(cluster);
-  return withEarlierVolumes(asked, journal?.accepted.spec ?? asked);
+  return withEarlierVolumes(asked, journal?.accepted.spec ?? asked, journal?.pinned ?? {});
 }
 
 /** When a claim's request is lowered, the request must stay above the volume's capacity. This is the margin. */
@@ -160,7 +161,7 @@ export function smallestVolume(claims: Iterable<Claim>): number | null {
 
 /** The quota in the members' template. */
 export function quotaOf({ spec, pinned }: TemplateSource): number {
-  return pinned.quotaBytes ?? quotaBackendBytes(spec);
+  return pinned.quotaBytes ?? askedQuota(spec, pinned);
 }
 
 /**
@@ -178,12 +179,13 @@ export function withPinnedQuota(
   smallestVolumeBytes: number | null,
   currentQuota: number,
 ): PinnedSettings {
-  const { quotaBytes: _before, ...withoutOverride } = pinned;
-  const specQuota = quotaBackendBytes(spec);
+  // A cluster that follows another one must be able to take all of its data.
+  const leavesRoom = pinned.leavesRestoreRoom === true && spec.follow === undefined;
+  const { quotaBytes: _before, ...withoutOverride } = withRestoreRoom(pinned, leavesRoom);
+  const specQuota = askedQuota(spec, withoutOverride);
   if (smallestVolumeBytes === null || specQuota <= currentQuota) return withoutOverride;
   const size = Math.min(quantityOf(spec.storage.size), smallestVolumeBytes);
-  // The default quota is a fixed share of the volume.
-  const defaultQuota = quotaBackendBytes({ storage: { size } });
+  const defaultQuota = askedQuota({ storage: { size } }, withoutOverride);
   if (spec.server.quotaBackend === undefined)
     return defaultQuota >= specQuota
       ? withoutOverride

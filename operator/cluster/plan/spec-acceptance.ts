@@ -130,7 +130,8 @@ export function askedSpec(view: ClusterView): DefaultedClusterSpec {
   const fallbackClass = fallbackClassOf(view);
   // A new StorageClass or a smaller size is held back until a member's claim proves that such a volume works. A return to the
   // class from before a stuck move, `fallbackClass`, needs no proof.
-  let asked = withProvenVolumes(specOf(observed.cluster), accepted, claims, fallbackClass);
+  const current = { spec: accepted, pinned: journal.pinned };
+  let asked = withProvenVolumes(specOf(observed.cluster), current, claims, fallbackClass);
   // The access mode that was accepted earlier stays.
   asked = withAccessMode(asked, accepted.storage.accessMode);
   asked = withNextPullPolicy(view, asked);

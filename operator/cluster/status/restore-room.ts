@@ -2,15 +2,11 @@
 import { restoreSpaceBytes } from "../../../src/backup/transfer/space.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
+import { volumeBytesForRestore } from "../model/quota.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { capacityOf } from "../model/volumes.ts";
 
 const GIB = 2 ** 30;
-
-/** Returns the disk that the manual recommends for a quota. A full cluster can restore its own backup on it. */
-function recommendedDiskBytes(quotaBytes: number): number {
-  return 4 * quotaBytes + GIB;
-}
 
 /**
  * Returns a message if a restore of the newest backup, or of the present data, would be rejected for lack of space. Returns null
@@ -31,7 +27,7 @@ export function restoreRoomMessage({ slots, observed }: ClusterView): string | n
   if (disk.freeBytes >= neededBytes) return null;
   // The size for a full quota does not change with writes. More is needed only if other files take the space, or if the values
   // are so small that a snapshot is much larger than the database.
-  const forQuota = recommendedDiskBytes(state.dbSizeQuota);
+  const forQuota = volumeBytesForRestore(state.dbSizeQuota);
   const forData = capacityOf(claim) + neededBytes - disk.freeBytes;
   const size = roundedQuantity(Math.ceil(Math.max(forQuota, forData) / GIB) * GIB, 2);
   return `a restore would fail, because the volume of ${name} has no room for the restored data beside the present data: ${REMEDIES.raiseVolumeSize()} to ${size}, or ${REMEDIES.removeOtherFiles()}`;

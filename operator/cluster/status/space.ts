@@ -2,10 +2,10 @@
  * Finds out whether members have run out of space, or soon will. The results are the condition SpaceLow, and the problems that
  * make a cluster unready.
  */
-import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import { quantityOf, roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
+import { askedQuota } from "../model/quota.ts";
 import { inNamespace, REMEDIES } from "../model/remedies.ts";
 import { SPACE_LOW_SHARE, isDiskLow } from "../model/space.ts";
 import { capacityOf, hasRoomIn } from "../model/volumes.ts";
@@ -76,7 +76,7 @@ export function largestPrefixClause({ observed: { largestPrefix } }: ClusterView
 
 /** Returns why the members keep a larger quota than the spec asks for, or null if they do not. */
 export function keptQuotaMessage(view: ClusterView): string | null {
-  const asked = quotaBackendBytes(view.spec);
+  const asked = askedQuota(view.spec, view.journal.pinned);
   const { quotaBytes: kept = asked } = view.journal.pinned;
   if (kept <= asked || hasRoomIn(view, asked)) return null;
   return (

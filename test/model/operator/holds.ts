@@ -1,5 +1,5 @@
 /** operator-9: conditions that forbid the operator to stop or remove a healthy member, and since when each has held. */
-import { quotaBackendBytes } from "../../../operator/api/apply-defaults.ts";
+import { askedQuota } from "../../../operator/cluster/model/quota.ts";
 import {
   CONFIG_MAP,
   JOB,
@@ -81,8 +81,9 @@ export class Holds {
     const [set] = api.store.all(STATEFUL_SET) as StatefulSet[];
     const ref = { namespace: NAMESPACE, name: `${cluster?.metadata.name}-journal` };
     const journal = (api.store.get(CONFIG_MAP, ref) as ConfigMap | null)?.data?.["journal"];
-    const specs = [cluster?.spec, journal && parseJournal(journal).accepted.spec];
-    const asked = Math.max(...specs.map((spec) => (spec ? quotaBackendBytes(spec) : 0)));
+    const { accepted, pinned = {} } = journal === undefined ? {} : parseJournal(journal);
+    const specs = [cluster?.spec, accepted?.spec];
+    const asked = Math.max(...specs.map((spec) => (spec ? askedQuota(spec, pinned) : 0)));
     const wanted = Math.max(asked, set === undefined ? 0 : quotaOf(set.spec.template as Pod));
     return [...processes.values()].some(({ quotaBytes }) => quotaBytes < wanted);
   }

@@ -22,7 +22,7 @@ const volumesOf = (sandbox) =>
     .toSorted((a, b) => a.metadata.name.localeCompare(b.metadata.name))
     .map(({ spec }) => `${spec.storageClassName} ${spec.resources.requests.storage}`);
 const quotasOf = ({ world }) => new Set([...world.processes.values()].map((it) => it.quotaBytes));
-const shareOf = (gibibytes) => new Set([Math.floor(0.4 * gibibytes * 2 ** 30)]);
+const shareOf = (gibibytes) => new Set([((gibibytes - 1) / 4) * 2 ** 30]);
 
 /** Changes if a pod restarts or a claim is replaced. */
 function livesOf(sandbox) {

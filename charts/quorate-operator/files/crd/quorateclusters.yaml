@@ -274,7 +274,7 @@ spec:
                         - type: integer
                         - type: string
                       maxLength: 64
-                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
+                      description: 'Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. For a cluster that starts empty, the default leaves room for a restore: (storage.size - 1Gi) / 4, but at least an eighth of storage.size. For a cluster that gets its data from elsewhere, or was created before 0.6.0, the default is 40% of storage.size.'
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self))
                           message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'

@@ -22,6 +22,7 @@ import {
   slotOf,
 } from "../../model/cluster-view.ts";
 import { podName } from "../../model/names.ts";
+import { withRestoreRoom } from "../../model/quota.ts";
 import { reportEmptyCopy, planCopiedPodDeletion, planCopyRecovery } from "./namespace-copy.ts";
 import { describePod } from "../pod-diagnosis.ts";
 import { incarnationReached, recoveryCommand } from "../repair/quorum-recovery.ts";
@@ -54,7 +55,8 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
   if (initialData === null || isSameJson(initialData, operation.foundNothingIn))
     return issueFirstTicket(view, operation, first);
   // All prior claims are empty, so the initial data can be restored. The pods stop, because the restore's Job needs the disk.
-  return begin(view, initialRestore(view.observed, initialData, view.journal.size), { size: 0 });
+  const changes = { size: 0, pinned: withRestoreRoom(view.journal.pinned, false) };
+  return begin(view, initialRestore(view.observed, initialData, view.journal.size), changes);
 }
 
 /**

@@ -19,6 +19,7 @@ import {
   claimOrdinalOf,
   clusterNames,
 } from "../../model/names.ts";
+import { type QuotaDefault, askedQuota, withRestoreRoom } from "../../model/quota.ts";
 import { hasImageIds } from "../../objects/pod-security.ts";
 import { layoutOf } from "../../objects/stateful-set.ts";
 import { awaitingAuth } from "../security/authentication.ts";
@@ -57,8 +58,8 @@ export function planClusterCreation(observed: ObservedState): Action {
   if (size === 0) return { kind: "settled" };
   const copyDeletion = planUnfinishedCopyDeletion(observed);
   if (copyDeletion !== null) return copyDeletion;
-  const { accepted, pinned } = firstSpecAndSettings(observed, generation);
   const start = firstOperation(observed, size);
+  const { accepted, pinned } = firstSpecAndSettings(observed, generation, start);
   const document: Journal = {
     version: 1,
     // Higher than the revision of a lost journal, so that its boot files are replaced.
@@ -113,8 +114,10 @@ export function planUnfinishedCopyDeletion({ claims }: ObservedState): Action | 
 function firstSpecAndSettings(
   observed: ObservedState,
   generation: number,
+  start: OperationStart,
 ): Pick<Journal, "accepted" | "pinned"> {
-  const { accepted, pinned } = acceptSpecAndChooseImage(observed, generation);
+  const { accepted, pinned: chosen } = acceptSpecAndChooseImage(observed, generation);
+  const pinned = withRestoreRoom(chosen, startsEmpty(start) || hasRestoreRoom(observed));
   const existingContainer = findContainer(existingPod(observed), CONTAINER);
   const spec = withPullPolicy(observed, { spec: accepted.spec, pinned }, existingContainer);
   const volumeBytes = smallestVolume(observed.claims.values());
@@ -126,6 +129,19 @@ function firstSpecAndSettings(
       quotaIn(observed.statefulSet?.spec.template),
     ),
   };
+}
+
+/** Whether the operation creates a cluster without data. Claims that exist already may have some. */
+export function startsEmpty(start: OperationStart): boolean {
+  return start.type === "Bootstrap" && start.priorClaims.length === 0;
+}
+
+/** Whether existing members have the lower default quota. They keep it, because the loss of the journal must restart no member. */
+function hasRestoreRoom({ cluster, statefulSet }: ObservedState): boolean {
+  const size = templateOf(statefulSet)?.resources?.requests?.storage;
+  if (size === undefined || cluster.spec.server?.quotaBackend !== undefined) return false;
+  const lowerDefault = askedQuota({ storage: { size } }, { leavesRestoreRoom: true });
+  return quotaIn(statefulSet?.spec.template) === lowerDefault;
 }
 
 /**
@@ -170,19 +186,16 @@ function acceptSpecAndChooseImage(
  * member has such a volume (`model/proven-volumes.ts`). Until then, the class and size of the existing StatefulSet's claim
  * template stay.
  */
-function withExistingVolumes({
-  cluster,
-  claims,
-  statefulSet,
-}: ObservedState): DefaultedClusterSpec {
+function withExistingVolumes(observed: ObservedState): DefaultedClusterSpec {
+  const { cluster, claims, statefulSet } = observed;
   const asked = specOf(cluster);
   const template = templateOf(statefulSet);
   const size = template?.resources?.requests?.storage;
   if (size === undefined) return asked;
   const storage = withStorageClass({ ...asked.storage, size }, template?.storageClassName);
-  // This stands in for the accepted spec of the lost journal.
-  const specOfExistingVolumes = { ...asked, storage };
-  return withProvenVolumes(asked, specOfExistingVolumes, [...claims.values()]);
+  // This stands in for the lost journal.
+  const pinned: QuotaDefault = hasRestoreRoom(observed) ? { leavesRestoreRoom: true } : {};
+  return withProvenVolumes(asked, { spec: { ...asked, storage }, pinned }, [...claims.values()]);
 }
 
 /** Whether the existing client Service selects no member until authentication is on. */

@@ -21,12 +21,18 @@ import {
   isSearching,
 } from "../../model/journal.ts";
 import { withSource } from "../../model/lineage.ts";
+import { withRestoreRoom } from "../../model/quota.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { type OperationStart, begin, proceed, stepMs } from "../../model/step.ts";
 import { hasWrites, skippedText } from "../../model/stored-states.ts";
 import { NODE_LOST } from "../../model/transfer-pod.ts";
 import { initialDataSource } from "../restore/restore-source.ts";
-import { firstOperation, planUnfinishedCopyDeletion, priorClaimsOf } from "./cluster-creation.ts";
+import {
+  firstOperation,
+  planUnfinishedCopyDeletion,
+  priorClaimsOf,
+  startsEmpty,
+} from "./cluster-creation.ts";
 
 /** The pause after a search has failed. */
 const RETRY_MS = 30_000;
@@ -70,7 +76,13 @@ function beginInstead(
   changes: Partial<Journal> = {},
 ): Action {
   const ended = finished(view.journal, "Abandoned", why, view.observed.now);
-  return begin(view, start, { ...ended, ...changes, size: start.type === "Restore" ? 0 : size });
+  const pinned = withRestoreRoom(view.journal.pinned, startsEmpty(start));
+  return begin(view, start, {
+    ...ended,
+    ...changes,
+    pinned,
+    size: start.type === "Restore" ? 0 : size,
+  });
 }
 
 function planSearch(view: ClusterView, operation: Restore): Action {

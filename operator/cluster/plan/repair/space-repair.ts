@@ -5,7 +5,6 @@
  *
  * The operation Defragment, which only defragments, is planned here too.
  */
-import { quotaBackendBytes } from "../../../api/apply-defaults.ts";
 import { type Action, wait } from "../../model/action.ts";
 import type { FinishedOperation, Journal, Operation } from "../../model/journal.ts";
 import { revised, templateSource } from "../../model/journal.ts";
@@ -14,6 +13,7 @@ import { isBackupReading, valueOf, isFollowing } from "../../model/observed-stat
 import type { MemberState, RaisedAlarm } from "../../../members/port.ts";
 import { type MemberSlot, type ClusterView } from "../../model/cluster-view.ts";
 import { onOutdatedVolumes } from "../../model/proven-volumes.ts";
+import { askedQuota } from "../../model/quota.ts";
 import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { shareOf } from "../../model/space.ts";
 import { quotaOf } from "../../model/volumes.ts";
@@ -215,7 +215,7 @@ function awaitsLargerQuota(view: ClusterView): boolean {
   const { journal, spec } = view;
   return (
     willRolloutRaiseQuota(view) ||
-    (journal.failed === null && hasQuotaBelow(view, quotaBackendBytes(spec)))
+    (journal.failed === null && hasQuotaBelow(view, askedQuota(spec, journal.pinned)))
   );
 }
 

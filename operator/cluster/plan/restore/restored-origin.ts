@@ -5,6 +5,7 @@ import { isSameJson } from "../../../base/json.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { type DataSource, type Journal, type Operation, askedSource } from "../../model/journal.ts";
 import { withIdReplaced, withSource } from "../../model/lineage.ts";
+import { withRestoreRoom } from "../../model/quota.ts";
 import { initialDataSource } from "./restore-source.ts";
 
 export function recordOfOrigin(
@@ -18,6 +19,11 @@ export function recordOfOrigin(
   const { bootstrap } = cluster.spec;
   // The spec may have changed while the Job ran.
   const isAsAsked = isSameJson(askedSource(source), initialDataSource(cluster));
+  // The data of another cluster may need the higher default quota. A source that is no file is data that was set aside.
+  const isOwnData =
+    sourceClusterId === undefined || earlier.replaced?.some((id) => id === sourceClusterId);
+  if (inPlace && isOwnData !== true)
+    return { lineage, pinned: withRestoreRoom(journal.pinned, false) };
   if (inPlace || source.followed !== undefined || !isAsAsked) return { lineage };
   const message = `the cluster was restored from ${describeSource(source)}`;
   return { lineage, bootstrapped: { digest: digestOf(bootstrap), reason: "Restored", message } };

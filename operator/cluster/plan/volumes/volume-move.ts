@@ -12,7 +12,6 @@
  *
  * `journal.size` is the number of pods that the StatefulSet is scaled to, including the surge member's.
  */
-import { quotaBackendBytes } from "../../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../../api/gen/types.ts";
 import { roundedQuantity } from "../../../api/quantity.ts";
 import { type Action, wait } from "../../model/action.ts";
@@ -29,6 +28,7 @@ import {
   sizeOfExcessData,
   suitsNewestSpec,
 } from "../../model/proven-volumes.ts";
+import { askedQuota } from "../../model/quota.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { STEP_MS, endTask, write } from "../../model/step.ts";
 import { isSurge, withSurge } from "../../model/surge.ts";
@@ -232,7 +232,7 @@ function excessDataText(view: ClusterView): string | null {
     return `the data leaves too little room on the new volume of ${cramped.name}: ${REMEDIES.makeDataFit()}`;
   const bytes = sizeOfExcessData(view);
   if (bytes === null) return null;
-  const quotaBytes = quotaBackendBytes(specOf(view.observed.cluster));
+  const quotaBytes = askedQuota(specOf(view.observed.cluster), view.journal.pinned);
   const data = roundedQuantity(bytes, 2);
   const quota = roundedQuantity(quotaBytes, 2);
   return `the database takes ${data}, which leaves too little room in the new quota of ${quota}: ${REMEDIES.makeDataFit()}`;

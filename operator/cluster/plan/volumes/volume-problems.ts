@@ -5,7 +5,6 @@
  *
  * The newest spec is that of the QuorateCluster. The accepted spec, `view.spec`, is the one in the journal, which may be older.
  */
-import { quotaBackendBytes } from "../../../api/apply-defaults.ts";
 import { quantityOf } from "../../../api/quantity.ts";
 import { type ClusterView, memberClaims } from "../../model/cluster-view.ts";
 import { type Claim, isTerminating } from "../../model/kube-types.ts";
@@ -18,6 +17,7 @@ import {
   smallestVolume,
   specForClaims,
 } from "../../model/volumes.ts";
+import { askedQuota } from "../../model/quota.ts";
 import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { awaitsProof, meetsDemand } from "../../model/proven-volumes.ts";
 import { isSurge } from "../../model/surge.ts";
@@ -201,7 +201,7 @@ function quotaClause(view: ClusterView): string {
   const { accepted, pinned } = view.journal;
   const quota = quotaOf({ spec: accepted.spec, pinned });
   const inMiB = `${Math.floor(quota / 2 ** 20)}Mi`;
-  if (quota < quotaBackendBytes(accepted.spec))
+  if (quota < askedQuota(accepted.spec, pinned))
     return `, and the quota of the databases stays at ${inMiB}`;
   const smallest = smallestVolume(memberClaims(view));
   // A volume needs twice the quota, because a defragmentation writes a second copy of the database.

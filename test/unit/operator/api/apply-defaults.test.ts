@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
-  quotaBackendBytes,
   withBackupDefaults,
   withDefaults,
   withScheduleDefaults,
@@ -104,16 +103,5 @@ describe("the defaults of the other resources", () => {
     });
     const task = withTaskDefaults({ clusterRef: { name: "kv" }, defragment: {} });
     assert.equal(task.ttlSecondsAfterFinished, 3600);
-  });
-});
-
-describe("quotaBackendBytes", () => {
-  it("is the value in the spec, or 40 % of the volume in whole bytes", () => {
-    assert.equal(quotaBackendBytes(SMALLEST), Math.floor(0.4 * 8 * 1024 ** 3));
-    assert.equal(quotaBackendBytes({ storage: { size: 1001 } }), 400);
-    assert.equal(
-      quotaBackendBytes({ ...SMALLEST, server: { quotaBackend: "2Gi" } }),
-      2 * 1024 ** 3,
-    );
   });
 });

@@ -88,6 +88,15 @@ describe("the quota", () => {
     assert.equal(quota({ size: "8Gi" }, null, 0), share(8));
   });
 
+  it("is the higher default from the time when a cluster follows another one", () => {
+    const storage = { size: "8Gi" };
+    const spec = withDefaults({ storage, follow: { cluster: { clusterRef: { name: "other" } } } });
+    const before = { ...PINNED, leavesRestoreRoom: true } as const;
+    const pinned = withPinnedQuota({ spec, pinned: before }, 8 * GIB, 1.75 * GIB);
+    assert.equal(quotaOf({ spec, pinned }), share(8));
+    assert.equal(quotaOf({ spec: withDefaults({ storage }), pinned }), share(8), "after a switch");
+  });
+
   it("is never lowered because of a volume", () => {
     assert.equal(quota({ size: "100Gi" }, 8, share(100)), share(100));
     assert.equal(quota({ size: "100Gi" }, 8, share(20)), share(20));

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
-import { quotaBackendBytes } from "../../../../../operator/api/apply-defaults.ts";
+import { askedQuota } from "../../../../../operator/cluster/model/quota.ts";
 import { quantityOf } from "../../../../../operator/api/quantity.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildSpaceLow } from "../../../../../operator/cluster/status/space.ts";
@@ -61,17 +61,19 @@ describe("a volume without room for a restore", () => {
     }
   });
 
-  it("does not occur with a full quota in any sample, or in the manual's first cluster", () => {
+  it("does not occur with a full quota in any sample that starts empty, or in the manual's first cluster", () => {
     const read = (path) => readFileSync(join(ROOT, path), "utf8");
     const clusters = globSync("manifests/samples/*.yaml", { cwd: ROOT })
       .flatMap((path) => parseAllDocuments(read(path)).map((document) => [path, document.toJS()]))
       .filter(([, { kind }]) => kind === "QuorateCluster");
     assert.ok(clusters.length >= 10);
     const first = parse(/<<END\n(.*?)^END/ms.exec(read("docs/kubernetes.md"))[1]);
-    clusters.push(["docs/kubernetes.md", first], ["npm run deploy", sampleCluster("a", {}, false)]);
+    clusters.push(["docs/kubernetes.md", first], ["npm run deploy", sampleCluster("a", {})]);
     const cramped = clusters.filter(([, { spec }]) => {
-      const [volume, quota] = [quantityOf(spec.storage.size) / GIB, quotaBackendBytes(spec) / GIB];
-      // The sample for development has 1Gi, which the longest log would fill beside any quota. Its comment states that limit.
+      if (spec.follow !== undefined || spec.bootstrap?.restoreFrom !== undefined) return false;
+      const volume = quantityOf(spec.storage.size) / GIB;
+      const quota = askedQuota(spec, { leavesRestoreRoom: true }) / GIB;
+      // The sample for development has 1Gi, which the longest log would fill beside any quota.
       const sizes = { volume, quota, data: quota, log: Math.min(LOG_GIB, 0.3 * volume) };
       return spaceLowOf(sizes, backupOf(quota)).reason !== "None";
     });
@@ -80,9 +82,4 @@ describe("a volume without room for a restore", () => {
       [],
     );
   });
-});
-
-it("npm run deploy keeps the default quota for kept volumes, whose data may fill it", () => {
-  const { spec } = sampleCluster("a", {}, true);
-  assert.equal(quotaBackendBytes(spec), quotaBackendBytes({ storage: { size: "8Gi" } }));
 });
