@@ -2082,7 +2082,7 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                 layoutRevision:
-                  description: "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
+                  description: "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. Changing this field restarts the members. If omitted, a new cluster gets the newest version. An older cluster gets v3 when a certificate is revoked, or when spec.version changes and you supply the peers' certificate."
                   maxLength: 8
                   type: string
                   x-kubernetes-validations:
@@ -2776,7 +2776,7 @@ spec:
                             - ExtraNames
                           type: string
                         trustedCAs:
-                          description: The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. With an empty list, only the certificates that the operator issues are accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+                          description: The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. If omitted or empty, only the certificates that the operator issues are accepted. Public CAs are never trusted.
                           items:
                             description: A CA that vouches for clients. Set exactly one of issuer and secretRef.
                             properties:
@@ -2784,7 +2784,7 @@ spec:
                                 description: The CA of tls.client.issuer. To choose it, set this field to {}.
                                 type: object
                               secretRef:
-                                description: A Secret with CA certificates in the key ca.crt.
+                                description: A Secret with CA certificates in the key ca.crt. If tls.crt has an intermediate CA, as in a Secret from cert-manager, only that CA is trusted.
                                 properties:
                                   name:
                                     description: Name of the referenced object, which must be in the same namespace.
@@ -4375,6 +4375,21 @@ spec:
                   format: int64
                   minimum: 0
                   type: integer
+                revocation:
+                  description: The revocation that the annotation quorate.io/revoke-credentials asks for. It is complete when the user is Ready.
+                  properties:
+                    request:
+                      description: A digest of the annotation's value.
+                      maxLength: 64
+                      type: string
+                    time:
+                      description: When the user got its new credentials.
+                      format: date-time
+                      type: string
+                  required:
+                    - request
+                    - time
+                  type: object
                 secretName:
                   description: Name of the Secret that an application uses to log in.
                   maxLength: 253

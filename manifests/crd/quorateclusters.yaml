@@ -167,7 +167,7 @@ spec:
                 layoutRevision:
                   type: string
                   maxLength: 8
-                  description: "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
+                  description: "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. Changing this field restarts the members. If omitted, a new cluster gets the newest version. An older cluster gets v3 when a certificate is revoked, or when spec.version changes and you supply the peers' certificate."
                   x-kubernetes-validations:
                     - rule: self.matches('^v[1-9][0-9]*$')
                       message: must be a layout that the operator knows, such as "v1"
@@ -557,12 +557,12 @@ spec:
                                     x-kubernetes-validations:
                                       - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                         message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                                description: A Secret with CA certificates in the key ca.crt.
+                                description: A Secret with CA certificates in the key ca.crt. If tls.crt has an intermediate CA, as in a Secret from cert-manager, only that CA is trusted.
                             description: A CA that vouches for clients. Set exactly one of issuer and secretRef.
                             x-kubernetes-validations:
                               - rule: "[has(self.issuer), has(self.secretRef)].filter(given, given).size() == 1"
                                 message: "exactly one of issuer and secretRef must be set: use one item for each of them"
-                          description: The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. With an empty list, only the certificates that the operator issues are accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+                          description: The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. If omitted or empty, only the certificates that the operator issues are accepted. Public CAs are never trusted.
                         names:
                           type: string
                           enum:

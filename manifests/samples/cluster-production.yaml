@@ -29,7 +29,6 @@ spec:
           issuerRef:
             name: company
             kind: ClusterIssuer
-      trustedCAs: [] # otherwise, whoever can use the issuer can get a certificate for root
       extraNames:
         - orders.example.com
   auth:

@@ -35,7 +35,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "annotation",
     on: "QuorateUser, and its Secret",
     means:
-      "On the QuorateUser, a new value revokes all its certificates, and replaces a generated password. The Secret has the last value that was handled.",
+      "On the QuorateUser, a new value revokes all its certificates, and replaces a generated password. The user is Ready again once the earlier credentials no longer work. The Secret has the last value that was handled.",
   },
   {
     name: "quorate.io/fenced-members",

@@ -426,8 +426,7 @@ export const CLUSTER_CONDITIONS = {
     reasons: {
       None: NO_PROBLEM,
       AuthenticationOff: info(
-        "The spec has auth, but someone has turned authentication off.",
-        "The operator turns it on again. If it was off before the upgrade to 0.5.0, run the command in the message.",
+        "The spec has auth, but someone has turned authentication off. The operator turns it on again.",
       ),
       ClientsArePeers: info(
         "The peer port still accepts the certificates of applications, as before 0.5.0. This ends once every member has loaded new files.",
@@ -437,12 +436,12 @@ export const CLUSTER_CONDITIONS = {
         "Remove tls.peer.issuer, or give it a CA that signs nothing else.",
       ),
       IssuerVouchesForClients: info(
-        "Whoever can use the issuer of the members' certificate can log in as any user.",
-        "Set or correct tls.client.trustedCAs, as the message shows.",
+        "A Secret in tls.client.trustedCAs has the CA of the issuer, so whoever can use the issuer can log in as any user.",
+        "Name a Secret with another CA. If you do trust the issuer, list it in trustedCAs too.",
       ),
       RevocationNotEnforced: info(
         "Certificates of QuorateUsers are revoked, but some members do not read the list.",
-        "Set layoutRevision to v3, and remove your own client-crl-file.",
+        "The operator restarts the members with the list, unless the spec has an older layoutRevision or your own client-crl-file. Remove those.",
       ),
       RevocationListFull: info(
         "The record of users' certificates was full, and has dropped some that are still valid.",

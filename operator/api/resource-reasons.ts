@@ -94,16 +94,23 @@ export const STORE_REASONS = {
 export const USER_REASONS = {
   CanLogIn: info("The cluster knows the user, and its Secret is complete."),
   NotEnforced: info(
-    "The user is there, but authentication is off: every client has full access.",
+    "Authentication is off, so every client has full access. The user has a Secret because it may use all keys, or because of unsafe.usersWithoutAuth.",
+    "Set spec.auth of the QuorateCluster.",
+  ),
+  AuthenticationRequired: info(
+    "Authentication is off, so the cluster would not enforce the user's permissions. The user gets no Secret. A Secret that it already has is still renewed.",
     "Set spec.auth of the QuorateCluster.",
   ),
   ClusterNotFound: info("There is no QuorateCluster of that name.", "Create it."),
   ClusterNotReady: info("The cluster has not started yet, or hibernates."),
   NotIssued: info("The certificate authority of the cluster cannot sign yet."),
   MembersRefused: info("The members do not answer, or refuse the change. The message says why."),
+  Revoking: info(
+    "The Secret has new credentials, but members may accept the earlier certificates for a few more minutes, or until they have restarted.",
+  ),
   NotRevoked: info(
-    "Certificates that the user should no longer have cannot be put on the revocation list.",
-    "The message says why.",
+    "Credentials that the user should no longer have still work.",
+    "The message says why, and what to change.",
   ),
   NameTaken: info("Two QuorateUsers manage the same user.", "Delete one of them."),
   NoCertificates: info(

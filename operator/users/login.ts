@@ -17,6 +17,7 @@ import {
   isOwnedBy,
   isPasswordBefore,
   passwordFor,
+  passwordIdIn,
 } from "./secret.ts";
 import { type Outcome, blocked, waiting } from "./status.ts";
 import type { Subject } from "./subject.ts";
@@ -98,10 +99,17 @@ export class LoginSecret {
         : this.#secret?.metadata.annotations?.[REVOKE_ANNOTATION];
     const isLeaked =
       spec.passwordSecretRef === undefined &&
-      (this.#isRevoked || isPasswordBefore(this.#secret, request));
+      (this.#isRevoked || isPasswordBefore(passwordIdIn(this.#secret), request));
+    // Without the Secret, nothing shows that a password from `passwordSecretRef` has changed, so it does not count as newer.
+    const [idInCluster] = user.status?.credentialID?.split("/") ?? [];
+    const mayBeEarlier =
+      requested !== null &&
+      this.#secret === null &&
+      idInCluster !== undefined &&
+      isPasswordBefore(idInCluster, request);
     const password = byCertificate
       ? null
-      : passwordFor(isLeaked ? null : this.#secret, requested, request);
+      : passwordFor(isLeaked ? null : this.#secret, requested, mayBeEarlier ? undefined : request);
     const login = { userName, endpoint, password, revokeRequest };
     if (specOf(this.#cluster).tls === undefined) return { ...login, tls: null };
     // A user with a password gets a certificate too, but one that names no user.

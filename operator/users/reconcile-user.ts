@@ -1,7 +1,8 @@
 /**
  * Reconciles one QuorateUser. For each, the operator keeps a user and a role in the cluster, and a Secret with which applications
  * log in. A QuorateUser gets its first credential only once the user in the cluster matches its spec, because a user of that name
- * may exist with other rights. From then on, the Secret is written first, and is renewed whatever else goes wrong.
+ * may exist with other rights, and only if the cluster enforces its permissions. From then on, the Secret is written first, and
+ * is renewed whatever else goes wrong.
  *
  * The members do not reveal a user's password. So each password has a random ID, and `status.credentialID` records which one was
  * set in which cluster, as `PASSWORD_ID/CLUSTER_ID`. The password is set again when either part changes.
@@ -24,8 +25,9 @@ import { roleOf } from "../members/users.ts";
 import type { Recorder } from "../runtime/context.ts";
 import { forgetDeletion, recordDeletion } from "./deletions.ts";
 import { LoginSecret } from "./login.ts";
+import { isRevoking, withRevocation } from "./revocation-progress.ts";
 import { updateRecord } from "./revocation.ts";
-import { type Login, isOrphanOfUser, isOwnedBy } from "./secret.ts";
+import { type Login, isOrphanOfUser, isOwnedBy, isPasswordBefore } from "./secret.ts";
 import { type Outcome, blocked, reportOutcome, waiting } from "./status.ts";
 import { type Subject, subjectOf } from "./subject.ts";
 
@@ -77,9 +79,14 @@ export async function reconcileUser(
 }
 
 /** Whether the user and its Secret match the current spec, as far as the operator knows. */
-function isProvided({ metadata, status }: QuorateUser): boolean {
+function isProvided(user: QuorateUser): boolean {
+  const { metadata, status } = user;
   const ready = findCondition(status?.conditions, "Ready");
-  return ready?.status === "True" && status?.observedGeneration === metadata.generation;
+  return (
+    ready?.status === "True" &&
+    status?.observedGeneration === metadata.generation &&
+    !isRevoking(user)
+  );
 }
 
 /** Creates or updates the user and its Secret. Resolves to the outcome, or to null if the status should stay unchanged. */
@@ -168,7 +175,16 @@ async function provideLogin(
   if (cluster.spec.replicas === 0 && isProvided(subject.user)) return null;
   const { outcome, matchesSpec } = await provideUser(context, subject, login, started);
   if (!hasPassedChecks && matchesSpec) await secret.store(login);
-  return outcome;
+  if (outcome.status === "False") return outcome;
+  const { password, revokeRequest } = login;
+  const reissued = {
+    subject,
+    cluster,
+    isAuthEnabled: outcome.reason !== NOT_ENFORCED,
+    hasEarlierPassword: password !== null && isPasswordBefore(password.id, revokeRequest),
+    now: context.wall(),
+  };
+  return await withRevocation(context.kube, reissued, outcome);
 }
 
 interface UserResult {
@@ -194,15 +210,14 @@ async function provideUser(
   await forgetDeletion(kube, cluster, subject.userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
   const wanted = storeUser(subject, login);
-  const withoutAuth = waiting(
-    "ClusterNotReady",
-    `the cluster ${name} does not have authentication enabled yet`,
-  );
+  let mayGetSecret = false;
   try {
     const isAuthEnabled = await admin.authEnabled();
-    const awaitsAuth = !isAuthEnabled && cluster.spec.auth !== undefined;
+    const withoutAuth = isAuthEnabled ? null : whyAuthIsNeeded(subject, cluster);
+    mayGetSecret = withoutAuth === null;
     // A first password would replace that of an existing user, although no Secret gets it yet.
-    if (awaitsAuth && subject.user.status?.credentialID === undefined) return failed(withoutAuth);
+    if (withoutAuth !== null && subject.user.status?.credentialID === undefined)
+      return failed(withoutAuth);
     const missingRoles = await setUser(
       admin,
       wanted,
@@ -210,11 +225,13 @@ async function provideUser(
       credentialID,
     );
     if (missingRoles !== null) return failed(missingRoles);
-    if (awaitsAuth) return failed({ ...withoutAuth, credentialID });
-    return { outcome: ready(subject, login, credentialID, isAuthEnabled), matchesSpec: true };
+    const certificateEnd = login.tls === null ? null : expiryOf(login.tls.certificate);
+    const credential = { credentialID, certificateEnd };
+    if (withoutAuth !== null) return failed({ ...withoutAuth, ...credential });
+    return { outcome: ready(subject, credential, isAuthEnabled), matchesSpec: true };
   } catch (thrown) {
     const outcome = outcomeOfError(thrown);
-    if (cluster.spec.follow === undefined) return failed(outcome);
+    if (cluster.spec.follow === undefined || !mayGetSecret) return failed(outcome);
     // A cluster that follows another one takes no writes. Setting a user who already matches the spec needs none.
     const matchesSpec = await admin.setUser(wanted, false).then(
       () => true,
@@ -224,10 +241,27 @@ async function provideUser(
   }
 }
 
+/** Returns why the user gets no Secret while authentication is off, or null if it gets one. */
+function whyAuthIsNeeded({ spec }: Subject, cluster: QuorateCluster): Outcome | null {
+  const { name } = cluster.metadata;
+  if (cluster.spec.auth !== undefined)
+    return waiting(
+      "ClusterNotReady",
+      `the cluster ${name} does not have authentication enabled yet`,
+    );
+  const mayUseAllKeys =
+    spec.roles.includes("root") ||
+    spec.permissions.some(({ prefix, access }) => prefix === "" && access === "ReadWrite");
+  if (mayUseAllKeys || cluster.spec.unsafe?.usersWithoutAuth === true) return null;
+  return blocked(
+    "AuthenticationRequired",
+    `the cluster ${name} has authentication disabled, so a Secret of this user gives access to all keys: set spec.auth of the QuorateCluster, or accept that with spec.unsafe.usersWithoutAuth`,
+  );
+}
+
 function ready(
   { spec, userName, secretName }: Subject,
-  { tls }: Login,
-  credentialID: string,
+  credential: Pick<Outcome, "credentialID" | "certificateEnd">,
   isAuthEnabled: boolean,
 ): Outcome {
   return {
@@ -237,8 +271,7 @@ function ready(
       ? `applications log in as ${userName} with the Secret ${secretName}`
       : `the cluster ${spec.clusterRef.name} has authentication disabled, so every client has full access: set spec.auth of the QuorateCluster`,
     needsPerson: false,
-    credentialID,
-    certificateEnd: tls === null ? null : expiryOf(tls.certificate),
+    ...credential,
   };
 }
 
@@ -354,15 +387,17 @@ async function withdraw(
     problem === null
       ? null
       : notRevoked(`${problem}. To leave them valid, set deletionPolicy to Retain`);
-  // If the cluster is gone or is being deleted, there is nothing to remove the user from.
-  if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) return null;
-  if (hasNamesakes) return unrevoked;
-  // The deletion is recorded, so that the user is removed again if a restore brings it back. The user is removed first, because
-  // a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
+  // If the cluster is gone or is being deleted, only its volumes may have the user.
+  const isGone = cluster === null || cluster.metadata.deletionTimestamp !== undefined;
+  const unfinished = isGone ? null : unrevoked;
+  if (hasNamesakes) return unfinished;
+  const clusterRef = { namespace: user.metadata.namespace ?? "", name: user.spec.clusterRef.name };
+  // The deletion is recorded, so that the user is removed when a restore or kept volumes bring it back. The user is removed first,
+  // because a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
   return (
-    (await removeUser(await connectAsRoot(kube, admins, cluster), userName)) ??
-    (await recordDeletion(kube, cluster, userName)) ??
-    unrevoked
+    (isGone ? null : await removeUser(await connectAsRoot(kube, admins, cluster), userName)) ??
+    (await recordDeletion(kube, clusterRef, cluster, userName)) ??
+    unfinished
   );
 }
 

@@ -156,7 +156,8 @@ function entryOf({ user, userName }: Grantee, secret: Secret | null): UserCertif
   };
 }
 
-function requestOf({ metadata }: KubeObject): string | undefined {
+/** Returns a digest of the value with which this QuorateUser or its Secret is annotated for a revocation. */
+export function requestOf({ metadata }: KubeObject): string | undefined {
   const value = metadata.annotations?.[REVOKE_ANNOTATION];
   return value === undefined ? undefined : digestOf(value);
 }

@@ -62,13 +62,14 @@ export function passwordFor(
   };
 }
 
-/** Whether the Secret's password is older than this value of `REVOKE_ANNOTATION`. */
-export function isPasswordBefore(
-  secret: Secret | null,
-  revokeRequest: string | undefined,
-): boolean {
-  const id = secret?.metadata.annotations?.[CREDENTIAL_ANNOTATION] ?? "";
+/** Whether the password with this ID is older than this value of `REVOKE_ANNOTATION`. */
+export function isPasswordBefore(id: string, revokeRequest: string | undefined): boolean {
   return !id.endsWith(idSuffixOf(revokeRequest));
+}
+
+/** Returns the ID of the Secret's password, or an empty string if it has none. */
+export function passwordIdIn(secret: Secret | null): string {
+  return secret?.metadata.annotations?.[CREDENTIAL_ANNOTATION] ?? "";
 }
 
 /** A password's ID names the last request before it. Earlier releases keep the ID, but would drop any other annotation. */

@@ -2,10 +2,11 @@
 import { timeText } from "../../src/base/time-text.ts";
 import { QUORATE_USER } from "../kube/resources.ts";
 import { findCondition, setConditions, type UserReason, conditionsFor } from "../api/conditions.ts";
-import type { QuorateUser, QuorateUserStatus } from "../api/gen/types.ts";
+import type { QuorateUser, QuorateUserStatus, UserRevocation } from "../api/gen/types.ts";
 import type { KubeApi } from "../kube/api.ts";
 import type { Recorder } from "../runtime/context.ts";
 import { writeStatus } from "../kube/write-status.ts";
+import { requestOf } from "./revocation.ts";
 
 /** The result of a reconcile. */
 export interface Outcome {
@@ -19,6 +20,8 @@ export interface Outcome {
   readonly credentialID: string | null;
   /** Milliseconds since 1970; null: there is no certificate, or nothing changed. */
   readonly certificateEnd: number | null;
+  /** The request to revoke the user's credentials that this outcome is about. Absent: unchanged. */
+  readonly revocation?: UserRevocation;
 }
 
 /** What all outcomes of a failed reconcile share: the user is not ready, and its credentials are as before. */
@@ -34,7 +37,10 @@ export function blocked(reason: UserReason, message: string): Outcome {
   return { ...FAILED_OUTCOME, reason, message, needsPerson: true };
 }
 
-/** Writes the status, and emits an event if the reason of the Ready condition has changed. `wall` reads the wall clock. */
+/**
+ * Writes the status, and emits an event if the reason of the Ready condition has changed, or if the outcome is about a new
+ * revocation. `wall` reads the wall clock.
+ */
 export async function reportOutcome(
   { kube, recorder, wall }: { kube: KubeApi; recorder: Recorder; wall: () => number },
   user: QuorateUser,
@@ -52,6 +58,9 @@ export async function reportOutcome(
   const credentialID = outcome.credentialID ?? previous?.credentialID;
   const expiryText =
     certificateEnd === null ? previous?.certificateExpires : timeText(certificateEnd);
+  // The same value of the annotation is a new request if it was gone in between.
+  const isSameRequest = previous?.revocation?.request === requestOf(user);
+  const revocation = outcome.revocation ?? (isSameRequest ? previous?.revocation : undefined);
   const status: QuorateUserStatus = {
     observedGeneration: generation,
     userName,
@@ -60,14 +69,22 @@ export async function reportOutcome(
     ...(ready === "True" ? { secretName } : optional("secretName", previous?.secretName)),
     ...optional("credentialID", credentialID),
     ...optional("certificateExpires", expiryText),
+    ...optional("revocation", revocation),
     message: reason === "CanLogIn" ? "" : message,
     conditions: setConditions(previous?.conditions, observations, generation, timeText(wall())),
   };
-  const hasReasonChanged = findCondition(previous?.conditions, "Ready")?.reason !== reason;
-  if ((await writeStatus(kube, QUORATE_USER, user, status)) && hasReasonChanged)
-    recorder.event(user, ready === "True" ? "Normal" : "Warning", reason, message);
+  const isNews =
+    findCondition(previous?.conditions, "Ready")?.reason !== reason ||
+    (outcome.revocation !== undefined && !isSameRequest);
+  if ((await writeStatus(kube, QUORATE_USER, user, status)) && isNews)
+    recorder.event(
+      user,
+      ready === "True" || reason === "Revoking" ? "Normal" : "Warning",
+      reason,
+      message,
+    );
 }
 
-function optional<K extends string>(key: K, value: string | undefined): Partial<Record<K, string>> {
-  return value === undefined ? {} : ({ [key]: value } as Partial<Record<K, string>>);
+function optional<K extends string, V>(key: K, value: V | undefined): Partial<Record<K, V>> {
+  return value === undefined ? {} : ({ [key]: value } as Partial<Record<K, V>>);
 }

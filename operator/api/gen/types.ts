@@ -223,7 +223,10 @@ export interface TrustedIssuerSpec {
 export interface TrustedCASpec {
   /** The CA of tls.client.issuer. To choose it, set this field to {}. */
   readonly issuer?: TrustedIssuerSpec;
-  /** A Secret with CA certificates in the key ca.crt. */
+  /**
+   * A Secret with CA certificates in the key ca.crt. If tls.crt has an intermediate CA, as in a Secret from
+   * cert-manager, only that CA is trusted.
+   */
   readonly secretRef?: LocalReference;
 }
 
@@ -241,8 +244,8 @@ export interface ClientTLSSpec {
   readonly issuer?: IssuerSpec;
   /**
    * The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can
-   * log in as any user, including root. With an empty list, only the certificates that the operator issues are
-   * accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+   * log in as any user, including root. If omitted or empty, only the certificates that the operator issues are
+   * accepted. Public CAs are never trusted.
    */
   readonly trustedCAs?: readonly TrustedCASpec[];
   /**
@@ -807,8 +810,9 @@ export interface QuorateClusterSpec {
    * Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest.
    * From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3,
    * members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host
-   * name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field
-   * restarts the members. Defaults to the newest version at the time the cluster was created.
+   * name. Changing this field restarts the members. If omitted, a new cluster gets the newest version. An older
+   * cluster gets v3 when a certificate is revoked, or when spec.version changes and you supply the peers'
+   * certificate.
    */
   readonly layoutRevision?: string;
   /** The persistent volume of each member. */
@@ -1090,8 +1094,8 @@ export interface DefaultedClientTLSSpec {
   readonly issuer: DefaultedIssuerSpec;
   /**
    * The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can
-   * log in as any user, including root. With an empty list, only the certificates that the operator issues are
-   * accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.
+   * log in as any user, including root. If omitted or empty, only the certificates that the operator issues are
+   * accepted. Public CAs are never trusted.
    */
   readonly trustedCAs?: readonly TrustedCASpec[];
   /**
@@ -1414,8 +1418,9 @@ export interface DefaultedClusterSpec {
    * Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest.
    * From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3,
    * members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host
-   * name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field
-   * restarts the members. Defaults to the newest version at the time the cluster was created.
+   * name. Changing this field restarts the members. If omitted, a new cluster gets the newest version. An older
+   * cluster gets v3 when a certificate is revoked, or when spec.version changes and you supply the peers'
+   * certificate.
    */
   readonly layoutRevision?: string;
   /** The persistent volume of each member. */
@@ -2726,6 +2731,17 @@ export interface DefaultedUserSpec {
   readonly deletionPolicy: "Delete" | "Retain";
 }
 
+/**
+ * The revocation that the annotation quorate.io/revoke-credentials asks for. It is complete when the user is
+ * Ready.
+ */
+export interface UserRevocation {
+  /** A digest of the annotation's value. */
+  readonly request: string;
+  /** When the user got its new credentials. */
+  readonly time: string;
+}
+
 /** The state of the user. */
 export interface QuorateUserStatus {
   /**
@@ -2744,6 +2760,11 @@ export interface QuorateUserStatus {
   readonly credentialID?: string | undefined;
   /** When the user's certificate expires. The operator renews the certificate before then. */
   readonly certificateExpires?: string | undefined;
+  /**
+   * The revocation that the annotation quorate.io/revoke-credentials asks for. It is complete when the user is
+   * Ready.
+   */
+  readonly revocation?: UserRevocation | undefined;
   /** Why the user is not ready. */
   readonly message?: string | undefined;
   /** Conditions of the user: Ready, Reconciling, and Stalled. */

@@ -81,7 +81,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
     image,
     // Update the description when a revision is added to `LAYOUTS` in operator/cluster/objects/layout.ts.
     layoutRevision: string(
-      "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created.",
+      "Version of the pod template that the operator generates for the members: v1, v2, or v3, which is the newest. From v2 on, a temporary extra member does not count when members are spread over nodes and zones. With v3, members also reject revoked certificates of QuorateUsers, and peers whose certificate lacks the members' host name. Changing this field restarts the members. If omitted, a new cluster gets the newest version. An older cluster gets v3 when a certificate is revoked, or when spec.version changes and you supply the peers' certificate.",
       {
         maxLength: 8,
         pattern: {

@@ -170,7 +170,9 @@ const trustedCa: ObjectNode = object(
       "The CA of tls.client.issuer. To choose it, set this field to {}.",
       {},
     ),
-    secretRef: localReference("A Secret with CA certificates in the key ca.crt."),
+    secretRef: localReference(
+      "A Secret with CA certificates in the key ca.crt. If tls.crt has an intermediate CA, as in a Secret from cert-manager, only that CA is trusted.",
+    ),
   },
   {
     rules: [
@@ -193,7 +195,7 @@ const client: ObjectNode = object(
     ),
     issuer: issuer(),
     trustedCAs: list(
-      "The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. With an empty list, only the certificates that the operator issues are accepted. If omitted, the CA of issuer vouches for clients. Public CAs are never trusted.",
+      "The CAs that vouch for clients, besides the operator's own. Whoever gets a certificate from one of them can log in as any user, including root. If omitted or empty, only the certificates that the operator issues are accepted. Public CAs are never trusted.",
       trustedCa,
       { maxItems: 8 },
     ),

@@ -140,6 +140,14 @@ export const USER_STATUS: ObjectNode = object("QuorateUserStatus", "The state of
   certificateExpires: time(
     "When the user's certificate expires. The operator renews the certificate before then.",
   ),
+  revocation: object(
+    "UserRevocation",
+    "The revocation that the annotation quorate.io/revoke-credentials asks for. It is complete when the user is Ready.",
+    {
+      request: string("A digest of the annotation's value.", { maxLength: 64, required: true }),
+      time: time("When the user got its new credentials.", { required: true }),
+    },
+  ),
   message: string("Why the user is not ready.", { maxLength: 32768 }),
   conditions: conditions("Conditions of the user: Ready, Reconciling, and Stalled."),
 });

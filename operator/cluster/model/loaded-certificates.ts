@@ -9,7 +9,7 @@ import type { ObservedState } from "./observed-state.ts";
 import { fingerprint } from "./pem.ts";
 
 /** How long a pod may still see the old content of a Secret. Kubelets update a mounted Secret within a minute or two. */
-const STALE_MOUNT_MS = 300_000;
+export const STALE_MOUNT_MS = 300_000;
 
 /** What the listeners report, without members that do not answer. */
 function reportedTls({ members }: ObservedState, side: Side): TlsInUse[] {

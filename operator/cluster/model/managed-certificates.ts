@@ -146,12 +146,11 @@ function requiredHostsOf(
     : [firstPodHost, `${clusterNames(name).clientService}.${namespace}.svc`];
 }
 
-/** Without `trustedCAs`, the issuer's CA vouches for clients, as it did before that field existed. */
 function vouchersOf({ tls }: DefaultedClusterSpec): ManagedCertificate["vouchers"] {
-  const listed = tls?.client.trustedCAs;
+  const listed = tls?.client.trustedCAs ?? [];
   return {
-    issuer: listed?.some(({ issuer }) => issuer !== undefined) ?? true,
-    secrets: listed?.flatMap(({ secretRef }) => secretRef?.name ?? []) ?? [],
+    issuer: listed.some(({ issuer }) => issuer !== undefined),
+    secrets: listed.flatMap(({ secretRef }) => secretRef?.name ?? []),
   };
 }
 

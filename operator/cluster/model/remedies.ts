@@ -88,10 +88,6 @@ export const REMEDIES = {
     `delete it and create it from a manifest with the annotation ${annotation}: "true"`,
   addPassword: (): string => "add that key",
   createRootSecret: (): string => 'create it with the key "password"',
-  touchRootSecret: (secret: string): string =>
-    `kubectl annotate secret ${secret} --overwrite changed="$(date +%s)"`,
-  distrustIssuer: (cluster: string): string =>
-    `kubectl patch qc ${cluster} --type=merge -p '{"spec":{"tls":{"client":{"trustedCAs":[]}}}}'`,
   separatePeerCa: (): string =>
     "Remove spec.tls.peer.issuer, or give it a CA that signs nothing else",
   useNewestLayout: (layout: string): string =>

@@ -104,9 +104,17 @@ export function wantedCas(observed: ObservedState, leaf: ManagedCertificate): Tr
   ];
 }
 
-/** Returns the CAs in a Secret of `tls.client.trustedCAs`. */
+/**
+ * Returns the CAs in a Secret of `tls.client.trustedCAs`. The Secret of an intermediate CA stands for that CA alone. cert-manager
+ * puts the root CA into its `ca.crt`, and the root would vouch for everyone in the company.
+ */
 export function voucherCas({ secrets }: ObservedState, secret: string): string[] {
-  return withoutPublicCas(certificatesIn(secrets.get(secret), "ca.crt"));
+  const bundle = certificatesIn(secrets.get(secret), "ca.crt");
+  const [own = "", ...above] = certificatesIn(secrets.get(secret), "tls.crt");
+  const isIntermediate = parse(own)?.ca === true && !shareCertificate([own], bundle);
+  return isIntermediate
+    ? withoutPublicCas([own, ...above, ...bundle]).filter((pem) => pem === own)
+    : withoutPublicCas(bundle);
 }
 
 function wantedPeerCas(observed: ObservedState, leaf: ManagedCertificate): string[] {

@@ -77,7 +77,7 @@ export function incompleteUntil(record: Secret | null | undefined): number {
  * Returns the data of the record with these entries, without the obsolete ones. `signer` signs the revocation list.
  *
  * A full record must not keep users from being renewed or deleted. So it drops the entries that expire first, and the cluster's
- * status reports that.
+ * status reports that. It drops a revoked entry last, because that makes the certificate valid again.
  */
 export function recordData(
   before: Secret | null | undefined,
@@ -88,7 +88,9 @@ export function recordData(
   const current = entries.filter((entry) => !isObsolete(entry, now));
   const kept: UserCertificate[] = [];
   let [bytes, droppedUntil] = [0, incompleteUntil(before)];
-  for (const entry of current.toSorted((a, b) => b.expires - a.expires)) {
+  const byImportance = (a: UserCertificate, b: UserCertificate): number =>
+    Number(isRevoked(b)) - Number(isRevoked(a)) || b.expires - a.expires;
+  for (const entry of current.toSorted(byImportance)) {
     bytes += Buffer.byteLength(JSON.stringify(entry)) + 1;
     if (isRevoked(entry)) bytes += LIST_ENTRY_BYTES;
     if (bytes <= BYTES_MAX) kept.push(entry);

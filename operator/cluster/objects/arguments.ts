@@ -21,6 +21,7 @@ import {
   PLAINTEXT_PEERS_FLAG,
   type Transport,
   advertisedBy,
+  checksClientCertificates,
   hasCertificates,
   servesClients,
   servesPeers,
@@ -28,7 +29,14 @@ import {
 import { REVOCATIONS_KEY } from "../model/user-certificates.ts";
 import { QUOTA_FLAG, quotaOf } from "../model/volumes.ts";
 import { followArguments } from "./follow.ts";
-import { BOOT_DIR, MEMBER_DIR, PEER_TLS_DIR, REVOCATIONS_DIR, SERVER_TLS_DIR } from "./layout.ts";
+import {
+  BOOT_DIR,
+  LAYOUTS_WITHOUT_CHECKS,
+  MEMBER_DIR,
+  PEER_TLS_DIR,
+  REVOCATIONS_DIR,
+  SERVER_TLS_DIR,
+} from "./layout.ts";
 
 export const REVOCATIONS_FLAG: string = `--client-crl-file=${REVOCATIONS_DIR}/${REVOCATIONS_KEY}`;
 export const PEER_HOST_FLAG = "--peer-cert-allowed-hostname=";
@@ -75,17 +83,26 @@ export function buildArguments(
 /** Whether members get the operator's revocation list. A member reads only one list, and a user's own list comes first. */
 export function mountsRevocations({ spec, pinned }: TemplateSource): boolean {
   const isMutual = spec.tls?.client.mode !== "Server";
-  return hasChecksOfV3(pinned) && isMutual && !isSetByUser(spec, "client-crl-file");
+  return hasChecksOfV3(pinned) && isMutual && !hasOwnRevocations(spec);
+}
+
+export function hasOwnRevocations(spec: DefaultedClusterSpec): boolean {
+  return isSetByUser(spec, "client-crl-file");
+}
+
+/** Whether a member with this command line accepts the certificates that the operator has revoked. */
+export function ignoresRevocations(args: readonly string[]): boolean {
+  return checksClientCertificates(args) && !args.includes(REVOCATIONS_FLAG);
 }
 
 /** A user's own rule for the names of peers comes first, because a member accepts only one of the two flags. */
-function checksPeerHost({ spec, pinned }: TemplateSource): boolean {
+export function checksPeerHost({ spec, pinned }: TemplateSource): boolean {
   const flags = ["peer-cert-allowed-hostname", "peer-cert-allowed-cn"];
   return hasChecksOfV3(pinned) && !flags.some((flag) => isSetByUser(spec, flag));
 }
 
 function hasChecksOfV3({ layoutRevision, transport }: PinnedSettings): boolean {
-  return hasCertificates(transport) && !["v1", "v2"].includes(layoutRevision);
+  return hasCertificates(transport) && !LAYOUTS_WITHOUT_CHECKS.has(layoutRevision);
 }
 
 /** Whether the spec sets a flag, in `server.extraArgs` or with a variable in the pod template. */

@@ -1,6 +1,6 @@
 /**
  * Defines the paths and ids in a member's pod. They belong to a layout revision. A newer operator keeps rendering the old
- * revisions, so that upgrading the operator restarts no pod.
+ * revisions, so that upgrading the operator restarts no pod. `plan/security/layout-upgrade.ts` decides when a cluster leaves one.
  */
 
 /**
@@ -8,6 +8,7 @@
  * certificates of QuorateUsers, and peers whose certificate lacks the members' host name.
  */
 export const LAYOUTS: ReadonlySet<string> = new Set(["v1", "v2", "v3"]);
+export const LAYOUTS_WITHOUT_CHECKS: ReadonlySet<string> = new Set(["v1", "v2"]);
 export const NEWEST_LAYOUT = "v3";
 
 /** The volume's mount point. Members use a folder on it, since a file system may have entries of its own at its root. */

@@ -21,16 +21,7 @@ export async function connectAsRoot(
   const names = clusterNames(name);
   const configMap = await kube.get<ConfigMap>(CONFIG_MAP, { namespace, name: names.journal });
   const { journal } = readJournal(configMap, cluster);
-  const { items } = await kube.list<Pod>(POD, {
-    namespace,
-    labelSelector: `${CLUSTER_LABEL}=${name}`,
-  });
-  // Only the members' pods have a name with an ordinal, such as `kv-0`.
-  const pods = new Map(
-    items.flatMap((pod) =>
-      ordinalOf(name, pod.metadata.name) === null ? [] : [[pod.metadata.name, pod]],
-    ),
-  );
+  const pods = await readMemberPods(kube, cluster);
   const rootSecretName = journal?.document.accepted.spec.auth?.rootSecretRef.name;
   const secretNames: string[] = [names.operatorTls, names.operatorAuth];
   if (rootSecretName !== undefined) secretNames.push(rootSecretName);
@@ -43,4 +34,21 @@ export async function connectAsRoot(
   const statefulSet = null;
   const access = accessOf(cluster, journal, statefulSet, pods, secrets);
   return access.members.length === 0 ? null : admins.connect(`${namespace}/${name}`, access);
+}
+
+/** Resolves to the members' pods by their names. */
+export async function readMemberPods(
+  kube: KubeApi,
+  { metadata: { name, namespace = "" } }: QuorateCluster,
+): Promise<Map<string, Pod>> {
+  const { items } = await kube.list<Pod>(POD, {
+    namespace,
+    labelSelector: `${CLUSTER_LABEL}=${name}`,
+  });
+  // Only the members' pods have a name with an ordinal, such as `kv-0`.
+  return new Map(
+    items.flatMap((pod) =>
+      ordinalOf(name, pod.metadata.name) === null ? [] : [[pod.metadata.name, pod]],
+    ),
+  );
 }

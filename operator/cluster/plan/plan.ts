@@ -3,7 +3,7 @@
  * nothing to do. The first action that a decision returns is carried out, and then everything is read and decided again.
  *
  * For a cluster that has a journal, and is neither deleted nor paused, `plan` asks the decisions in this order:
- * 1. Those that adopt the journal, maintain the finalizer, and accept a new spec.
+ * 1. Those that adopt the journal, maintain the finalizer, accept a new spec, and choose the layout.
  * 2. `ALWAYS`, which keeps objects and the journal up to date.
  * 3. `planFrozen`, for a frozen cluster.
  * 4. If an operation runs, its next step. Otherwise `BETWEEN_OPERATIONS`, which has the repairs, and then `AT_REST`.
@@ -48,6 +48,7 @@ import { planFencing, planUnfencing } from "./membership/fencing.ts";
 import { planFollowedCluster, planSeedAgain } from "./lifecycle/following.ts";
 import { keepingCopies, planDeletedClaims } from "./keep-copies.ts";
 import { planDoubtRecords } from "./kept-claims.ts";
+import { planLayoutUpgrade } from "./security/layout-upgrade.ts";
 import { planKeptSecrets } from "./security/kept-secrets.ts";
 import { planFrozen } from "./lifecycle/frozen.ts";
 import { planHibernationStart } from "./lifecycle/hibernation.ts";
@@ -272,7 +273,7 @@ export function plan(observed: ObservedState, admit: Admit = (action) => action)
   const walk: PlanWalk = { view, admit, skipped: null, disruptionBlocker: null };
   const upkeepAction =
     firstActionOrWait(
-      [() => planFinalizer(observed), planSpecAcceptance, planFollowedCluster],
+      [() => planFinalizer(observed), planSpecAcceptance, planLayoutUpgrade, planFollowedCluster],
       walk,
     ) ?? planUpkeep(walk);
   if (upkeepAction !== null) return upkeepAction;

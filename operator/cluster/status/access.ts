@@ -7,13 +7,13 @@ import { isTrustedByAny } from "../model/loaded-certificates.ts";
 import { managedCertificatesOf } from "../model/managed-certificates.ts";
 import { CONTAINER, clusterNames, podHost, podName } from "../model/names.ts";
 import { certificatesIn, leadsTo, shareCertificate } from "../model/pem.ts";
-import { REMEDIES, inNamespace } from "../model/remedies.ts";
-import { argumentsOf, checksClientCertificates } from "../model/transport.ts";
+import { REMEDIES } from "../model/remedies.ts";
+import { argumentsOf } from "../model/transport.ts";
 import { pemsOf, voucherCas, wantedCas } from "../model/trust.ts";
-import { entriesIn, incompleteUntil, isRevoked } from "../model/user-certificates.ts";
-import { PEER_HOST_FLAG, REVOCATIONS_FLAG, mountsRevocations } from "../objects/arguments.ts";
-import { NEWEST_LAYOUT } from "../objects/layout.ts";
-import { isAuthOff } from "../plan/security/authentication.ts";
+import { incompleteUntil } from "../model/user-certificates.ts";
+import { PEER_HOST_FLAG, ignoresRevocations } from "../objects/arguments.ts";
+import { wasAuthTurnedOff } from "../plan/security/authentication.ts";
+import { hasRevokedCertificates, whyListIsNotRead } from "../plan/security/layout-upgrade.ts";
 
 export interface Risk {
   readonly reason: ClusterReason<"AccessAtRisk">;
@@ -44,15 +44,9 @@ export function risksOf(view: ClusterView): Risk[] {
 }
 
 function authenticationOff(view: ClusterView): string | null {
-  const { journal, spec } = view;
-  // Without a password on record, authentication has not been on yet. A missing password is reported in Stalled.
-  const hasBeenOn = journal.authentication === "Enforced" || journal.rootPassword !== null;
-  if (!isAuthOff(view) || !hasBeenOn) return null;
-  const what = "someone has turned authentication off, so every client has full access";
-  if (journal.authentication === "Enforced")
-    return `${what} until the operator has turned it on again, as spec.auth asks`;
-  const command = REMEDIES.touchRootSecret(spec.auth?.rootSecretRef.name ?? "");
-  return `${what}. To turn it on again: ${inNamespace(view, command)}`;
+  return wasAuthTurnedOff(view)
+    ? "someone has turned authentication off, so every client has full access until the operator has turned it on again, as spec.auth asks"
+    : null;
 }
 
 /** Finds the operator's CA for clients among the peers' CAs, as every cluster had it before 0.5.0. */
@@ -88,44 +82,26 @@ function sharedAuthority(view: ClusterView): string | null {
   return `one CA serves both ports, and ${who} can act as a member, and read and change all data. ${REMEDIES.separatePeerCa()}`;
 }
 
+/** Finds a Secret in `trustedCAs` that trusts the issuer, although the list does not name the issuer. */
 function issuerVouches(view: ClusterView): string | null {
   const { observed, spec } = view;
-  const { mode, trustedCAs } = spec.tls?.client ?? {};
   const [server] = managedCertificatesOf(view);
-  const issuerCas = suppliedCas(observed, server, "members");
-  if (spec.auth === undefined || mode !== "Mutual" || issuerCas.length === 0) return null;
-  const what =
-    "whoever gets a certificate for the name root from spec.tls.client.issuer is root here";
-  if (trustedCAs === undefined) {
-    const command = REMEDIES.distrustIssuer(observed.cluster.metadata.name);
-    return `${what}. Unless your clients have certificates from that issuer, run ${inNamespace(view, command)}`;
-  }
-  if (server.vouchers.issuer) return null;
-  // In the Secret of an intermediate CA, cert-manager puts the root CA into ca.crt.
+  if (spec.tls?.client.mode !== "Mutual" || server.vouchers.issuer) return null;
   const chain = [
     ...certificatesIn(observed.secrets.get(server.from ?? ""), "tls.crt"),
-    ...issuerCas,
+    ...suppliedCas(observed, server, "members"),
   ];
   const secret = server.vouchers.secrets.find((name) => leadsTo(chain, voucherCas(observed, name)));
   return secret === undefined
     ? null
-    : `${what}, because ca.crt of the Secret ${secret} has the issuer's CA: ${REMEDIES.narrowTrustedCa()}`;
+    : `whoever can use spec.tls.client.issuer can get full access, because trustedCAs names the Secret ${secret}, which has the issuer's CA: ${REMEDIES.narrowTrustedCa()}`;
 }
 
 function revocationNotEnforced(view: ClusterView): string | null {
-  const { observed, journal, spec } = view;
-  const record = observed.secrets.get(
-    clusterNames(observed.cluster.metadata.name).userCertificates,
-  );
-  const lacksList = (args: readonly string[]): boolean =>
-    checksClientCertificates(args) && !args.includes(REVOCATIONS_FLAG);
-  if (!podArguments(view).some(lacksList) || !entriesIn(record).some(isRevoked)) return null;
+  if (!podArguments(view).some(ignoresRevocations) || !hasRevokedCertificates(view)) return null;
   const what = "members still accept the revoked certificates of QuorateUsers";
-  const { pinned } = journal;
-  if (mountsRevocations({ spec, pinned })) return `${what} until they have restarted`;
-  return mountsRevocations({ spec, pinned: { ...pinned, layoutRevision: NEWEST_LAYOUT } })
-    ? `${what}: ${REMEDIES.useNewestLayout(NEWEST_LAYOUT)}`
-    : `${what}, because they use your own revocation list: ${REMEDIES.removeOwnRevocations()}`;
+  const why = whyListIsNotRead(view.spec);
+  return why === null ? `${what} until they have restarted` : `${what}, because ${why}`;
 }
 
 function revocationListFull({ observed }: ClusterView): string | null {

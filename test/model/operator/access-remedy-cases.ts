@@ -3,7 +3,6 @@ import { SKIP_ANNOTATION } from "../../../operator/cluster/model/trust.ts";
 import { ROTATE_ANNOTATION } from "../../../operator/cluster/plan/security/ca-rotation.ts";
 import { QUORATE_CLUSTER, SECRET } from "../../../operator/kube/resources.ts";
 import { Company } from "./company.ts";
-import { disableAuthBeforeUpgrade } from "./earlier-trust.ts";
 import { type Problem, type Step, at, edited } from "./problems.ts";
 import { MINUTE } from "./settled.ts";
 import { createUser, deleteUser } from "./users.ts";
@@ -21,7 +20,7 @@ const edit =
 
 function withRevokedUser(spec: object): Problem {
   return {
-    spec: { ...TLS, ...spec },
+    spec: { unsafe: { plaintext: false, usersWithoutAuth: true }, ...spec },
     later: async (sandbox) => {
       await createUser(sandbox, "web");
       await deleteUser(sandbox, "web");
@@ -40,38 +39,11 @@ export const ACCESS_CASES = {
       follow: putPassword,
     },
   ],
-  touchRootSecret: [
-    {
-      problem: { spec: AUTH, atStart: putPassword, later: disableAuthBeforeUpgrade },
-      about: ["root"] as [string],
-      follow: (({ api }) =>
-        void api.store.mergePatch(
-          SECRET,
-          at("root"),
-          { metadata: { annotations: { changed: "1" } } },
-          "person",
-        )) as Step,
-    },
-  ],
-  distrustIssuer: [
-    {
-      problem: {
-        spec: { ...TLS, ...AUTH, tls: { client: MINE } },
-        atStart: async (sandbox) => {
-          await putPassword(sandbox);
-          await putMine(sandbox);
-        },
-      } as Problem,
-      about: ["kv"] as [string],
-      follow: edit({ tls: { client: { trustedCAs: [] } } }),
-    },
-  ],
   narrowTrustedCa: [
     {
       problem: {
-        spec: { ...TLS, ...AUTH, tls: { client: { ...MINE, trustedCAs: [MINE.issuer] } } },
+        spec: { ...TLS, tls: { client: { ...MINE, trustedCAs: [MINE.issuer] } } },
         atStart: async (sandbox) => {
-          await putPassword(sandbox);
           await putMine(sandbox);
           new Company().put(sandbox, "apps");
         },

@@ -129,16 +129,12 @@ describe("authentication that someone turns off", () => {
       assert.equal(sandbox.condition("AccessAtRisk"), "False");
     }));
 
-  it("stays off if it was off before the upgrade, and the status warns", () =>
+  it("is turned on again if it was off before the upgrade", () =>
     withAuth(async (sandbox) => {
       disableAuthBeforeUpgrade(sandbox);
-      await sandbox.time.run(5 * MINUTE);
-      assert.equal(sandbox.world.rootPassword, null);
-      assert.deepEqual(
-        [openServices(sandbox), sandbox.condition("Ready")],
-        [["kv-client"], "True"],
-      );
-      assert.match(conditionOf(sandbox, "AccessAtRisk"), /^AuthenticationOff/);
+      await sandbox.time.run(MINUTE);
+      assert.equal(sandbox.world.rootPassword, "word of root");
+      assert.equal(sandbox.condition("AccessAtRisk"), "False");
     }));
 
   it("stays off without spec.auth, and comes back with it", () =>

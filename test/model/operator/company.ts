@@ -26,6 +26,13 @@ export class Company {
     return { "tls.crt": certificate, "tls.key": key, "ca.crt": this.certificate };
   }
 
+  /** The Secret of a new intermediate CA, as cert-manager writes it. */
+  intermediate(): Record<string, string> {
+    const order = { commonName: "department", names: [], uses: ["authority"] } as const;
+    const { certificate, key } = this.#authority.issue({ ...order, ...YEAR });
+    return { "tls.crt": certificate, "tls.key": key, "ca.crt": this.certificate };
+  }
+
   put({ api }: Sandbox, name: string, texts: Record<string, string> = this.sign()): void {
     const data = Object.fromEntries(
       Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),

@@ -1,7 +1,12 @@
 /** Users that a restore brings back after their QuorateUsers were deleted. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { CONFIG_MAP, QUORATE_CLUSTER, QUORATE_USER } from "../../../operator/kube/resources.ts";
+import {
+  CONFIG_MAP,
+  NAMESPACE as NAMESPACES,
+  QUORATE_CLUSTER,
+  QUORATE_USER,
+} from "../../../operator/kube/resources.ts";
 import { recordDeletion } from "../../../operator/users/deletions.ts";
 import { at } from "./problems.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
@@ -9,7 +14,7 @@ import { MINUTE, settled } from "./settled.ts";
 import { backUp, createUser, deleteUser, make, reconcile } from "./users.ts";
 import { NAMESPACE } from "./world.ts";
 
-const ONE = { replicas: 1 };
+const ONE = { replicas: 1, unsafe: { plaintext: true, usersWithoutAuth: true } };
 const FILE = { pvc: { claimName: "shelf", path: "kv.db" } };
 
 const usersOf = ({ world }: Sandbox): string[] => [...world.users.keys()].toSorted();
@@ -109,12 +114,12 @@ describe("a restore", () => {
       for (const name of ["earlier", "later"])
         sandbox.world.users.set(name, [`quorate.io/user/${name}`]);
       backUp(sandbox);
-      const other = { ...sandbox.cluster, metadata: { ...sandbox.cluster.metadata, name: "db" } };
-      await recordDeletion(sandbox.api.operator, other, "earlier");
+      const other = { namespace: NAMESPACE, name: "db" };
+      await recordDeletion(sandbox.api.operator, other, null, "earlier");
       sandbox.restores.archives.set(`${NAMESPACE}/db`, [1]);
       const archive = { pvc: { claimName: "shelf" }, cluster: "db" };
       assert.deepEqual(await restore(sandbox, { archive }), ["later"]);
-      await recordDeletion(sandbox.api.operator, other, "later");
+      await recordDeletion(sandbox.api.operator, other, null, "later");
       await sandbox.time.run(10_000);
       assert.deepEqual(usersOf(sandbox), ["later"]);
     };
@@ -123,6 +128,34 @@ describe("a restore", () => {
 });
 
 describe("a deleted QuorateUser", () => {
+  it("does not come back with the kept volumes of a cluster that was deleted first", async () => {
+    const scene = async (sandbox: Sandbox): Promise<void> => {
+      await createUser(sandbox, "web");
+      await createUser(sandbox, "retained", { deletionPolicy: "Retain" });
+      sandbox.api.store.delete(QUORATE_CLUSTER, at(CLUSTER));
+      await sandbox.time.run(MINUTE);
+      for (const name of ["web", "retained"]) await deleteUser(sandbox, name);
+      assert.equal(sandbox.api.store.get(QUORATE_USER, at("web")), null);
+      sandbox.create(ONE);
+      await sandbox.time.until("it is back", 10 * MINUTE, () => sandbox.isSettled(1));
+      assert.deepEqual(usersOf(sandbox), ["retained"]);
+    };
+    await settled(8, scene, ONE);
+  });
+
+  it("does not hold up the deletion of its namespace, which takes no new record", async () => {
+    const scene = async (sandbox: Sandbox): Promise<void> => {
+      const { store } = sandbox.api;
+      await createUser(sandbox, "web");
+      store.delete(QUORATE_CLUSTER, at(CLUSTER));
+      await sandbox.time.run(MINUTE);
+      store.delete(NAMESPACES, { namespace: null, name: NAMESPACE });
+      await deleteUser(sandbox, "web");
+      assert.equal(store.get(QUORATE_USER, at("web")), null);
+    };
+    await settled(9, scene, ONE);
+  });
+
   it("loses its access even if the deletion cannot be recorded, and stays until it is", async () => {
     const scene = async (sandbox: Sandbox): Promise<void> => {
       const { store } = sandbox.api;

@@ -1,5 +1,7 @@
-/** Puts a modeled cluster into the state in which an operator before 0.5.0 leaves it. */
+/** Puts a modeled cluster into the state in which an earlier operator leaves it. */
+import { fingerprint } from "../../../operator/cluster/model/pem.ts";
 import { journalText } from "../../../operator/cluster/model/stored-journal.ts";
+import { TRUST_ANNOTATION } from "../../../operator/cluster/model/trust.ts";
 import { CONFIG_MAP, SECRET } from "../../../operator/kube/resources.ts";
 import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { Company, textOf } from "./company.ts";
@@ -37,6 +39,23 @@ export function shareOneCa(sandbox: Sandbox): void {
     const pod = world.podOf(name);
     if (pod !== null) world.tls.mount(pod, time.now());
   }
+}
+
+/** The CA of the members' certificate vouches for clients, although the spec does not list it. 0.4.0 records no source of a CA. */
+export function trustIssuerByOmission(sandbox: Sandbox, release: "0.4.0" | "0.5.0"): void {
+  const ofIssuer = textOf(sandbox, "kv-client-tls", "ca.crt");
+  const bundle = textOf(sandbox, "kv-ca", "tls.crt") + ofIssuer;
+  const record = JSON.stringify({ [fingerprint(ofIssuer) ?? ""]: { source: "(issuer)" } });
+  const patch = {
+    metadata: { annotations: { [TRUST_ANNOTATION]: release === "0.5.0" ? record : null } },
+    data: { "ca.crt": btoa(bundle) },
+  };
+  sandbox.api.store.mergePatch(
+    SECRET,
+    { namespace: NAMESPACE, name: "kv-server-tls" },
+    patch,
+    "person",
+  );
 }
 
 /** Someone has turned authentication off, and the journal does not say that the operator keeps it on. */

@@ -21,7 +21,7 @@ import { createUser, deleteUser, reconcile } from "./users.ts";
 const DAY = 24 * 60 * MINUTE;
 const RECORD = "kv-user-certificates";
 const CERTIFICATE = { credential: "Certificate" } as const;
-const SPEC = { replicas: 1, unsafe: { plaintext: false } };
+const SPEC = { replicas: 1, unsafe: { plaintext: false, usersWithoutAuth: true } };
 
 const serialOf = (sandbox: Sandbox, secret = "web"): string =>
   toSerial(new X509Certificate(textOf(sandbox, secret, "tls.crt")).serialNumber);
@@ -192,6 +192,20 @@ describe("the certificates of a QuorateUser", () => {
     );
     assert.ok(kept > 8_000, `${kept}`);
     assert.equal(incompleteUntil(record), entries.at(-kept - 1)?.expires);
+  });
+
+  it("stay revoked when newer ones fill the Secret", () => {
+    const now = YEAR.notBefore.getTime();
+    const holder = { resource: "web", user: "web", logsIn: true };
+    const newer = Array.from({ length: 12_000 }, (_, at) => ({
+      serial: `1${at}`,
+      expires: now + 2 * DAY,
+      holder,
+    }));
+    const entries = [{ serial: "AB", expires: now + DAY }, ...newer];
+    const data = recordData(null, entries, CertificateAuthority.create("ca", YEAR), now);
+    const list = readRevocationList(Buffer.from(data["revoked.crl"] ?? "", "base64"));
+    assert.deepEqual(list.serials, new Set(["AB"]));
   });
 });
 

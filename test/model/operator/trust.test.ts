@@ -4,11 +4,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SKIP_ANNOTATION, TRUST_ANNOTATION } from "../../../operator/cluster/model/trust.ts";
+import { layoutOf } from "../../../operator/cluster/objects/stateful-set.ts";
 import { KubeError } from "../../../operator/kube/api.ts";
 import { POD, QUORATE_CLUSTER, SECRET } from "../../../operator/kube/resources.ts";
 import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { Company, NAMES, YEAR, textOf } from "./company.ts";
-import { shareOneCa } from "./earlier-trust.ts";
+import { shareOneCa, trustIssuerByOmission } from "./earlier-trust.ts";
 import { at } from "./problems.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { MINUTE, conditionOf, settled, started } from "./settled.ts";
@@ -17,6 +18,7 @@ import { backUp, restoreBackup } from "./users.ts";
 const HOUR = 60 * MINUTE;
 const TLS = { unsafe: { plaintext: false } };
 const MINE = { issuer: { secretRef: { name: "mine" } } };
+const TRUSTS_ISSUER = { trustedCAs: [{ issuer: {} }] };
 
 const bundleIn = (sandbox: Sandbox, secret: string): string =>
   textOf(sandbox, `kv-${secret}-tls`, "ca.crt");
@@ -165,21 +167,56 @@ describe("a cluster whose members share one CA with the applications", () => {
 });
 
 describe("a supplied CA for the client port", () => {
-  it("vouches for clients unless trustedCAs leaves it out, and never for peers", async () => {
+  it("vouches for clients only while trustedCAs lists it, and never for peers", async () => {
     await withCompany({}, async (sandbox, { certificate: supplied }) => {
       const own = textOf(sandbox, "kv-ca", "tls.crt");
       const bundles = () =>
         ["server", "client", "operator", "peer"].map((each) => bundleIn(sandbox, each));
       const others = [supplied, supplied, textOf(sandbox, "kv-peer-authority", "tls.crt")];
+      assert.deepEqual(bundles(), [own, ...others]);
+      sandbox.edit({ tls: { client: TRUSTS_ISSUER } });
+      await sandbox.time.run(10_000);
       assert.deepEqual(bundles(), [own + supplied, ...others]);
-      sandbox.edit({ tls: { client: { trustedCAs: [] } } });
+      sandbox.edit({ tls: { client: { trustedCAs: null } } } as never);
       await sandbox.time.run(10_000);
       assert.deepEqual(bundles(), [own, ...others]);
     });
   });
 
+  for (const release of ["0.4.0", "0.5.0"] as const)
+    for (const isSecretMissing of [false, true])
+      it(`stops vouching after an upgrade from ${release}${isSecretMissing ? " although its Secret is missing" : ""}, and nothing else changes`, async () => {
+        await withCompany({}, async (sandbox) => {
+          const others = () => [
+            podUids(sandbox),
+            textOf(sandbox, "kv-server-tls", "tls.crt"),
+            ...["client", "operator", "peer"].map(
+              (each) => sandbox.api.store.get(SECRET, at(`kv-${each}-tls`))?.["data" as never],
+            ),
+          ];
+          const expected = others();
+          trustIssuerByOmission(sandbox, release);
+          if (isSecretMissing) sandbox.api.store.delete(SECRET, at("mine"));
+          await sandbox.time.run(MINUTE);
+          assert.equal(bundleIn(sandbox, "server"), textOf(sandbox, "kv-ca", "tls.crt"));
+          assert.deepEqual(others(), expected);
+        });
+      });
+
+  it("in trustedCAs is only the intermediate CA if the Secret is that of one", async () => {
+    await withCompany({}, async (sandbox, company) => {
+      const intermediate = company.intermediate();
+      company.put(sandbox, "apps", intermediate);
+      sandbox.edit({ tls: { client: { trustedCAs: [{ secretRef: { name: "apps" } }] } } });
+      await sandbox.time.run(MINUTE);
+      const own = textOf(sandbox, "kv-ca", "tls.crt");
+      assert.equal(bundleIn(sandbox, "server"), own + intermediate["tls.crt"]);
+      assert.equal(sandbox.condition("AccessAtRisk"), "False");
+    });
+  });
+
   it("gives clients two waits when it changes", async () => {
-    await withCompany({}, async (sandbox, { certificate: old }) => {
+    await withCompany(TRUSTS_ISSUER, async (sandbox, { certificate: old }) => {
       const shown = (): string => textOf(sandbox, "kv-server-tls", "tls.crt");
       const [first, next] = [shown(), new Company()];
       next.put(sandbox, "mine");
@@ -238,7 +275,7 @@ describe("a supplied CA for the client port", () => {
 
   for (const isUpgraded of [false, true])
     it(`keeps all its CAs while its Secret is missing${isUpgraded ? " during an upgrade" : ""}`, async () => {
-      await withCompany({}, async (sandbox, company) => {
+      await withCompany(TRUSTS_ISSUER, async (sandbox, company) => {
         const ofApplications = new Company().certificate;
         company.put(sandbox, "mine", { "ca.crt": company.certificate + ofApplications });
         await later(sandbox, 0);
@@ -253,7 +290,7 @@ describe("a supplied CA for the client port", () => {
     });
 
   it("leaves the bundle of a Secret that a restore has written", async () => {
-    await withCompany({}, async (sandbox) => {
+    await withCompany(TRUSTS_ISSUER, async (sandbox) => {
       const { store } = sandbox.api;
       const secret = store.get(SECRET, at("kv-server-tls")) ?? assert.fail("there is a Secret");
       const { name, namespace, labels, annotations } = secret.metadata;
@@ -270,7 +307,7 @@ describe("a supplied CA for the client port", () => {
   });
 
   it("ends one wait for each new value of the annotation", async () => {
-    await withCompany({}, async (sandbox, { certificate: old }) => {
+    await withCompany(TRUSTS_ISSUER, async (sandbox, { certificate: old }) => {
       const skip = async (value: string): Promise<void> => {
         const metadata = { annotations: { [SKIP_ANNOTATION]: value } };
         sandbox.api.store.mergePatch(QUORATE_CLUSTER, at("kv"), { metadata }, "person");
@@ -292,7 +329,7 @@ describe("a supplied CA for the client port", () => {
   });
 
   it("in trustedCAs stays while its Secret is missing, and for an overlap after it was replaced", async () => {
-    await withCompany({ trustedCAs: [] }, async (sandbox) => {
+    await withCompany({}, async (sandbox) => {
       const [first, second] = [new Company(), new Company()];
       const trusted = () =>
         [first, second].map(({ certificate }) => bundleIn(sandbox, "server").includes(certificate));
@@ -344,4 +381,31 @@ it("the status warns if the peers' CA is the root of the clients' CA", async () 
   };
   const tls = { peer: MINE, client: { trustedCAs: [{ secretRef: { name: "apps" } }] } };
   await started(1, test, { ...TLS, replicas: 1, tls });
+});
+
+describe("a cluster with the layout v2 that gets another version", () => {
+  for (const [issuer, peer, layout] of [
+    ["a supplied CA", MINE, "v3"],
+    ["the operator's CA", {}, "v2"],
+  ] as const)
+    it(`has ${layout} after one restart of each member, with ${issuer} for peers`, async () => {
+      const test = async (sandbox: Sandbox): Promise<void> => {
+        new Company().put(sandbox, "mine");
+        await sandbox.time.until("it is ready", 10 * MINUTE, () => sandbox.isSettled(3));
+        const pods = new Set(podUids(sandbox));
+        sandbox.edit({ layoutRevision: null } as never);
+        await sandbox.time.run(2 * MINUTE);
+        assert.deepEqual(new Set(podUids(sandbox)), pods);
+        sandbox.edit({ version: sandbox.journal?.pinned.version.replace(/\d+$/, "9") ?? "" });
+        await sandbox.time.until("it is upgraded", 20 * MINUTE, () => {
+          for (const uid of podUids(sandbox)) pods.add(uid);
+          return pods.size > 3 && sandbox.isSettled(3);
+        });
+        assert.deepEqual(
+          [sandbox.api.store.all(POD).map(layoutOf), pods.size],
+          [[layout, layout, layout], 6],
+        );
+      };
+      await started(1, test, { ...TLS, layoutRevision: "v2", tls: { peer } });
+    });
 });

@@ -1,5 +1,6 @@
 /** Creates and deletes QuorateUsers in the operator's model, and restores a backup that has them. */
-import type { QuorateUserSpec } from "../../../operator/api/gen/types.ts";
+import { findCondition } from "../../../operator/api/conditions.ts";
+import type { QuorateUser, QuorateUserSpec } from "../../../operator/api/gen/types.ts";
 import type { KubeObject, Resource } from "../../../operator/kube/api.ts";
 import {
   PERSISTENT_VOLUME_CLAIM,
@@ -26,6 +27,13 @@ export function make(
 export async function reconcile(sandbox: Sandbox, name: string): Promise<void> {
   const { kube, admins, recorder, now } = sandbox.reconciler();
   while ((await reconcileUser({ kube, admins, recorder, wall: now }, at(name))).afterMs === 0);
+}
+
+/** A condition of a QuorateUser, as "STATUS REASON: MESSAGE". */
+export function userCondition({ api }: Sandbox, name: string, type = "Ready"): string {
+  const user = api.store.get(QUORATE_USER, at(name)) as QuorateUser | null;
+  const found = findCondition(user?.status?.conditions, type);
+  return `${found?.status} ${found?.reason}: ${found?.message}`;
 }
 
 export async function createUser(

@@ -225,6 +225,21 @@ spec:
                   type: string
                   format: date-time
                   description: When the user's certificate expires. The operator renews the certificate before then.
+                revocation:
+                  type: object
+                  required:
+                    - request
+                    - time
+                  properties:
+                    request:
+                      type: string
+                      maxLength: 64
+                      description: A digest of the annotation's value.
+                    time:
+                      type: string
+                      format: date-time
+                      description: When the user got its new credentials.
+                  description: The revocation that the annotation quorate.io/revoke-credentials asks for. It is complete when the user is Ready.
                 message:
                   type: string
                   maxLength: 32768

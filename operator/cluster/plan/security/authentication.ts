@@ -2,8 +2,7 @@
  * Keeps authentication on while the spec asks for it. `journal.authentication` says how far a cluster has come:
  * - "Awaited": the cluster is new or restored, and its client Services select no member until authentication is on.
  * - "Enforced": the operator has seen authentication on, and turns it on again if someone turns it off.
- * - Absent: neither applies. A running cluster stays in its Services when `spec.auth` is added. And if authentication was turned
- *   off under a release before 0.5.0, its clients may have no credentials, so the operator only warns.
+ * - Absent: neither applies. A running cluster stays in its Services when `spec.auth` is added.
  */
 import type { Action } from "../../model/action.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
@@ -37,6 +36,12 @@ export function isAuthOff({ observed, spec }: ClusterView): boolean {
   // The accepted spec lags during an operation. A user who has just removed `auth` may turn authentication off at once.
   const isAsked = spec.auth !== undefined && observed.cluster.spec.auth !== undefined;
   return isAsked && isAuthOn(observed) === false;
+}
+
+/** Whether authentication is off after the operator has seen it on, or has set root's password. */
+export function wasAuthTurnedOff(view: ClusterView): boolean {
+  const { authentication, rootPassword } = view.journal;
+  return (authentication === "Enforced" || rootPassword !== null) && isAuthOff(view);
 }
 
 /** Returns null if that is unknown, or if the cluster may follow another one, whose setting it then shares. */

@@ -16,7 +16,7 @@ import {
 import type { Secret } from "../../model/kube-types.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import { REMEDIES } from "../../model/remedies.ts";
-import { isAuthOff } from "./authentication.ts";
+import { isAuthOff, wasAuthTurnedOff } from "./authentication.ts";
 
 /**
  * Saves the supplied password in the operator's Secret, even during an operation. The members may already require it, and the
@@ -41,7 +41,7 @@ export function planPasswordRecord(view: ClusterView): Action | null {
  */
 export function planRootPassword(view: ClusterView): Action | null {
   const { journal } = view;
-  if (journal.authentication === "Enforced" && isAuthOff(view)) return { kind: "enableAuthAgain" };
+  if (wasAuthTurnedOff(view)) return { kind: "enableAuthAgain" };
   const supplied = suppliedPassword(view);
   // A cluster that follows another one has the users of that one.
   if (supplied === null || isFollowing(view.observed)) return null;
