@@ -31,6 +31,7 @@ import {
   Status,
   type Method,
   type Router,
+  type ServerCall,
   type StreamCall,
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
@@ -54,12 +55,28 @@ import { fromWire } from "../../peer/codec.ts";
 import { makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../../peer/handshake.ts";
 import { checkedMethod } from "./checked-method.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
-import { assertSameHistory, reasonToRejectPeer, dataWithheldError } from "./refuse-peer.ts";
+import {
+  ALONE_REFUSAL,
+  assertSameHistory,
+  dataWithheldError,
+  foreignReason,
+  isAlone,
+  isStranger,
+} from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../../peer/snapshot-inbox.ts";
 import type { RpcContext } from "../context.ts";
 
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
 const slabs = new SlabAllocator(32 * 1024);
+
+/**
+ * The methods that a lone member serves. A new member asks for the description before it joins. The others check the caller's
+ * handshake themselves, so that a removed member learns of its removal.
+ */
+const SERVED_ALONE: ReadonlySet<string> = new Set(
+  [Peer.describe, Peer.stream, Peer.rebuild, Peer.forward].map(({ path }) => path),
+);
+const IGNORING: StreamReceiver = { onMessage: () => {}, onHalfClose: () => {}, onClose: () => {} };
 
 /** Returns the handler of each method by its path. `clients` is the router for clients, which also serves forwarded calls. */
 export function buildPeerRouter(
@@ -112,9 +129,28 @@ export function buildPeerRouter(
   const router = new Map<string, Method>();
   for (const [name, spec] of Object.entries(Peer)) {
     const method = builders[name as keyof typeof Peer](spec as never);
-    if (method !== null) router.set(spec.path, checkedMethod(method, context.logger));
+    if (method === null) continue;
+    const guarded = SERVED_ALONE.has(spec.path) ? method : unlessAlone(context, method);
+    router.set(spec.path, checkedMethod(guarded, context.logger));
   }
   return router;
+}
+
+/** Returns a method that rejects every call while this member has no peers. */
+function unlessAlone(context: RpcContext, method: Method): Method {
+  const admits = (call: ServerCall): boolean => {
+    if (!isAlone(context)) return true;
+    call.end(Status.unavailable, ALONE_REFUSAL);
+    return false;
+  };
+  if (method.kind !== "unary")
+    return { ...method, open: (call) => (admits(call) ? method.open(call) : IGNORING) };
+  return {
+    ...method,
+    handle: (call, message) => {
+      if (admits(call)) method.handle(call, message);
+    },
+  };
 }
 
 /** Builds the handler of one method, or returns null if the method is not served. */
@@ -178,6 +214,8 @@ class PeerStream implements StreamReceiver {
         this.#onHandshake(batch.handshake, encoderFor(message, encodePeerMessages));
         return;
       }
+      // The stream may be from before this member was alone.
+      if (isStranger(this.#context, this.#peerHandshake)) return;
       // Drop the batch unless `admission`, which checks the members' histories, lets this peer's messages through to Raft.
       if (!this.#context.admission.hears(this.#peerHandshake, this)) return;
       const from = this.#peerHandshake.from as MemberId;
@@ -232,9 +270,10 @@ class PeerStream implements StreamReceiver {
   }
 
   /**
-   * Answers the peer's handshake, and accepts or rejects the peer. There are two reasons to reject it:
+   * Answers the peer's handshake, and accepts or rejects the peer. There are three reasons to reject it:
    *
    * - The peer is foreign, such as a removed member or a member of another cluster.
+   * - This member is alone. `admission` still judges the handshake, because this disk may be older than the peer's addition.
    * - `admission` finds a conflict between what the two members know of each other's history.
    *
    * Unless the peer is foreign, the answer includes what this member knows (`evidence`), so that both reach the same verdict.
@@ -247,10 +286,12 @@ class PeerStream implements StreamReceiver {
     const { admission, identity, logger } = this.#context;
     const from = theirs.from as MemberId;
     // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
-    const foreignError = reasonToRejectPeer(this.#context, theirs, neededProtocol(this.#context));
+    const foreignError = foreignReason(this.#context, theirs, neededProtocol(this.#context));
     const isForeign = foreignError !== "";
     if (!isForeign) admission.onHandshake(theirs);
-    const error = isForeign ? foreignError : admission.meet(theirs, this);
+    const error =
+      foreignError ||
+      (isStranger(this.#context, theirs) ? ALONE_REFUSAL : admission.meet(theirs, this));
     const evidence = isForeign ? null : admission.evidenceFor(from);
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
     this.#call.send(encode(peerMessages({ handshake })));

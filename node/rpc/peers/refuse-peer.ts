@@ -5,11 +5,34 @@ import type { MemberId } from "../../../src/raft/types.ts";
 import { refusalOf } from "../../peer/handshake.ts";
 import type { ClusterContext } from "../context.ts";
 
+export const ALONE_REFUSAL =
+  "this member is alone in its cluster, so it serves no peer: run member add first";
+
+/** Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. */
+export function reasonToRejectPeer(context: ClusterContext, theirs: Handshake): string {
+  return foreignReason(context, theirs) || (isStranger(context, theirs) ? ALONE_REFUSAL : "");
+}
+
+/** Whether the member list has only this member. */
+export function isAlone({ identity, machine }: ClusterContext): boolean {
+  const members = machine.members.list();
+  return members.length === 1 && members[0]?.id === identity.memberId;
+}
+
 /**
- * Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. `protocolNeeded` is the
- * lowest version of the peer protocol with which a member can apply the log.
+ * Whether this member knows that the caller is no member. It knows that only while it is alone, because it then applies the
+ * addition of a peer before that peer can join. In a larger cluster, it may lag behind. Nor would a check help there, since any
+ * caller can learn the ID of a member and use it, so only certificates protect such a cluster.
  */
-export function reasonToRejectPeer(
+export function isStranger(context: ClusterContext, { from }: Handshake): boolean {
+  return isAlone(context) && !context.machine.members.isRemoved(from as MemberId);
+}
+
+/**
+ * Returns why the peer cannot belong to this cluster, or "" if it can. `protocolNeeded` is the lowest version of the peer
+ * protocol with which a member can apply the log.
+ */
+export function foreignReason(
   { identity, machine, loop }: ClusterContext,
   theirs: Handshake,
   protocolNeeded?: number,
