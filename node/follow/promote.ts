@@ -23,9 +23,9 @@ import { proposeChange } from "./propose-change.ts";
 const ANSWER_MS_MAX = 1_000;
 
 const NOT_FROZEN_WARNING =
-  "The other cluster was not frozen, so it takes writes if it still runs or comes back. A Quorate cluster freezes itself once it reaches this one at its --follow-endpoints. Keep its clients away, and promote no other standby of it.";
+  "The other cluster takes writes until this one reaches it and freezes it. Keep its clients away until then, and promote no other standby of it.";
 const NEVER_REACHED_WARNING =
-  "This cluster has never reached the other one, which therefore cannot find out that it was replaced: stop it.";
+  "This cluster has never reached the other one, and therefore cannot recognize and freeze it: stop it.";
 const REPLACED_WARNING =
   "Another standby had frozen the followed cluster, and may have taken over from it. Stop that standby, or both clusters will accept writes.";
 

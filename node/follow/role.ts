@@ -7,6 +7,7 @@
  * that predecessor, `index` is the last entry read from the predecessor's log, and `endedIndex` is the entry of the takeover in
  * the cluster's own log.
  */
+import { freezeId, isFreezeId } from "../../src/api/freeze-alarm.ts";
 import { FollowState, type StoredFollow } from "../../src/api/gen/command.ts";
 import { followRoleResponse, type FollowRoleResponse } from "../../src/api/gen/follow.ts";
 
@@ -39,6 +40,15 @@ export function isSuccessor(
   own: Readonly<StoredFollow>,
 ): boolean {
   return other.predecessorId === clusterId && other.predecessorIndex >= own.endedIndex;
+}
+
+/**
+ * Returns the ID of the alarm that freezes the predecessor of `successor`. Both clusters may raise it, and use the same ID. After
+ * a switch, it is that switch's ID, so that the predecessor can still follow, provided that nothing was written there since.
+ */
+export function freezeIdOf(successor: FollowRoleResponse): bigint {
+  if (isFreezeId(successor.freezeId)) return successor.freezeId;
+  return freezeId(Number(BigInt.asUintN(32, successor.clusterId)));
 }
 
 /**

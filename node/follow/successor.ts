@@ -2,7 +2,7 @@
  * Asks "the other cluster", which is the one at --follow-endpoints, whether it follows this cluster or has taken over from it. A
  * cluster that has taken over is a successor, and `successor-watch.ts` then stops this cluster's writes.
  */
-import { storedFollow } from "../../src/api/gen/command.ts";
+import { type StoredFollow, storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowRoleResponse, FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import { alarmRequest } from "../../src/api/gen/maintenance.ts";
 import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
@@ -23,12 +23,24 @@ export async function askRole(
   if (role !== null) return role;
   // etcd and older Quorate releases lack Follow.role. Other calls give the same facts, but only to an authenticated user.
   await using client = await connectToOtherCluster(config, signal);
+  const { clusterId, follow, isFrozen } = await readStanding(client, signal);
+  return roleOf(clusterId, follow, isFrozen);
+}
+
+/** What the other cluster tells an authenticated user about its role. */
+export interface Standing {
+  readonly clusterId: bigint;
+  readonly follow: StoredFollow;
+  readonly isFrozen: boolean;
+}
+
+export async function readStanding(client: Client, signal: AbortSignal): Promise<Standing> {
   const { alarms, header } = await client.call(Maintenance.alarm, alarmRequest(), "read", {
     signal,
   });
   // A cluster without a follow status gets an empty record: it follows no cluster.
   const follow = (await statusOfOther(client, signal))?.follow ?? storedFollow();
-  return roleOf(header?.clusterId ?? 0n, follow, alarms.some(isFreeze));
+  return { clusterId: header?.clusterId ?? 0n, follow, isFrozen: alarms.some(isFreeze) };
 }
 
 /** Returns the other cluster's follow status, or null if that cluster is etcd or a Quorate release without standbys. */

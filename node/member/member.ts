@@ -110,7 +110,7 @@ export class Member implements Replica {
   readonly holders: LeaseHolders;
   /** Reads the changes of the cluster that this one follows. */
   readonly sourceReader: SourceReader = new SourceReader(this);
-  /** Stops writes here if another cluster has taken over from this one. */
+  /** After a takeover, stops the writes of the cluster that was replaced, which may be this one. */
   readonly successor: SuccessorWatch = new SuccessorWatch(this);
   /** Tracks how old the data is while this cluster follows another one. */
   readonly freshness: Freshness = new Freshness(this, async () => {
@@ -280,6 +280,7 @@ export class Member implements Replica {
     this.states.start();
     this.#periodicTasks.start();
     this.integrity.start();
+    this.successor.start();
     const { voters } = this.#machine.membership();
     const isOnlyVoter = voters.length === 1 && voters[0] === this.identity.memberId;
     // A single voter campaigns as soon as it can. With --initial-election-tick-advance, any other member skips most of its first

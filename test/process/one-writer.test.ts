@@ -250,7 +250,7 @@ describe("a promotion", { timeout: 300_000 }, () => {
     const promoted = await command([...ctl, "promote", "--acknowledge-data-loss"]);
     const first = Number(/from revision (\d+) on/.exec(promoted.stdout)?.[1]);
     assert.ok(first > lowest && first <= minRevisionAt(Date.now()) + 1, promoted.stdout);
-    assert.match(promoted.stderr, /was not frozen, so it takes writes/);
+    assert.match(promoted.stderr, /takes writes until this one reaches it/);
     assert.equal((await to.kv.put("k", "new")).revision, first);
     assert.ok((await resumed.ended) instanceof CompactedError);
     const doubts = (evidence) =>
@@ -259,11 +259,15 @@ describe("a promotion", { timeout: 300_000 }, () => {
       });
     await doubts("unreachable");
 
-    // It comes back, and does not know where to ask.
+    // It comes back, and does not know where to ask. The promoted cluster cannot log in there to freeze it.
+    writeFileSync(join(east.folder, "password"), "outdated");
     east.restart(east.member(0));
     await doubts("writes");
     const status = await command([...ctl, "status"]);
-    assert.match(status.stdout, /Problem: .* takes writes, too/);
+    assert.match(
+      status.stdout,
+      /Problem: .* takes writes, too, and was not frozen: .*authentication failed/,
+    );
     assert.equal(status.code, 1);
     await to.auth.changePassword("root", "changed");
     await east.member(0).stop("SIGKILL");

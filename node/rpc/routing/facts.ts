@@ -44,6 +44,10 @@ export class CurrentMember implements MemberFacts {
     return this.#context.restartGate.state;
   }
 
+  get mayBeReplaced(): boolean {
+    return this.#context.successor.isPending;
+  }
+
   /** While the member steers, streams are stuck only if it is behind, or if its delay exceeds an election timeout. */
   get areStreamsStuck(): boolean {
     const { health, states } = this.#context;

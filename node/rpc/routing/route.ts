@@ -12,6 +12,8 @@ export interface MemberFacts {
   readonly hasWrongDisk: boolean;
   /** See `restart-gate.ts`. */
   readonly gate: "closed" | "overdue" | "open";
+  /** Whether the member has yet to find out if a standby has taken over while it was down. */
+  readonly mayBeReplaced: boolean;
   /** Whether streams get nothing from this member, or get it late. */
   readonly areStreamsStuck: boolean;
   readonly lacksCpu: boolean;
@@ -83,6 +85,7 @@ export function isUnhindered(member: MemberFacts): boolean {
     member.gate === "open" &&
     member.hasLeader &&
     !member.hasWrongDisk &&
+    !member.mayBeReplaced &&
     !member.isBelowFloor &&
     !member.isLearner
   );
@@ -147,7 +150,10 @@ function isLeftToWatchdog({ calls }: MemberFacts, call: CallFacts): boolean {
   return (calls === "steer" || calls === "reject") && call.client === "go";
 }
 
-function mustWait({ calls, gate, hasLeader }: MemberFacts, call: CallFacts): boolean {
+function mustWait(member: MemberFacts, call: CallFacts): boolean {
+  const { calls, gate, hasLeader } = member;
+  // Diagnostic calls pass, because the standby may be asking for this cluster's role at the same time.
+  if (member.mayBeReplaced && call.needsQuorum && !call.isDiagnostic) return true;
   // The call could also wait in the Raft loop, but from there it could no longer be forwarded.
   const mayGetStandIn =
     calls === "hold" || (calls === "steer" && !hasLeader && call.form === "unary");

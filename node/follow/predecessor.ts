@@ -1,0 +1,142 @@
+/**
+ * Freezes the predecessor, which is the cluster that this one has taken over from, if it takes writes.
+ *
+ * Freezing any other cluster would be an outage, and the cluster ID does not rule that out. It is computed from the peer URLs and
+ * the cluster token, so a cluster that was emptied, restored, or seeded again with the same flags has the same ID. The other
+ * cluster must therefore also have the predecessor's history. Only a restore that keeps all of that history and its revision
+ * cannot be told apart.
+ */
+import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
+import { FollowSource, FollowState } from "../../src/api/gen/command.ts";
+import { decodeKeyValue, type KeyValue } from "../../src/api/gen/mvcc.ts";
+import { copyBytes, equalBytes, type Key } from "../../src/base/bytes.ts";
+import { type Client, CompactedError } from "../../src/client/client.ts";
+import { OPEN_END } from "../../src/mvcc/tree-node.ts";
+import { plainQuery, type RangeQuery } from "../../src/mvcc/range.ts";
+import type { Replica } from "../consensus/replica.ts";
+import { connectToOtherCluster } from "./connection.ts";
+import { freezeSource, thawSource } from "./freeze.ts";
+import { freezeIdOf, isSuccessor, roleOf } from "./role.ts";
+import { readStanding, type Standing } from "./successor.ts";
+
+/** The number of keys in each sample. */
+const SAMPLE_KEYS = 8;
+/** A cluster whose revision has grown by this much since the takeover has had it raised, by a restore or a promotion. */
+const WRITES_MAX = BUMP_REVISION / 2;
+
+/**
+ * Freezes the cluster at --follow-endpoints and returns true. Returns false if that cluster is not the predecessor. Rejects if it
+ * does not answer, or rejects a request.
+ */
+export async function freezePredecessor(context: Replica, signal: AbortSignal): Promise<boolean> {
+  await using client = await connectToOtherCluster(context.config.follow, signal);
+  if (!wasReplaced(context, await readStanding(client, signal))) return false;
+  if (!(await hasPredecessorHistory(context, client, signal))) return false;
+  const { identity, machine } = context;
+  const id = freezeIdOf(roleOf(identity.clusterId, machine.following.record, false));
+  await freezeSource(client, id, signal);
+  // The alarm is unconditional, and the other cluster may have changed its role while the request was under way.
+  if (wasReplaced(context, await readStanding(client, signal))) return true;
+  await thawSource(client, id, signal);
+  return false;
+}
+
+/** Whether this cluster has taken over from `other`, which has neither followed a cluster nor taken over since. */
+function wasReplaced({ identity, machine }: Replica, other: Standing): boolean {
+  const { record } = machine.following;
+  if (other.clusterId !== record.clusterId || other.follow.state !== FollowState.off) return false;
+  // With --follow=etcd, there is no position in the other cluster's log. If each has taken over from the other, the revisions
+  // tell which did so last.
+  if (record.source === FollowSource.etcd && other.follow.clusterId === identity.clusterId)
+    return record.endedRevision > other.follow.endedRevision;
+  // The other cluster freezes itself by the same rule, so the two agree.
+  return isSuccessor(roleOf(identity.clusterId, record, false), other.clusterId, other.follow);
+}
+
+/** Whether the other cluster has what this one had at the takeover, and nothing that this one has written since. */
+async function hasPredecessorHistory(
+  context: Replica,
+  client: Client,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { record, promotionIndex } = context.machine.following;
+  const { endedRevision } = record;
+  // A promotion skips at least `BUMP_REVISION` revisions, and `endedRevision` is the last of those.
+  const skipped = promotionIndex === record.endedIndex ? BUMP_REVISION : 0;
+  const { revision } = await client.kv.range("\0", { countOnly: true, signal });
+  if (revision > endedRevision - skipped + WRITES_MAX) return false;
+  const written = await sample(context, {
+    minMod: endedRevision + 1,
+    maxMod: revision,
+    sortTarget: "mod",
+    sortOrder: "ascend",
+  });
+  for (const own of written) {
+    const { row } = await readThere(client, own.key, own.modRevision, signal);
+    if (row !== null && isSameVersion(own, row)) return false;
+  }
+  return await hasInheritedKeys(context, client, revision, signal);
+}
+
+/**
+ * Whether the other cluster, which is at `revision`, has had the keys that this one has inherited. Compares the newest ones,
+ * because a cluster that was restored to an older state lacks those.
+ */
+async function hasInheritedKeys(
+  context: Replica,
+  client: Client,
+  revision: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { endedRevision } = context.machine.following.record;
+  const inherited = [
+    ...(await sample(context, { maxMod: endedRevision, sortTarget: "mod" })),
+    ...(await sample(context, { maxCreate: endedRevision, sortTarget: "create" })),
+  ];
+  if (inherited.length === 0) return true;
+  // All of these keys existed at this revision, and the unchanged ones had their present version.
+  const sharedRevision = Math.max(
+    ...inherited.map((own) =>
+      own.modRevision <= endedRevision ? own.modRevision : own.createRevision,
+    ),
+  );
+  if (revision < sharedRevision) return false;
+  let hasMatch = false;
+  for (const own of inherited) {
+    const { row, isNewest } = await readThere(client, own.key, sharedRevision, signal);
+    const wasDeletedSince = isNewest && (row === null || row.createRevision > sharedRevision);
+    if (wasDeletedSince) continue;
+    if (row?.createRevision !== own.createRevision) return false;
+    const areUnchanged = Math.max(own.modRevision, row.modRevision) <= sharedRevision;
+    if (areUnchanged && !isSameVersion(own, row)) return false;
+    hasMatch = true;
+  }
+  return hasMatch;
+}
+
+/** Returns the first few of this cluster's keys that `query` selects. The default order is descending. */
+async function sample({ machine }: Replica, query: Partial<RangeQuery>): Promise<KeyValue[]> {
+  // The empty key is left out, because it only records that the revision was raised.
+  const all = plainQuery("\0" as Key, OPEN_END, 0, SAMPLE_KEYS);
+  const outcome = await machine.store.range({ ...all, sortOrder: "descend", ...query });
+  return outcome.kind === "rows" ? outcome.rows.map((row) => decodeKeyValue(copyBytes(row))) : [];
+}
+
+/** Reads a key of the other cluster at `revision`. If that revision is compacted, reads the newest one. */
+async function readThere(
+  client: Client,
+  key: Uint8Array,
+  revision: number,
+  signal: AbortSignal,
+): Promise<{ readonly row: KeyValue | null; readonly isNewest: boolean }> {
+  try {
+    return { row: await client.kv.get(key, { revision, signal }), isNewest: false };
+  } catch (error) {
+    if (!(error instanceof CompactedError)) throw error;
+    return { row: await client.kv.get(key, { signal }), isNewest: true };
+  }
+}
+
+function isSameVersion(a: KeyValue, b: KeyValue): boolean {
+  return a.modRevision === b.modRevision && equalBytes(a.value, b.value);
+}

@@ -1,0 +1,202 @@
+/** A cluster that has taken over freezes the one that it has replaced, and no other cluster at that address. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { minRevisionAt } from "../../src/api/bump-revision.ts";
+import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
+import { Follow } from "../../src/api/gen/methods.ts";
+import { Cluster } from "../support/cluster.ts";
+import { command } from "../support/command-io.ts";
+import {
+  awaitEqual,
+  clientOf,
+  followFlag,
+  followStatus,
+  startStandby,
+  switchTo,
+} from "../support/following.ts";
+import { STABLE } from "../support/members.ts";
+import { until } from "../support/tools.ts";
+
+const WAIT_MS = 90_000;
+const FROZEN = { message: FOLLOW_ERRORS.frozen.text };
+
+/** Starts the primary `east`, and its standby `west`. Only the standby names the other cluster, until `eastFlags` changes. */
+async function startBoth(stack, { kind = "quorate", members = 1 } = {}) {
+  const eastFlags = [];
+  const options = { product: "quorate", members, flags: STABLE, flagsOf: () => eastFlags };
+  const east = await Cluster.start(options);
+  stack.defer(() => east.stop());
+  const from = stack.use(clientOf(east));
+  await from.kv.put("first", "in both");
+  const west = await startStandby(east, { kind, flags: STABLE });
+  stack.defer(() => west.stop());
+  const to = stack.use(clientOf(west));
+  const older = await save(east, "older.db");
+  await from.kv.put("last", "in both");
+  await awaitEqual(from, to);
+  return { east, west, from, to, eastFlags, older };
+}
+
+async function quorate(...args) {
+  const { code, stderr } = await command(args);
+  assert.equal(code, 0, stderr);
+}
+
+async function save(cluster, name) {
+  const file = join(cluster.folder, name);
+  await quorate("snapshot", "save", file, `--endpoints=${cluster.member(0).endpoint}`);
+  return file;
+}
+
+async function kill(cluster) {
+  for (const member of cluster.members) await member.stop("SIGKILL");
+}
+
+function restart(cluster) {
+  for (const member of cluster.members) cluster.restart(member);
+}
+
+/** Replaces the data of a stopped cluster with nothing or a snapshot, and starts it. The cluster keeps its ID. */
+async function recreate(cluster, file = null, ...flags) {
+  const { dataDir, name, peerUrl } = cluster.member(0);
+  rmSync(dataDir, { recursive: true });
+  const names = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  const where = [`--data-dir=${dataDir}`, `--initial-cluster=${cluster.initialCluster}`];
+  if (file !== null) await quorate("snapshot", "restore", file, ...names, ...where, ...flags);
+  restart(cluster);
+  await cluster.awaitHealthy();
+}
+
+async function promote(client) {
+  await client.call(Follow.promote, {}, "write");
+  await client.kv.put("new", "only in the promoted cluster");
+}
+
+async function awaitFrozen(client) {
+  await until("it is frozen", WAIT_MS, async () => (await followStatus(client)).isFrozen);
+}
+
+/** Starts `west`, and waits until it has examined `east`, which has the ID of its predecessor. */
+async function assertSpared({ west, from, to }) {
+  restart(west);
+  await until("the other cluster was examined", WAIT_MS, async () => {
+    assert.deepEqual(await from.maintenance.alarms(), []);
+    return /does not seem to be the one/.test((await followStatus(to)).problem);
+  });
+  await from.kv.put("still", "writable");
+}
+
+describe("a cluster that has taken over", { timeout: 600_000 }, () => {
+  for (const kind of ["quorate", "etcd"])
+    it(`freezes an old primary that does not know it (--follow=${kind})`, async () => {
+      await using stack = new AsyncDisposableStack();
+      const { east, west, from, to } = await startBoth(stack, { kind });
+      // The old primary goes on alone, and drops the history that both have.
+      await kill(west);
+      const { revision } = await from.kv.delete("last");
+      await from.kv.compact(revision);
+      await kill(east);
+      restart(west);
+      await promote(to);
+      restart(east);
+      await awaitFrozen(from);
+      await assert.rejects(from.kv.put("late", "lost"), FROZEN);
+      await until("no doubt is left", WAIT_MS, async () => {
+        const { problem, warning } = await followStatus(to);
+        return problem + warning === "";
+      });
+      await to.kv.put("goes", "on");
+    });
+
+  it("freezes the old primary again if its alarm is cleared, with the same alarm", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { from, to } = await startBoth(stack);
+    await switchTo(to);
+    const alarms = await from.maintenance.alarms();
+    await from.maintenance.disarm(alarms[0]);
+    await awaitFrozen(from);
+    assert.deepEqual(await from.maintenance.alarms(), alarms);
+  });
+
+  const strangers = {
+    "was emptied, and has passed the old revision": async ({ east, from }) => {
+      await recreate(east);
+      for (const key of ["last", "first", "a", "b"]) await from.kv.put(key, "in both");
+    },
+    "was restored to an older state, and has passed the old revision": async (both) => {
+      await recreate(both.east, both.older, "--keep-revision");
+      for (const key of ["a", "b"]) await both.from.kv.put(key, "other");
+    },
+    "was restored with a raised revision": async ({ east }, { ofEast }) => {
+      await recreate(east, ofEast, `--min-revision=${minRevisionAt(Date.now())}`);
+    },
+    "was restored from a snapshot of this one": async ({ east }, { ofWest }) => {
+      await recreate(east, ofWest, "--keep-revision");
+    },
+  };
+  for (const [name, takeOver] of [
+    ["a promotion", promote],
+    ["a switch", (to) => switchTo(to).then(() => to.kv.put("new", "only here"))],
+  ])
+    for (const [what, replace] of Object.entries(strangers))
+      it(`by ${name} spares a cluster with the same ID that ${what}`, async () => {
+        await using stack = new AsyncDisposableStack();
+        const both = await startBoth(stack);
+        const ofEast = await save(both.east, "east.db");
+        await takeOver(both.to);
+        const ofWest = await save(both.west, "west.db");
+        await kill(both.west);
+        await kill(both.east);
+        await replace(both, { ofEast, ofWest });
+        await assertSpared(both);
+      });
+
+  for (const kind of ["quorate", "etcd"])
+    it(`is the only one to be frozen if the old site is seeded from it and promoted (--follow=${kind})`, async () => {
+      await using stack = new AsyncDisposableStack();
+      const { east, west, from, to, eastFlags } = await startBoth(stack);
+      await kill(east);
+      await promote(to);
+      eastFlags.push(followFlag(west));
+      await recreate(east, await save(west, "seed.db"), `--follow=${kind}`);
+      await awaitEqual(to, from);
+      await promote(from);
+      await awaitFrozen(to);
+      await from.kv.put("goes", "on");
+      assert.deepEqual(await from.maintenance.alarms(), []);
+    });
+});
+
+describe("a cluster that knows its standby", { timeout: 300_000 }, () => {
+  it("answers no write and no linearizable read at any member if it was replaced while it was down", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { east, west, to, eastFlags } = await startBoth(stack, { members: 3 });
+    await kill(east);
+    await promote(to);
+    eastFlags.push(followFlag(west));
+    const clients = east.members.map((member) => stack.use(clientOf({ members: [member] })));
+    const calls = clients.flatMap(({ kv }) => [() => kv.put("late", "lost"), () => kv.get("new")]);
+    restart(east);
+    const isRejected = (call) =>
+      call().then(
+        () => assert.fail("the old primary has answered"),
+        ({ message }) => message === FROZEN.message,
+      );
+    await Promise.all(calls.map((call) => until("frozen", WAIT_MS, () => isRejected(call))));
+  });
+
+  it("takes writes although the standby never answers", async (test) => {
+    const silent = createServer((socket) => socket.on("error", () => {}).resume());
+    await new Promise((resolve) => silent.listen(0, "127.0.0.1", resolve));
+    test.after(() => silent.close());
+    const flags = [...STABLE, `--follow-endpoints=http://127.0.0.1:${silent.address().port}`];
+    const cluster = await Cluster.start({ product: "quorate", members: 1, flags });
+    await cluster.use(async () => {
+      await using client = clientOf(cluster);
+      await client.kv.put("k", "v");
+    });
+  });
+});
