@@ -10,7 +10,6 @@ import {
   fitsUsage,
   flagLines,
   flagsOfAll,
-  flagWarnings,
   synopsis,
 } from "../../src/process/command.ts";
 import { type Dialect, parseFlags, PLAIN, takesNext } from "../../src/process/flag-parser.ts";
@@ -44,7 +43,7 @@ export const COMMANDS: readonly PluginCommand[] = [
   REPORT_COMMAND,
 ];
 
-/** The flags of all commands. The parser accepts each of them for every command. */
+/** The flags of all commands, since flags can come before the command's name. */
 export const ALL_FLAGS = Object.assign({}, GLOBAL_FLAGS, flagsOfAll(COMMANDS));
 export const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesOneDash: false };
 export const PLUGIN = { commands: COMMANDS, globals: GLOBAL_FLAGS, dialect: DIALECT };
@@ -56,8 +55,6 @@ export interface Arguments {
   readonly command: PluginCommand;
   readonly flags: FlagValues<FlagTable> & Globals;
   readonly operands: readonly string[];
-  /** One for each flag of another command. */
-  readonly warnings: readonly string[];
 }
 
 /** Returns the help of the command that `args` name, or the list of all commands if they name none. */
@@ -110,7 +107,7 @@ function readPassedArguments({ command, globalFlagArgs, clusterAndCtlArgs }: Spl
   const flags = parseFlags(GLOBAL_FLAGS, globalFlagArgs, DIALECT).values;
   // `quorate ctl` calls the plugin's --output flag --write-out.
   const format = flags.output === null ? [] : [`--write-out=${flags.output}`];
-  return { command, flags, operands: [cluster, ...format, ...ctlArgs], warnings: [] };
+  return { command, flags, operands: [cluster, ...format, ...ctlArgs] };
 }
 
 /** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
@@ -144,21 +141,13 @@ export function readArguments(args: readonly string[]): Arguments {
   const checkedEnd = usage.includes(" -- ") ? line.operandsBeforeDashes : null;
   const checkedOperands = line.operands.slice(1, checkedEnd ?? undefined);
   if (!fitsUsage(command, checkedOperands)) throw usageError(usage);
-  // A flag of another command is normally ignored. Those in `rejects` are errors instead, because they name a target or data, and
-  // the command would act on something other than what the user has named.
-  for (const name of command.rejects ?? []) {
-    const value = line.given.get(name);
-    // --to does no harm if it only repeats the last operand, as in `move-leader kv kv-0 --to=kv-0`.
-    const repeatsTarget = name === "to" && value === operands.at(-1);
-    if (value !== undefined && !repeatsTarget)
-      throw usageError(`${command.words} has no --${name}; ${usage}`);
-  }
   const flags: FlagTable = { ...GLOBAL_FLAGS, ...command.flags };
-  // In kubectl, this flag selects the Kubernetes cluster, so ignoring it would run the command on another one.
-  if (line.given.has("cluster") && !("cluster" in flags))
+  const foreign = line.given.keys().find((name) => !(name in flags));
+  // In kubectl, this flag selects the Kubernetes cluster.
+  if (foreign === "cluster")
     throw usageError(
       `${command.words} has no --cluster: select the Kubernetes cluster with --context`,
     );
-  const warnings = flagWarnings({ ...command, flags }, line.given);
-  return { command, flags: line.values, operands, warnings };
+  if (foreign !== undefined) throw usageError(`${command.words} has no --${foreign}; ${usage}`);
+  return { command, flags: line.values, operands };
 }

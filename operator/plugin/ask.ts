@@ -2,7 +2,6 @@
  * Implements the commands of `kubectl quorate` that ask the operator to do something. Each creates a QuorateTask or a
  * QuorateBackup, or sets `spec.paused`.
  *
- * A command's `rejects` lists flags of other commands that are errors for it, and are not just ignored with a warning.
  * `clusterOf` throws if the cluster does not exist, and some commands call it only for that check.
  */
 import * as flag from "../../src/process/flag.ts";
@@ -34,7 +33,6 @@ export const ASK_COMMANDS = [
       claim: flag.text(null, "the volume claim to write to", { placeholder: "CLAIM" }),
       path: flag.text(null, "the prefix in the store, or the folder on the volume"),
     },
-    rejects: ["to", "backup", "at", "to-time", "revision"],
     async run(session, flags, [cluster]) {
       const { store, claim, path } = flags;
       const hasBothOrNeither = (store === null) === (claim === null);
@@ -70,16 +68,12 @@ export const ASK_COMMANDS = [
       "CLUSTER --backup BACKUP | --at TIME | --revision REVISION | --store STORE …, and --acknowledge-data-loss",
     help: "restores the cluster's data from a backup, from a point in time in its archive, or from what 'quorate archive list' shows in a store; later writes are lost",
     flags: { ...RESTORE_SOURCE_FLAGS, ...DATA_LOSS_FLAG },
-    rejects: ["to"],
     async run(session, flags, [name]) {
       const point = describeRestorePoint(flags);
       if (!flags["acknowledge-data-loss"])
         throw usageError(
           `this deletes everything that was written to ${name} after ${point}, and wipes the disks of its members: confirm with --acknowledge-data-loss`,
         );
-      for (const unused of ["store", "claim", "path"] as const)
-        if (flags.backup !== null && flags[unused] !== null)
-          session.note(`Warning: restore ignores --${unused}`);
       const from = restoreSourceOf(flags, await clusterOf(session, name));
       await runTask(session, flags, name, "restore", {
         restore: { from, acknowledgeDataLoss: true },
@@ -90,7 +84,6 @@ export const ASK_COMMANDS = [
     words: "move-leader",
     usage: "CLUSTER [MEMBER]",
     help: "transfers the leadership to the given member, or by default to the most up-to-date member",
-    rejects: ["to"],
     async run(session, flags, [name, to]) {
       await runTask(session, flags, name, "move-leader", {
         moveLeader: to === undefined ? {} : { to },
@@ -138,7 +131,6 @@ export const ASK_COMMANDS = [
       survivor: flag.text(null, "the member whose data to keep", { placeholder: "MEMBER" }),
       ...DATA_LOSS_FLAG,
     },
-    rejects: ["to", "backup", "at", "to-time", "revision"],
     async run(session, flags, [name]) {
       const cluster = await clusterOf(session, name);
       const members = (cluster.status?.members ?? []).toSorted(byNewestLog);

@@ -1,5 +1,4 @@
 /** Declares a command of `kubectl quorate`. */
-import { parseTime } from "../../src/base/time-text.ts";
 import type { Command, NoFlags, Operands } from "../../src/process/command.ts";
 import { parseDuration } from "../../src/process/duration.ts";
 import * as flag from "../../src/process/flag.ts";
@@ -41,19 +40,6 @@ export const GLOBAL_FLAGS = {
 };
 export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
 
-/** The flags that name a target cluster, or the data to restore. A command can reject these flags: see `rejects`. */
-export const NAMING_FLAGS = {
-  to: flag.text(null, "the cluster to follow; defaults to the cluster in spec.follow"),
-  backup: flag.text(null, "the QuorateBackup to restore", { placeholder: "BACKUP" }),
-  at: flag.map(flag.text(null, "the time in the archive to go back to"), (text) =>
-    new Date(parseTime("--at", text)).toISOString(),
-  ),
-  "to-time": flag.map(flag.text(null, "the same as --at"), (text) =>
-    new Date(parseTime("--to-time", text)).toISOString(),
-  ),
-  revision: flag.integer(null, "the revision in the archive to go back to", { min: 1 }),
-};
-
 export const DATA_LOSS_FLAG = {
   "acknowledge-data-loss": flag.boolean(false, "confirm that writes may be lost"),
 };
@@ -63,11 +49,6 @@ interface Declaration<Own extends flag.FlagTable, Usage extends string> extends 
   Own,
   Usage
 > {
-  /**
-   * Normally, a flag that belongs to another command is ignored with a warning. The flags in this list are errors instead,
-   * because the command would act on another target, or with other data, than the flag names.
-   */
-  readonly rejects?: readonly (keyof typeof NAMING_FLAGS)[];
   /**
    * Set if the command wraps the `quorate ctl` command with the same name. The arguments after the cluster's name are then left
    * for that command to check, and `run` gets them as operands.

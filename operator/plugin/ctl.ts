@@ -58,7 +58,6 @@ export const CTL_COMMAND = command({
   words: "ctl",
   usage: "CLUSTER -- COMMAND [ARGUMENTS]",
   help: "runs a command of quorate ctl, such as get or watch, on the cluster's data",
-  rejects: ["at", "to-time", "revision"],
   run: (session, _flags, [name, ...passed]) => runCtl(session, name, passed),
 });
 

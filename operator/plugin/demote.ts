@@ -5,9 +5,10 @@
 import { QuorateError } from "../../src/base/errors.ts";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
+import * as flag from "../../src/process/flag.ts";
 import { sleep } from "../../src/process/time.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
-import { command, NAMING_FLAGS } from "./command.ts";
+import { command } from "./command.ts";
 import { type Session, rereadCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
@@ -16,7 +17,7 @@ export const DEMOTE_COMMAND = command({
   words: "demote",
   usage: "CLUSTER [--to CLUSTER]",
   help: "makes a former primary follow the cluster that has taken over, without copying the data",
-  flags: { to: NAMING_FLAGS.to },
+  flags: { to: flag.text(null, "the cluster to follow; defaults to the cluster in spec.follow") },
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);
     const ready = findCondition(cluster.status?.conditions, "Ready");

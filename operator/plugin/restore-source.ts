@@ -1,16 +1,20 @@
 /** Reads the flags of `kubectl quorate restore` that name the data. They include the flags that `quorate archive list` prints. */
+import { parseTime } from "../../src/base/time-text.ts";
 import * as flag from "../../src/process/flag.ts";
 import { CLUSTER_ID } from "../../src/backup/flags.ts";
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../api/gen/types.ts";
 import { noArchiveError } from "./archive.ts";
-import { NAMING_FLAGS } from "./command.ts";
 import { usageError } from "./session.ts";
 
 export const RESTORE_SOURCE_FLAGS = {
-  backup: NAMING_FLAGS.backup,
-  at: NAMING_FLAGS.at,
-  "to-time": NAMING_FLAGS["to-time"],
-  revision: NAMING_FLAGS.revision,
+  backup: flag.text(null, "the QuorateBackup to restore", { placeholder: "BACKUP" }),
+  at: flag.map(flag.text(null, "the time in the archive to go back to"), (text) =>
+    new Date(parseTime("--at", text)).toISOString(),
+  ),
+  "to-time": flag.map(flag.text(null, "the same as --at"), (text) =>
+    new Date(parseTime("--to-time", text)).toISOString(),
+  ),
+  revision: flag.integer(null, "the revision in the archive to go back to", { min: 1 }),
   "set-aside": flag.text(null, "the data with this ID in the cluster's status.setAside", {
     placeholder: "ID",
   }),
@@ -41,6 +45,8 @@ export function describeRestorePoint(flags: Flags): string {
     throw usageError("--store and --claim are mutually exclusive: remove one");
   if (!hasPlace && (key ?? cluster) !== null)
     throw usageError(`--${key === null ? "cluster" : "key"} needs --store STORE or --claim CLAIM`);
+  if ((backup ?? flags["set-aside"]) !== null && (hasPlace || flags.path !== null))
+    throw usageError("--backup and --set-aside name the data: remove --store, --claim, and --path");
   const moments = [
     flags.at,
     flags["to-time"],

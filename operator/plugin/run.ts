@@ -6,8 +6,7 @@ import type { Session } from "./session.ts";
 
 /** Throws a `QuorateError` with a message for the user, or a `KubeError`. */
 export async function run(session: Session, args: Arguments): Promise<void> {
-  const { command, flags, operands, warnings } = args;
-  for (const warning of warnings) session.note(warning);
+  const { command, flags, operands } = args;
   try {
     await command.run(session, flags, operands);
   } catch (thrown) {

@@ -19,7 +19,6 @@ export const TAKE_OVER_COMMANDS = [
     usage: "CLUSTER [--max-freeze DURATION]",
     help: "makes a standby take over from the cluster that it follows, without data loss",
     flags: { "max-freeze": flag.text(null, "how long both clusters may reject writes") },
-    rejects: ["to", "at", "to-time", "revision"],
     run: (session, { "max-freeze": limit }, [name]) =>
       runFollow(session, name, ["switch", ...(limit === null ? [] : [`--max-freeze=${limit}`])]),
   }),
@@ -28,7 +27,6 @@ export const TAKE_OVER_COMMANDS = [
     usage: "CLUSTER --acknowledge-data-loss",
     help: "makes a standby accept writes when the cluster that it follows is unreachable; the last writes may be lost",
     flags: DATA_LOSS_FLAG,
-    rejects: ["to", "at", "to-time", "revision"],
     run: (session, { "acknowledge-data-loss": isConfirmed }, [name]) =>
       runFollow(session, name, ["promote", `--acknowledge-data-loss=${isConfirmed}`]),
   }),

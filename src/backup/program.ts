@@ -22,7 +22,7 @@ import {
   scanFlags,
 } from "../process/flag-parser.ts";
 import type { FlagTable, FlagValues } from "../process/flag.ts";
-import { EVERY_FLAG, ONE_TIME } from "./flags.ts";
+import { EVERY_FLAG, EXTRACT, ONE_TIME, SNAPSHOT, TARGET } from "./flags.ts";
 import {
   misconfigured,
   toFailure,
@@ -67,6 +67,9 @@ export interface BackupProgram<Result> extends Program<Runnable<Result>> {
   /** Throws if the path of --result cannot be used. */
   readonly checkResultFile?: (path: string) => void;
 }
+
+/** A command that ignored one of these flags would report on other data than the user has named. */
+const SELECTING = { ...TARGET, ...SNAPSHOT, ...EXTRACT };
 
 const DIALECT: Dialect = {
   ...PLAIN,
@@ -119,8 +122,11 @@ export async function runOnce<Result>(
     const path = optionsOf({ result: ONE_TIME.result }, given).result;
     if (path !== null) program.checkResultFile?.(path);
     resultFile = path;
-    const names = program.commands.map(({ words }) => words).join(", ");
-    const { run } = found ?? misconfigured(`unknown command '${word}', must be one of ${names}`);
+    const names = program.commands.map((each) => each.words).join(", ");
+    const { words, flags, run } =
+      found ?? misconfigured(`unknown command '${word}', must be one of ${names}`);
+    const unused = Object.keys(SELECTING).find((name) => given.has(name) && !(name in flags));
+    if (unused !== undefined) misconfigured(`${words} has no --${unused}`);
     const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
     signal = AbortSignal.any([io.signal, deadline]);
     return { outcome: await run(given, { ...io, signal }), resultFile };

@@ -74,7 +74,7 @@ describe("commands", () => {
 
   it("a command warns of a flag that it ignores, and does the same as without it", async () => {
     for (const [line, flag, warning] of [
-      ["archive verify", "--cluster-id=5", "Warning: verify ignores --cluster-id\n"],
+      ["archive verify", "--window=1h", "Warning: verify ignores --window\n"],
       ["ctl version", "--debug", "Warning: version ignores --debug\n"],
     ]) {
       const plain = await command(line.split(" "), { isTerminal: true });
@@ -86,6 +86,19 @@ describe("commands", () => {
       "",
       "as etcdctl in a script",
     );
+  });
+
+  it("an archive command rejects a flag that selects data which it would not use", async () => {
+    for (const [words, flag, value] of [
+      ["verify", "--to-time", "2026-12-19T10:14:59Z"],
+      ["prove", "--to-revision", "5"],
+      ["extract", "--key", "kv/nightly.db.gz"],
+      ["fetch", "--prefix", "team/"],
+    ]) {
+      const { code, stdout } = await command(["archive", words, `${flag}=${value}`]);
+      assert.notEqual(code, 0);
+      assert.match(stdout, new RegExp(`${words} has no ${flag}`));
+    }
   });
 
   it("version prints the version", async () => {

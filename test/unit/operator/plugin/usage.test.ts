@@ -33,6 +33,11 @@ describe("usage errors of kubectl quorate", () => {
       "move-leader kv --to=kv-0",
       "restore kv --backup=b --to=west --acknowledge-data-loss",
       "backup kv --store=s --revision=5",
+      "backup kv --store=s --encryption-key-secret=keys",
+      "recover kv --survivor=kv-1 --set-aside=1 --acknowledge-data-loss",
+      "restore kv --backup=b --store=s --acknowledge-data-loss",
+      "restore kv --set-aside=1 --path=old --acknowledge-data-loss",
+      "pause kv --tail=5",
       "restore kv --key=a/b --acknowledge-data-loss",
       "restore kv --store=s --acknowledge-data-loss",
       "restore kv --store=s --claim=c --key=a/b --acknowledge-data-loss",
@@ -50,22 +55,6 @@ describe("usage errors of kubectl quorate", () => {
       const words = [...line.split(" "), "--no-wait"];
       await assert.rejects(stage.run(...words), { code: "configuration" }, line);
       assert.deepEqual([await version(), stage.files.size], [before, 0], line);
-    }
-  });
-
-  it("do not include a flag of another command that changes nothing: it gets a warning", async () => {
-    for (const line of [
-      "status kv --store=s",
-      "members kv --follow",
-      "pause kv --tail=5",
-      "restore kv --backup=b --acknowledge-data-loss --store=s",
-      "move-leader kv kv-0 --to=kv-0",
-    ]) {
-      stage.noted.length = 0;
-      const words = line.split(" ");
-      await stage.run(...words, "--no-wait");
-      const [flag] = words.at(-1)?.split("=") ?? [];
-      assert.equal(stage.noted[0], `Warning: ${words[0]} ignores ${flag}`);
     }
   });
 
