@@ -3323,7 +3323,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     restoredFrom:
-                      description: Other clusters whose data was restored into this one, directly or through a predecessor.
+                      description: The clusters whose data was restored into this one, directly or through a predecessor, and those that it has replaced.
                       items:
                         description: A restore of another cluster's data.
                         properties:
@@ -3332,7 +3332,7 @@ spec:
                             maxLength: 16
                             type: string
                           time:
-                            description: When the restore ended.
+                            description: When this cluster took over.
                             format: date-time
                             type: string
                         required:

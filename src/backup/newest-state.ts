@@ -1,5 +1,5 @@
 /** Gives one answer to "what is the newest state of this cluster", from its archive and its backups together. Pure. */
-import { type LeftBehind, type Lineage, isContinuedAt } from "./succession.ts";
+import { type Continued, type LeftBehind, isContinuedAt } from "./succession.ts";
 
 /** The last state of a history that has no successor in its own folder. */
 export interface Candidate extends LeftBehind {
@@ -13,7 +13,7 @@ export interface Findings {
   /** Null if the folder has no files of an earlier cluster, or has several candidates. */
   readonly newest: LeftBehind | null;
   /** The other clusters whose data was continued, according to the notes in the folder. */
-  readonly continued: NonNullable<Lineage["restoredFrom"]>;
+  readonly continued: Continued;
   /** Empty if every history has a successor or was dismissed. */
   readonly candidates?: readonly Candidate[];
   /** A sentence about each thing that the search has passed over, although it may have later data. */
@@ -35,7 +35,12 @@ export function chooseNewest(folders: readonly Findings[]): Choice {
       .some(({ continued }) => isContinuedAt(continued, state.clusterID, Date.parse(state.time)));
   const all = folders.flatMap(candidatesOf);
   const open = newestOfEach(all).filter((state) => !isContinued(state));
-  const unsucceeded = open.filter((state) => !open.some((next) => succeeds(next, state, all)));
+  // An open state of a cluster that a note names is later than that note, so the cluster has gone on beside its successor.
+  const hasGoneOn = ({ clusterID }: Candidate): boolean =>
+    folders.some(({ continued }) => continued.some((each) => each.clusterID === clusterID));
+  const unsucceeded = open.filter(
+    (state) => hasGoneOn(state) || !open.some((next) => succeeds(next, state, all)),
+  );
   // If the files of a successor are gone, its predecessor is the best that is left.
   const [newest, ...others] =
     [unsucceeded, newestOfEach(all)].find(({ length }) => length > 0) ??

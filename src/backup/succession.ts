@@ -10,14 +10,19 @@ import type { Waiver } from "../base/copies.ts";
 import { timeText } from "../base/time-text.ts";
 import { SKEW_MS_MAX } from "./archiver/clocks.ts";
 
+/** How long members may take to stop after their cluster was replaced, including a difference between clocks. */
+const STOP_MS_MAX = 600_000;
+
+export type Continued = readonly { readonly clusterID: string; readonly time: string }[];
+
 /** What is known about the origin of a cluster's data. IDs are hexadecimal. */
 export interface Lineage {
   /** Whether the cluster has no data from any cluster besides those below. */
   readonly isComplete?: boolean;
-  /** The IDs that the cluster had before it was restored or recovered in place. Those clusters have ended. */
+  /** The IDs that the cluster had before it was restored or recovered in place. */
   readonly replaced?: readonly string[];
-  /** The clusters whose data was restored into this one, and when. They may still be running. */
-  readonly restoredFrom?: readonly { readonly clusterID: string; readonly time: string }[];
+  /** The clusters that this one continues, and from when. Since 0.6.0, those in `replaced` are here too. All may still be running. */
+  readonly restoredFrom?: Continued;
   /** The data that the user no longer needs: see `isDismissed`. */
   readonly dismissed?: readonly string[];
 }
@@ -119,14 +124,15 @@ export function planNotes(folder: Succession, own: string, lineage: Lineage): No
 
 /** Returns a note for each dismissal that has none yet. A dismissal is noted once, so it never moves on to a later state. */
 export function planDismissals(folder: Succession, own: string, lineage: Lineage): Note[] {
-  const { dismissed = [], restoredFrom = [] } = lineage;
+  const { dismissed = [] } = lineage;
+  const predecessors = predecessorsOf(folder, own, lineage);
   const earlier = folder.notes.filter(({ fate }) => fate === "replaced");
   const timed = dismissed.filter((dismissal) => dismissal.includes("@"));
   // An ID alone means the state that is found first. It never means an original that has gone on beside this copy of it.
   const isMeantById = ({ clusterId, toMs }: Period): boolean =>
     !earlier.some(({ name }) => name.split("-")[0] === clusterId) &&
-    (!restoredFrom.some(({ clusterID }) => clusterID === clusterId) ||
-      isContinuedAt(restoredFrom, clusterId, toMs));
+    (!predecessors.some(({ clusterID }) => clusterID === clusterId) ||
+      isContinuedAt(predecessors, clusterId, toMs));
   return endsOf(folder).flatMap((last): Note[] => {
     const { name, clusterId, toMs, revision, unreadableUntilMs = toMs } = last;
     const dismissals = isMeantById(last) ? dismissed : timed;
@@ -145,35 +151,45 @@ export function planDismissals(folder: Succession, own: string, lineage: Lineage
  * After a disaster, `continuedIn` passes that note on to the other folder, which may have its data.
  */
 function planSuccessions(folder: Succession, own: string, lineage: Lineage): Note[] {
+  return predecessorsOf(folder, own, lineage).flatMap(({ clusterID, time }) => {
+    const untilMs = Date.parse(time);
+    const histories = endsOf(folder).filter((last) => last.clusterId === clusterID);
+    const hasNote = (name: string): boolean =>
+      folder.notes.some(
+        (note) => note.name === name && note.fate !== "open" && note.untilMs >= untilMs,
+      );
+    return [...new Set([clusterID, ...histories.map(({ name }) => name)])]
+      .filter((name) => name !== own && !hasNote(name))
+      .map((name): Note => ({ name, fate: "restored", untilMs }));
+  });
+}
+
+/**
+ * Returns each predecessor with the time up to which this cluster continues it. That time never advances, because even a cluster
+ * that was replaced can go on: this one may have begun as a copy of its volumes, and so had the same ID.
+ */
+function predecessorsOf({ periods, notes }: Succession, own: string, lineage: Lineage): Continued {
   const { replaced = [], restoredFrom = [] } = lineage;
-  const ownStartMs = folder.periods.find(({ name }) => name === own)?.fromMs;
-  const historiesOf = (id: string): Period[] =>
-    endsOf(folder).filter(({ name, clusterId }) => clusterId === id && name !== own);
-  const lacksNote = (name: string, untilMs: number): boolean =>
-    !folder.notes.some(
-      (note) => note.name === name && note.fate !== "open" && note.untilMs >= untilMs,
-    );
-  const wanted: Note[] = [];
-  for (const id of replaced) {
-    const histories = historiesOf(id);
-    if (histories.length === 0 && ownStartMs !== undefined && lacksNote(id, 0))
-      wanted.push({ name: id, fate: "restored", untilMs: ownStartMs });
-    for (const { name, toMs } of histories) {
-      // The other folder may have a later state of it, up to the beginning of this cluster.
-      const untilMs = Math.max(toMs, ownStartMs ?? toMs);
-      if (lacksNote(name, Math.min(untilMs, Math.ceil(toMs) + 1)))
-        wanted.push({ name, fate: "restored", untilMs });
-    }
-  }
-  for (const { clusterID, time } of restoredFrom)
-    for (const name of new Set([clusterID, ...historiesOf(clusterID).map((last) => last.name)]))
-      if (lacksNote(name, Date.parse(time)))
-        wanted.push({ name, fate: "restored", untilMs: Date.parse(time) });
-  return wanted;
+  const timed = restoredFrom.map(({ clusterID, time }) => ({
+    clusterID,
+    time: replaced.includes(clusterID) ? timeText(Date.parse(time) + STOP_MS_MAX) : time,
+  }));
+  // Operators before 0.6.0 recorded no time. This cluster's first period stands in, until a note outlasts that period.
+  const ownStartMs = periods.find(({ name }) => name === own)?.fromMs;
+  const untimed = replaced
+    .filter((id) => !restoredFrom.some(({ clusterID }) => clusterID === id))
+    .map((clusterID) => {
+      const noted = notes.filter(
+        ({ name, fate }) => fate === "restored" && name.split("-")[0] === clusterID,
+      );
+      const untilMs = noted.length > 0 ? Math.max(...noted.map((it) => it.untilMs)) : ownStartMs;
+      return untilMs === undefined ? [] : { clusterID, time: new Date(untilMs).toISOString() };
+    });
+  return [...timed, ...untimed.flat()];
 }
 
 /** Returns the latest clusters whose data was continued according to the notes, for the lineage of a cluster that is restored. */
-export function continuedIn(notes: readonly Note[]): NonNullable<Lineage["restoredFrom"]> {
+export function continuedIn(notes: readonly Note[]): Continued {
   const oldestFirst = notes
     .filter(({ fate }) => fate !== "open")
     // The reader allows for the difference between two clocks, which must not extend a dismissal to later states.
@@ -188,11 +204,7 @@ export function continuedIn(notes: readonly Note[]): NonNullable<Lineage["restor
 }
 
 /** Whether the list says that the state of this cluster at `toMs` has a successor. */
-export function isContinuedAt(
-  continued: NonNullable<Lineage["restoredFrom"]>,
-  clusterId: string,
-  toMs: number,
-): boolean {
+export function isContinuedAt(continued: Continued, clusterId: string, toMs: number): boolean {
   return continued.some(
     ({ clusterID, time }) => clusterID === clusterId && toMs <= Date.parse(time) + SKEW_MS_MAX,
   );

@@ -1610,7 +1610,7 @@ export interface SetAsideStatus {
 export interface RestoredFrom {
   /** ID of the other cluster, in hexadecimal. */
   readonly clusterID: string;
-  /** When the restore ended. */
+  /** When this cluster took over. */
   readonly time: string;
 }
 
@@ -1623,7 +1623,10 @@ export interface LineageStatus {
   readonly isComplete?: boolean | undefined;
   /** The IDs that the cluster had before it was restored or recovered. */
   readonly replaced?: readonly string[] | undefined;
-  /** Other clusters whose data was restored into this one, directly or through a predecessor. */
+  /**
+   * The clusters whose data was restored into this one, directly or through a predecessor, and those that it has
+   * replaced.
+   */
   readonly restoredFrom?: readonly RestoredFrom[] | undefined;
 }
 

@@ -67,10 +67,10 @@ export const LINEAGE_STATUS: ObjectNode = object(
       { maxItems: LISTED_CLUSTERS_MAX },
     ),
     restoredFrom: list(
-      "Other clusters whose data was restored into this one, directly or through a predecessor.",
+      "The clusters whose data was restored into this one, directly or through a predecessor, and those that it has replaced.",
       object("RestoredFrom", "A restore of another cluster's data.", {
         clusterID: string("ID of the other cluster, in hexadecimal.", { ...HEX, required: true }),
-        time: time("When the restore ended.", { required: true }),
+        time: time("When this cluster took over.", { required: true }),
       }),
       { maxItems: LISTED_CLUSTERS_MAX },
     ),

@@ -17,10 +17,15 @@ export function dismissedBy({ metadata }: QuorateCluster): string[] {
 }
 
 /** Returns the lineage for when the cluster gives up its present ID, in a restore or a recovery. */
-export function withIdReplaced({ lineage = {}, clusterId }: Journal): LineageStatus {
+export function withIdReplaced(
+  { lineage = {}, clusterId }: Journal,
+  unixMs: number,
+): LineageStatus {
   if (clusterId === null) return lineage;
+  // A copy of another cluster has the ID of the original, and parted from it when it was copied.
+  const isCopy = lineage.restoredFrom?.some(({ clusterID }) => clusterID === clusterId) === true;
   const replaced = [...(lineage.replaced ?? []), clusterId].slice(-LISTED_CLUSTERS_MAX);
-  return { ...lineage, replaced };
+  return { ...(isCopy ? lineage : withSource(lineage, clusterId, unixMs)), replaced };
 }
 
 /** Returns the lineage after the cluster has got the data of the cluster `clusterID`, which is null if it is not known. */

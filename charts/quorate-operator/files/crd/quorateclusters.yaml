@@ -2165,9 +2165,9 @@ spec:
                           time:
                             type: string
                             format: date-time
-                            description: When the restore ended.
+                            description: When this cluster took over.
                         description: A restore of another cluster's data.
-                      description: Other clusters whose data was restored into this one, directly or through a predecessor.
+                      description: The clusters whose data was restored into this one, directly or through a predecessor, and those that it has replaced.
                   description: Where the cluster's data came from. The archiver and the backups use it to tell the cluster's predecessors from other clusters in their directory.
                 archive:
                   type: object

@@ -136,7 +136,11 @@ export function beginQuorumRecovery(
   return begin(
     view,
     { type: "RecoverQuorum", step: "RaiseFences", member, nonce, ...discarded },
-    { ...fenced, boot: { ...fenced.boot, [member]: file }, lineage: withIdReplaced(view.journal) },
+    {
+      ...fenced,
+      boot: { ...fenced.boot, [member]: file },
+      lineage: withIdReplaced(view.journal, view.observed.now),
+    },
     task,
   );
 }

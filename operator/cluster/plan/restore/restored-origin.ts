@@ -13,7 +13,7 @@ export function recordOfOrigin(
   { inPlace, source }: Operation<"Restore">,
   { sourceClusterId }: RestoreResult,
 ): Partial<Journal> {
-  const earlier = inPlace ? withIdReplaced(journal) : { ...journal.lineage, isComplete: true };
+  const earlier = inPlace ? withIdReplaced(journal, now) : { ...journal.lineage, isComplete: true };
   const isComplete = earlier.isComplete === true && sourceClusterId !== undefined;
   const lineage = withSource({ ...earlier, isComplete }, sourceClusterId ?? null, now);
   const { bootstrap } = cluster.spec;

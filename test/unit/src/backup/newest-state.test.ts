@@ -63,6 +63,13 @@ describe("the newest state of an archive and of backups", () => {
     assert.equal(chosen(folder([archived("b", 9, 2)]), earlier).length, 2);
   });
 
+  it("is not that of a successor in the other folder if the predecessor has gone on", () => {
+    const note: Note = { name: "a", fate: "restored", untilMs: msAt(10) };
+    const staging = folder([archived("b", 99, 9e9)], note);
+    assert.deepEqual(chosen(staging, folder([backup("a", 9, 400)])), ["b"]);
+    assert.deepEqual(chosen(staging, folder([backup("a", 90, 400)])), ["b", "a/snapshot.db"]);
+  });
+
   it("does not pass over a state that is a moment later than a dismissed one", () => {
     const dismissal: Note = { name: "a", fate: "replaced", untilMs: msAt(5), revision: 9 };
     const backups = folder([backup("b", 9, 2)], dismissal);

@@ -252,6 +252,35 @@ describe("the newest backup", () => {
     assert.equal(await search("place"), "b");
   });
 
+  it("is not that of a cluster whose predecessor has gone on beside it", async () => {
+    const staging = { isComplete: true, replaced: ["a"] };
+    const reports: string[][] = [];
+    for (const hour of [0, 24, 48]) {
+      store("beside", "a", hour, 9 + hour);
+      store("beside", "b", hour + 1, 1e12);
+      reports.push(await review("beside", "b", staging));
+    }
+    assert.deepEqual(reports, [[], ["a"], ["a"]]);
+    assert.equal(await search("beside"), "unrelated: a, b");
+  });
+
+  it("is not that either if the first backups of that cluster have expired", async () => {
+    const restoredFrom = [{ clusterID: "a", time: timeText(NOON) }];
+    store("expired", "a", 48, 9);
+    store("expired", "b", 49, 1e12);
+    assert.deepEqual(await review("expired", "b", { replaced: ["a"], restoredFrom }), ["a"]);
+    assert.equal(await search("expired"), "unrelated: a, b");
+  });
+
+  it("does not dismiss a predecessor that has gone on by its ID alone", async () => {
+    store("alone", "b", 0, 1e12);
+    store("alone", "a", 24, 9);
+    store("alone", "b", 25, 1e12);
+    await review("alone", "b", { isComplete: true, replaced: ["a"], dismissed: ["a"] });
+    assert.deepEqual(globSync(join(root, "alone/succession/*.replaced.*")), []);
+    assert.equal(await search("alone"), "unrelated: a, b");
+  });
+
   it("is not that of an empty start with a higher revision, until the earlier one is dismissed", async () => {
     store("empty", "a", 0, 9);
     store("empty", "b", 1, 20);

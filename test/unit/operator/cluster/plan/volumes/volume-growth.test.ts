@@ -185,7 +185,7 @@ describe("the quota of the databases", () => {
   const GIB = 2 ** 30;
   const quotas = ({ world }: Sandbox): number[] =>
     Array.from(world.processes.values(), ({ quotaBytes }) => quotaBytes);
-  const share = (gib: number): number[] => Array(3).fill(Math.floor(0.4 * gib * GIB)) as number[];
+  const share = (gib: number): number[] => Array(3).fill(((gib - 1) * GIB) / 4) as number[];
 
   it("stays while volumes grow, and rises once all have grown", async () => {
     await settled(57, async (sandbox) => {
@@ -194,7 +194,7 @@ describe("the quota of the databases", () => {
       await sandbox.time.until("growing", MINUTE, () =>
         message(sandbox, "Reconciling").includes("still being expanded to 16Gi: data-kv-0, "),
       );
-      assert.match(message(sandbox, "Reconciling"), /quota of the databases stays at 3276Mi/);
+      assert.match(message(sandbox, "Reconciling"), /quota of the databases stays at 1792Mi/);
       assert.ok(sandbox.events.some(({ reason }) => reason === "AwaitVolumes"));
       assert.deepEqual(quotas(sandbox), share(8));
       assert.ok(sandbox.actions.every(({ kind }) => kind !== "deletePod"));
