@@ -95,9 +95,9 @@ describe("commands", () => {
       ["extract", "--key", "kv/nightly.db.gz"],
       ["fetch", "--prefix", "team/"],
     ]) {
-      const { code, stdout } = await command(["archive", words, `${flag}=${value}`]);
+      const { code, stdout, stderr } = await command(["archive", words, `${flag}=${value}`]);
       assert.notEqual(code, 0);
-      assert.match(stdout, new RegExp(`${words} has no ${flag}`));
+      assert.match(stdout + stderr, new RegExp(`${words} has no ${flag}`));
     }
   });
 
