@@ -44,7 +44,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm run images -- --registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
       - uses: actions/upload-artifact@v4
         with:
@@ -66,7 +66,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       # Image names must be in lowercase.
       - run: npm run release -- --registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
       - uses: actions/download-artifact@v4
