@@ -26,7 +26,7 @@ const COMMITS: Readonly<Record<string, string>> = {
   "0.5.0": "f4af87847634dfe5be739cfe8860be9a3c2618f7",
 };
 
-const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0", "release-0.3.0"]
+const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0", "release-0.3.0", "release-0.4.0"]
   .map((page) => readFileSync(join(ROOT, `docs/${page}.md`), "utf8"))
   .join("\n");
 
@@ -44,6 +44,7 @@ export const PAGE = {
   membersFromFirst: blockIn("Upgrade from 0.1.0"),
   membersFromSecond: blockIn("Upgrade from 0.2.0"),
   membersFromThird: blockIn("Upgrade from 0.3.0"),
+  membersFromFourth: blockIn("Upgrade from 0.4.0"),
   membersBack: blockIn("Go back on Kubernetes", 0),
   helmBack: blockIn("Go back on Kubernetes", 1),
   convert: blockIn("Go back to 0.1.0 on Kubernetes", 0),

@@ -1,4 +1,4 @@
-/** docs/upgrade.md from 0.4.0 and back, for an installation from `npm run deploy`, whose cluster has no `spec.version`. */
+/** docs/upgrade.md from 0.5.0 and back, for an installation from `npm run deploy`, whose cluster has no `spec.version`. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Journal } from "../../../operator/cluster/model/journal.ts";
@@ -7,11 +7,11 @@ import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
 import { type ImageName, NO_REGISTRY, parseImage } from "../support/image.ts";
 import { PAGE, STEP_MS_MAX, Upgrade } from "../support/upgrade.ts";
 
-describe("0.4.0, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTRY }, () => {
+describe("0.5.0, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTRY }, () => {
   const upgrade = new Upgrade("e2e-upgrade-deploy");
   const { cluster, newImage } = upgrade;
   const deployOld = (): Promise<string> =>
-    upgrade.type(PAGE.deploy, { cwd: releasedBuild("64cfac89").source });
+    upgrade.type(PAGE.deploy, { cwd: releasedBuild("f4af8784").source });
   /** Its tag has hashes that the release's command chooses. */
   let oldImage: ImageName;
 
@@ -47,7 +47,7 @@ describe("0.4.0, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTR
 
   it("goes back with store format 2, without a task, and then to its old operator", async () => {
     assert.equal((await cluster.get()).status?.storeFormat, 2);
-    await upgrade.type(PAGE.membersBack.replace('"0.4.0"', `"${oldImage.tag}"`));
+    await upgrade.type(PAGE.membersBack.replace('"0.5.0"', `"${oldImage.tag}"`));
     await upgrade.assertMembersRun(oldImage);
     await upgrade.changeOperator(oldImage, deployOld);
   });

@@ -13,6 +13,7 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
   const { cluster, newImage } = upgrade;
   const [oldImage, secondImage] = [upgrade.image("0.1.0"), upgrade.image("0.2.0")];
   const [thirdImage, fourthImage] = [upgrade.image("0.3.0"), upgrade.image("0.4.0")];
+  const fifthImage = upgrade.image("0.5.0");
   const { image, source } = releasedBuild("9eda67a4");
 
   before(async () => {
@@ -24,6 +25,8 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
       await upgrade.type(`buildah push ${third.name} docker://${thirdImage.name}`);
       const fourth = releasedBuild("64cfac89").image;
       await upgrade.type(`buildah push ${fourth.name} docker://${fourthImage.name}`);
+      const fifth = releasedBuild("f4af8784").image;
+      await upgrade.type(`buildah push ${fifth.name} docker://${fifthImage.name}`);
       const flags = `--namespace quorate-system --create-namespace --set image.repository=${oldImage.repository} --wait`;
       await upgrade.type(`helm install quorate-operator charts/quorate-operator ${flags}`, {
         cwd: source,
@@ -74,22 +77,24 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
   it("rolls back an upgrade whose first member does not start", () =>
     upgrade.failAndRollBack(oldImage, secondImage));
 
-  it("upgrades its members through 0.2.0, 0.3.0, and 0.4.0", async () => {
+  it("upgrades its members through 0.2.0, 0.3.0, 0.4.0, and 0.5.0", async () => {
     await upgrade.type(PAGE.membersFromFirst);
     await upgrade.assertMembersRun(secondImage);
     await upgrade.type(PAGE.membersFromSecond);
     await upgrade.assertMembersRun(thirdImage);
     await upgrade.type(PAGE.membersFromThird);
     await upgrade.assertMembersRun(fourthImage);
+    await upgrade.type(PAGE.membersFromFourth);
+    await upgrade.assertMembersRun(fifthImage);
     await upgrade.type(PAGE.members);
     await upgrade.assertMembersRun(newImage);
   });
 
   it("refuses the way back from 0.2.0 before a member stops, once a store has format 2", async () => {
-    await upgrade.type(PAGE.membersBack);
-    await upgrade.assertMembersRun(fourthImage);
-    await upgrade.type(PAGE.membersBack.replace(fourthImage.tag, thirdImage.tag));
-    await upgrade.assertMembersRun(thirdImage);
+    for (const earlier of [fifthImage, fourthImage, thirdImage]) {
+      await upgrade.type(PAGE.membersBack.replace(fifthImage.tag, earlier.tag));
+      await upgrade.assertMembersRun(earlier);
+    }
     // Without the flag, members would convert after 30 minutes.
     const server = { extraArgs: { "store-format": "2" } };
     await cluster.patch({ version: secondImage.tag, server });
