@@ -44,20 +44,25 @@ export function findCertificateError(
   return findRevocation(leaf, revoked);
 }
 
+/** Why a certificate is no longer trusted, if it is not revoked. */
+export const CA_REMOVED = "its CA is no longer trusted";
+
 /**
- * Returns why a certificate that a handshake has accepted is no longer trusted, or null. Its dates play no part. A removed CA
- * counts only for peers, and only if the member's own certificates are from the remaining CAs. Otherwise the file is probably a
- * mistake, and the open connections keep the cluster alive.
+ * Returns why a certificate that a handshake has accepted is no longer trusted, or null. Its dates play no part. For peers, a
+ * removed CA counts only if the member's own certificates are from the remaining CAs. Otherwise the file is probably a mistake,
+ * and the open connections keep the cluster alive.
  */
 export function findLostTrust(
   { side }: TlsSettings,
-  { revoked, trusted, trustsItself }: Material,
+  { revoked, trusted, removed, trustsItself }: Material,
   leaf: PeerCertificate,
 ): string | null {
   const revocation = findRevocation(leaf, revoked);
-  if (revocation !== null || side === "client" || !trustsItself) return revocation;
+  const mayBeAffected = side === "peer" ? trustsItself : removed.length > 0;
+  if (revocation !== null || !mayBeAffected) return revocation;
   const chain = chainOf(leaf).map(({ raw }) => new X509Certificate(raw));
-  return descendsFrom(chain, trusted) ? null : "its CA is no longer trusted";
+  if (side === "client" && !descendsFrom(chain, removed)) return null;
+  return descendsFrom(chain, trusted) ? null : CA_REMOVED;
 }
 
 /** Names the first revoked serial in a chain, or returns null. As in etcd, the list applies to every certificate of the chain. */

@@ -28,6 +28,7 @@ import {
   type Material,
   readFiles,
   rejectUnfinished,
+  withRemovedCas,
 } from "./material.ts";
 import { type AskToLeave, OpenConnections } from "./open-connections.ts";
 import { PlaintextUse } from "./plaintext.ts";
@@ -162,14 +163,8 @@ export class Credentials {
   #checkClient(socket: SecureSocket, askToLeave: AskToLeave): ReturnType<typeof checkClient> {
     const leaf = socket.getPeerCertificate(true);
     // Tracking begins before the check ends, because a reload may come while the check waits for DNS.
-    this.#track(socket, leaf, askToLeave);
+    this.#connections.add(socket, leaf, askToLeave);
     return checkClient(this.settings, this.#material, leaf, socket.remoteAddress ?? "");
-  }
-
-  #track(socket: SecureSocket, leaf: PeerCertificate, askToLeave: AskToLeave): void {
-    const { side, revocations } = this.settings;
-    // Only a revocation list can close a client's connection.
-    if (side === "peer" || revocations !== null) this.#connections.add(socket, leaf, askToLeave);
   }
 
   /**
@@ -204,7 +199,7 @@ export class Credentials {
       const rejection = findRejection(secure, trusted, "server");
       if (rejection !== null) return rejection.reason;
       const leaf = secure.getPeerCertificate(true);
-      this.#track(secure, leaf, onDistrusted);
+      this.#connections.add(secure, leaf, onDistrusted);
       return (
         findNameError(new X509Certificate(leaf.raw), bareHost) ??
         findCertificateError(settings, revoked, leaf) ??
@@ -258,7 +253,7 @@ export class Credentials {
         rejectUnfinished(this.settings, files, this.#files);
         const trialFlaws = await findFlaws(this.settings, material);
         this.#rejectIfWorse(material, trialFlaws);
-        this.#adopt(material, trialFlaws);
+        this.#adopt(withRemovedCas(material, this.#material), trialFlaws);
         this.#files = files;
       }
       this.#invalid = null;

@@ -38,6 +38,8 @@ export interface Material {
   readonly leaf: X509Certificate | null;
   /** The CAs of the trusted file; empty without one. */
   readonly trusted: readonly X509Certificate[];
+  /** The CAs that reloads have taken out of the trusted file. */
+  readonly removed: readonly X509Certificate[];
   /** Whether `trusted` has the CAs of all the member's own certificates, whatever their dates. */
   readonly trustsItself: boolean;
   /** Serials as `toSerial` writes them. */
@@ -124,12 +126,20 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     client,
     leaf,
     trusted: trustedCertificates,
+    removed: [],
     trustsItself,
     revoked,
     loaded,
     inUse,
     warnings,
   };
+}
+
+/** Returns the material of a reload, with the CAs that it no longer trusts. */
+export function withRemovedCas(next: Material, { trusted, removed }: Material): Material {
+  const isGone = (ca: X509Certificate): boolean =>
+    !next.trusted.some(({ raw }) => raw.equals(ca.raw));
+  return { ...next, removed: [...removed, ...trusted].filter(isGone) };
 }
 
 /** Returns the TLS options of the listeners, or null if they have no certificate. Throws if OpenSSL rejects the options. */

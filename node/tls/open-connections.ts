@@ -1,16 +1,18 @@
 /**
- * Tracks open TLS connections, and closes those whose other end has lost its trust through a reload. A client's connection is
- * closed at once. A peer's is first asked to leave: a member may have made it before it got a new certificate, and then replaces
- * it without losing a message (`node/peer/link.ts`).
+ * Tracks open TLS connections, and closes those whose other end has lost its trust through a reload. A revoked client's
+ * connection is closed at once. Any other is first asked to leave, because the other end may have made it before it got a new
+ * certificate. A client can then finish its calls, and a peer replaces the connection without losing a message
+ * (`node/peer/link.ts`).
  */
 import type { PeerCertificate } from "node:tls";
 import type { Logger } from "../../src/base/ports.ts";
 import { addressOf } from "../../src/grpc/peer.ts";
 import type { SecureSocket } from "../../src/grpc/tls.ts";
 import type { TlsSettings } from "../config/tls.ts";
+import { CA_REMOVED } from "./certificate-checks.ts";
 import { LogLimit } from "./log-limit.ts";
 
-/** How long a peer's connection stays open after it was asked to leave. */
+/** How long a connection stays open after it was asked to leave. */
 const GRACE_MS = 3_000;
 /** That time is counted in this many timer steps. A pause of the event loop, however long, counts as one step. */
 const GRACE_STEPS = 10;
@@ -59,7 +61,7 @@ export class OpenConnections {
         const fields = { side: this.#side, remoteAddress: addressOf(socket), reason };
         this.#logger.warn(fields, "closing a TLS connection");
       }
-      if (this.#side === "client") socket.destroy();
+      if (this.#side === "client" && reason !== CA_REMOVED) socket.destroy();
       else {
         destroyAfterGrace(socket);
         askToLeave(socket);

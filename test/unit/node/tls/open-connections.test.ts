@@ -101,13 +101,20 @@ describe("a client's open connection", () => {
     assert.ok(scene.logged(/closing.*"client".*127\.0\.0\.1:\d+.*serial \w+ is revoked/));
   });
 
-  it("stays if its CA is removed", async () => {
-    const [credentials, port] = await listening("client");
-    const socket = await served(port, scene.pki.client);
+  it("is closed if its CA is removed, even that of the member's own certificate, while others stay", async () => {
     const next = newAuthority("next");
-    await reloaded(credentials, () => scene.pki.write("server", pairOf(next)));
+    scene.pki.writeTrusted(scene.pki.trusted + next.certificate);
+    const credentials = await scene.opened(scene.clientSettings());
+    const { port } = await scene.listen(credentials);
+    const old = [scene.pki.client, pairBelow(scene.pki.authority)];
+    const leaving = await Promise.all(old.map((pair) => served(port, pair)));
+    const staying = await served(port, pairBelow(next));
     await reloaded(credentials, () => scene.pki.writeTrusted(next.certificate));
-    assert.ok(await isServed(socket));
+    assert.equal(closings(), 2);
+    await until("the end", WAIT_MS, () => leaving.every(({ destroyed }) => destroyed));
+    assert.ok(await isServed(staying));
+    await reloaded(credentials, () => scene.pki.writeTrusted(scene.pki.authority.certificate));
+    await served(port, scene.pki.client);
   });
 
   it("appears in the log a limited number of times", async () => {
@@ -216,12 +223,14 @@ describe("a peer's open connection", () => {
     assert.ok(credentials.material.trustsItself);
     assert.equal(closings(), 0);
   });
+});
 
-  it("is rejected if its handshake began before its CA was removed", async () => {
+for (const side of ["client", "peer"] as const)
+  it(`a ${side} is rejected if its handshake began before its CA was removed`, async () => {
     const [old, next] = [scene.pki.peer, newAuthority("next")];
     scene.pki.writeTrusted(scene.pki.trusted + next.certificate);
     scene.pki.write("peer", pairOf(next));
-    const [credentials, port] = await listening("peer");
+    const [credentials, port] = await listening(side);
     // The client gets the server's half of the handshake only after the reload.
     const [near, far] = duplexPair();
     const tcp = far.pipe(connectTcp(port, "127.0.0.1")).on("error", () => near.destroy());
@@ -232,4 +241,3 @@ describe("a peer's open connection", () => {
     assert.equal(await isServed(socket), false);
     assert.ok(scene.logged(/rejected.*its CA is no longer trusted/));
   });
-});
