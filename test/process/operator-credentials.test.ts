@@ -50,10 +50,13 @@ const SETUPS = {
     peer: supplied("peers"),
   },
   "one supplied CA for both ports": {
-    client: { ...supplied("company"), trustedCAs: [] },
+    client: supplied("company"),
     peer: supplied("company"),
   },
   "no client certificates": { client: { mode: "Server" } },
+  "an issuer that is in trustedCAs": {
+    client: { ...supplied("company"), trustedCAs: [{ issuer: {} }] },
+  },
 };
 
 /**
@@ -61,21 +64,21 @@ const SETUPS = {
  * R is root, U is the user web, C connects but cannot read, P is a peer, and - cannot connect.
  */
 const EXPECTED = `
-  nothing                       --- --- --- --- --- CC-
-  operator                      RC- RC- RC- RC- RC- CC-
-  shared                        CC- CC- CC- CC- CC- CC-
-  shared with root's password   RR- RR- RR- RR- RR- RR-
-  user with a certificate       UC- UC- UC- UC- UC- CC-
-  user with a password          UU- UU- UU- UU- UU- UU-
-  deleted user, name used again --- --- --- --- --- CC-
-  leaked user                   --- --- --- --- --- CC-
-  member, for clients           CC- CC- CC- --- --P CC-
-  member, for peers             --P --P --P --P --P CCP
-  cluster's CA, for the members CC- CC- CC- CC- CC- CC-
-  company's CA, for root        --- --- RC- --- --- CC-
-  company's CA, for the members --- --- CC- --- --P CC-
-  peers' CA, for another host   --- --- --- --- --- CC-
-  apps' CA, for root            --- --- --- RC- --- CC-`;
+  nothing                       --- --- --- --- --- CC- ---
+  operator                      RC- RC- RC- RC- RC- CC- RC-
+  shared                        CC- CC- CC- CC- CC- CC- CC-
+  shared with root's password   RR- RR- RR- RR- RR- RR- RR-
+  user with a certificate       UC- UC- UC- UC- UC- CC- UC-
+  user with a password          UU- UU- UU- UU- UU- UU- UU-
+  deleted user, name used again --- --- --- --- --- CC- ---
+  leaked user                   --- --- --- --- --- CC- ---
+  member, for clients           CC- CC- --- --- --P CC- CC-
+  member, for peers             --P --P --P --P --P CCP --P
+  cluster's CA, for the members CC- CC- CC- CC- CC- CC- CC-
+  company's CA, for root        --- --- --- --- --- CC- RC-
+  company's CA, for the members --- --- --- --- --P CC- CC-
+  peers' CA, for another host   --- --- --- --- --- CC- ---
+  apps' CA, for root            --- --- --- RC- --- CC- ---`;
 
 async function credentialsOf(
   sandbox: Sandbox,

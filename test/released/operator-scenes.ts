@@ -101,8 +101,8 @@ export function moveVolumes(): Promise<void> {
 /** A restore brings back one user that the operator removes again, and one that the status lists as an orphan. */
 export function restoreDeletedUsers(): Promise<void> {
   return settled(1, async (sandbox) => {
-    await createUser(sandbox, "deleted");
-    await createUser(sandbox, "retained", { deletionPolicy: "Retain" });
+    await createUser(sandbox, "deleted", { roles: ["root"] });
+    await createUser(sandbox, "retained", { roles: ["root"], deletionPolicy: "Retain" });
     backUp(sandbox);
     for (const name of ["deleted", "retained"]) await deleteUser(sandbox, name);
     // The journal has this step only if the users are not removed at once.

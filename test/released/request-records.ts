@@ -75,7 +75,7 @@ export async function recordRequests(target: string): Promise<void> {
       spec,
     };
     store.create(QUORATE_BACKUP, backup, "person");
-    await createUser(sandbox, "web");
+    await createUser(sandbox, "web", { roles: ["root"] });
     await deleteUser(sandbox, "web");
     const records: Record<keyof RequestRecords, unknown> = {
       backup: await runBackup(sandbox, "kept"),

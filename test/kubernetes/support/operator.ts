@@ -39,6 +39,16 @@ export async function installOperator(...values: string[]): Promise<void> {
   if (code !== 0) throw new Error(`helm: ${stderr}\n${await operatorLogs()}`);
 }
 
+/** Installs or upgrades the release with the chart in the checkout `source`, and waits until the operator of `image` works. */
+export async function runOperator(source: string, image: ImageName): Promise<void> {
+  const chart = `${source}/charts/quorate-operator`;
+  const flags = [`--namespace=${OPERATOR_NAMESPACE}`, "--create-namespace", "--wait"];
+  const values = `--set=image.repository=${image.repository},image.tag=${image.tag}`;
+  const { code, stderr } = await helm("upgrade", "--install", RELEASE, chart, values, ...flags);
+  if (code !== 0) throw new Error(`helm: ${stderr}`);
+  await operatorWorks(image);
+}
+
 /** Removes the operator and its definitions, however they were installed. */
 export async function uninstallOperator(): Promise<void> {
   const { objects } = operatorObjects();

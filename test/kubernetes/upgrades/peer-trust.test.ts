@@ -7,34 +7,13 @@ import { textsOf } from "../support/certificates.ts";
 import { ClusterUnderTest } from "../support/cluster.ts";
 import { IMAGE, type ImageName } from "../support/image.ts";
 import { kubectl } from "../support/kubectl.ts";
-import {
-  OPERATOR_NAMESPACE,
-  createNamespace,
-  helm,
-  operatorWorks,
-  uninstallOperator,
-} from "../support/operator.ts";
+import { createNamespace, runOperator, uninstallOperator } from "../support/operator.ts";
 import { Toolbox } from "../support/toolbox.ts";
 import { STEP_MS_MAX } from "../support/upgrade.ts";
 import { Witness } from "../support/witness.ts";
 
 /** Each of the three steps waits for the kubelets. */
 const MOVE_MS_MAX = 2 * STEP_MS_MAX;
-
-async function runOperator(source: string, image: ImageName): Promise<void> {
-  const flags = [`--namespace=${OPERATOR_NAMESPACE}`, "--create-namespace", "--wait"];
-  const values = `--set=image.repository=${image.repository},image.tag=${image.tag}`;
-  const { code, stderr } = await helm(
-    "upgrade",
-    "--install",
-    "quorate-operator",
-    `${source}/charts/quorate-operator`,
-    values,
-    ...flags,
-  );
-  assert.equal(code, 0, stderr);
-  await operatorWorks(image);
-}
 
 interface Running {
   readonly cluster: ClusterUnderTest;

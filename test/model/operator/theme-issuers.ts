@@ -142,7 +142,7 @@ function ownLeft({ sandbox }: Scene, side: Side): string | null {
   return leaf.verify(new X509Certificate(authority).publicKey) ? null : `${held} is not ours`;
 }
 
-/** Checks that each member uses the external certificate, and trusts only its CA and, for clients, the operator's. */
+/** Checks that each member uses the external certificate, and trusts only its CA for peers, and the operator's for clients. */
 function givenLeft(scene: Scene, side: Side): string | null {
   const { sandbox } = scene;
   const names = givenSecrets(scene);
@@ -157,7 +157,7 @@ function givenLeft(scene: Scene, side: Side): string | null {
   const bundle = textOf(sandbox, heldBy(side), "ca.crt");
   const count = bundle.split("-----END CERTIFICATE-----").length - 1;
   const own = textOf(sandbox, "kv-ca", "previous.crt") === "" ? 1 : 2;
-  return count <= (side === "client" ? own : 0) + 1
+  return count <= (side === "client" ? own : 1)
     ? null
     : `${heldBy(side)} trusts ${count} authorities`;
 }

@@ -1,11 +1,12 @@
 /**
  * Every change of trust, in any order, while an application stays connected. The application reads its Secret only now and then,
- * and must be served by every member at all times. In the end, it must not be a peer.
+ * and must be served by every member at all times. In the end, it must not be a peer, and the issuer must not vouch for
+ * clients.
  */
 import { SECRET } from "../../../operator/kube/resources.ts";
 import { sleep } from "../../../src/process/time.ts";
 import { textOf } from "./company.ts";
-import { shareOneCa } from "./earlier-trust.ts";
+import { shareOneCa, trustIssuerByOmission } from "./earlier-trust.ts";
 import { MINUTE } from "./settled.ts";
 import { issuers } from "./theme-issuers.ts";
 import { rotateAuthority } from "./themes-of-care.ts";
@@ -53,6 +54,9 @@ function upgradeOperator(scene: Scene): void {
   if (!isAtRest(scene) || textOf(scene.sandbox, "kv-ca", "tls.key") === "") return;
   scene.chaos.note("the operator is upgraded from 0.4.0");
   shareOneCa(scene.sandbox);
+  const { issuer = {}, trustedCAs } = scene.sandbox.cluster.spec.tls?.client ?? {};
+  if ((issuer.secretRef ?? issuer.certManager) !== undefined && trustedCAs === undefined)
+    trustIssuerByOmission(scene.sandbox, "0.4.0");
 }
 
 function losePeerCa({ sandbox, chaos }: Scene): void {

@@ -19,6 +19,7 @@ import { people } from "./theme-people.ts";
 import { hindrances, volumes } from "./theme-space.ts";
 import { standby } from "./theme-standby.ts";
 import { trust } from "./theme-trust.ts";
+import { users } from "./theme-users.ts";
 import { versions } from "./theme-versions.ts";
 import { transport } from "./theme-transport.ts";
 import { deletion, quorum, restore } from "./themes-of-loss.ts";
@@ -119,9 +120,15 @@ function bothSpecs(one: NonNullable<Theme["spec"]>, other: NonNullable<Theme["sp
 
 /** Throws if there is no theme with this name. */
 export function themeNamed(name: string): Theme {
-  const found = [...THEMES, ...ENVIRONMENT_THEMES, ...PAIR_THEMES, trust, standby, history].find(
-    (theme) => theme.name === name,
-  );
+  const found = [
+    ...THEMES,
+    ...ENVIRONMENT_THEMES,
+    ...PAIR_THEMES,
+    trust,
+    users,
+    standby,
+    history,
+  ].find((theme) => theme.name === name);
   if (found === undefined) throw new Error(`there is no theme ${name}`);
   return found;
 }
