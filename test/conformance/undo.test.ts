@@ -222,7 +222,7 @@ for (const product of ["etcd", "quorate"] as const)
       await client.kv.delete({ prefix: "f/" });
       const { result } = await expectUndo(at, "f/ --prefix --yes", 6, { recreate: 3 });
       assert.ok(result?.savedFile);
-      assert.equal(readFileSync(result.savedFile, "utf8"), toKeyLine(key, value));
+      assert.equal(readFileSync(result.savedFile, "utf8"), toKeyLine(key, value, false));
       rmSync(dirname(result.savedFile), { recursive: true });
       assert.deepEqual(await contentOf(client, "f/"), ["f/a=old a", "f/z=old z"]);
     });

@@ -215,7 +215,7 @@ describe("undo", () => {
     const { code, stdout, stderr } = await undo(at, `full --prefix --yes --revision=${revision}`);
     assert.match(stdout, /Brought 1 of 4 keys back.*no space for 3 keys/s);
     assert.deepEqual(await contentOf(client, "fully/"), ["fully/free="]);
-    assert.match(stderr, /without compacting beyond.*load overwrites/s);
+    assert.match(stderr, /without compacting beyond.*quorate ctl load/s);
     const file = /(\S+) has the 3 keys not written/.exec(stderr)?.[1] ?? "";
     assert.deepEqual([code, statSync(file).mode & 0o777], [6, 0o600]);
     await client.kv.compact((await client.kv.delete({ prefix: "full/" })).revision);

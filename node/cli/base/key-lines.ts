@@ -1,20 +1,30 @@
 /**
  * Reads and writes keys with their values as lines of JSON, such as `{"key":"/a","value":"x"}`. A key or value that is not UTF-8
- * is encoded in base64, in the field `keyBase64` or `valueBase64`. `snapshot extract` and `ctl undo` write such lines, and
- * `ctl load` reads them.
+ * is encoded in base64, in the field `keyBase64` or `valueBase64`. A key that had a lease has `"leased":true`.
+ * `snapshot extract` and `ctl undo` write such lines, and `ctl load` reads them.
  */
+import { toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 
 export interface KeyLine {
   readonly key: Buffer;
   readonly value: Buffer;
+  readonly isLeased: boolean;
 }
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+/** The key of a lock or an election ends with the ID of its lease. The letter rules out decimal numbers, such as times. */
+const LEASE_ID_AT_END = /\/(?=\d*[a-f])[1-9a-f][\da-f]{12,15}$/;
 
 /** Formats a key and its value as one line of JSON, including the newline. */
-export function toKeyLine(key: Uint8Array, value: Uint8Array): string {
-  return `${JSON.stringify({ ...encodeField("key", key), ...encodeField("value", value) })}\n`;
+export function toKeyLine(key: Uint8Array, value: Uint8Array, isLeased: boolean): string {
+  const mark = isLeased || looksLikeLock(key) ? { leased: isLeased } : {};
+  return `${JSON.stringify({ ...encodeField("key", key), ...encodeField("value", value), ...mark })}\n`;
+}
+
+/** Decides whether a line without the field `leased` had a lease. Extracts of 0.5.0 and earlier never have that field. */
+function looksLikeLock(key: Uint8Array): boolean {
+  return LEASE_ID_AT_END.test(toKey(key));
 }
 
 /** Parses one line. For an invalid line, throws a "configuration" error that names the source (`where`) and the line number. */
@@ -33,7 +43,14 @@ export function parseKeyLine(text: string, where: string, lineNumber: number): K
     );
   const key = decodeField("key", fields);
   const value = decodeField("value", fields);
-  if (key !== null && key.length > 0 && value !== null) return { key, value };
+  if (key !== null && key.length > 0 && value !== null) {
+    const isLeased = "leased" in fields ? fields.leased : looksLikeLock(key);
+    if (typeof isLeased === "boolean") return { key, value, isLeased };
+    throw new QuorateError(
+      "configuration",
+      `${where}: in line ${lineNumber}, "leased" must be true or false`,
+    );
+  }
   throw new QuorateError(
     "configuration",
     `${where}: line ${lineNumber} is not a key with its value, such as {"key":"/a","value":"x"}`,

@@ -11,7 +11,7 @@ export const Exit = {
   /** A flag has a value that the command does not support. */
   badFeature: 4,
   interrupted: 5,
-  /** After `undo`, some keys still differ from what they were at the requested revision. */
+  /** After `undo` or `load`, some keys still differ from the requested revision or from the file. */
   incomplete: 6,
   badArgs: 128,
   /** Ctrl-C at a password prompt, or a signal ended the program that the command ran. */

@@ -1,140 +1,118 @@
-/** The command load: writes keys that `quorate snapshot extract` has printed. */
-import { QuorateError } from "../../../src/base/errors.ts";
-import { decodeLines } from "../../../src/base/text.ts";
-import { descriptorOf, isPipe, streamUserBytes } from "../../../src/base/user-file.ts";
-import { ClientError } from "../../../src/client/client.ts";
-import { printable } from "../../../src/reports/report.ts";
-import { type KeyLine, parseKeyLine } from "../base/key-lines.ts";
-import { type Context, command } from "./context.ts";
-import { badArgs } from "./exit.ts";
-import { isTooLarge } from "./too-large.ts";
+/** The command load: writes keys that `quorate snapshot extract` has printed. It compares and writes them as `undo` does. */
+import type { Client } from "../../../src/client/client.ts";
+import * as flag from "../../../src/process/flag.ts";
+import type { KeyLine } from "../base/key-lines.ts";
+import { decide, isStep, type Rules, type Skip, type Step } from "./changes/compare.ts";
+import { openKeyFile } from "./changes/key-file.ts";
+import { GroupSize, readKeys } from "./changes/read.ts";
+import {
+  countOf,
+  groupLines,
+  type Groups,
+  isAllDone,
+  keysText,
+  OUTCOME_TITLES,
+  SHOW_KEYS_FLAG,
+  startProgressLine,
+  Tally,
+  textOf,
+  type Titles,
+} from "./changes/report.ts";
+import { Batch, type Outcome, type WriteOptions, writeSteps } from "./changes/write.ts";
+import { command } from "./context.ts";
+import { Exit } from "./exit.ts";
 
-/** How many puts run at the same time. */
-const PARALLEL_PUTS = 32;
-const PIPE_BYTES_MAX = 1024 ** 3;
+const SKIP_TITLES: Titles<Skip["action"]> = [
+  ["keepChanged", "Kept # with another value (see --overwrite)"],
+  ["leaseEnded", "Skipped # that had a lease, or may belong to a lock (see --drop-leases)"],
+];
 
-interface NumberedLine extends KeyLine {
-  readonly number: number;
-}
-
-interface Failure {
-  readonly line: NumberedLine;
-  readonly thrown: unknown;
-}
-
-/**
- * Reads standard input or a pipe into memory, because the command needs the content twice. Returns null for a regular file, which
- * can be read again. No temporary file is used, since values may be secrets.
- */
-async function readIfPiped(
-  ctl: Context,
-  path: string,
-  inputName: string,
-): Promise<readonly Buffer[] | null> {
-  const isStandardInput = descriptorOf(path) === 0;
-  if (!isStandardInput && !isPipe(path)) return null;
-  const pieces: Buffer[] = [];
-  let bytes = 0;
-  for await (const piece of isStandardInput ? ctl.input.pieces() : streamUserBytes(path)) {
-    bytes += piece.length;
-    if (bytes > PIPE_BYTES_MAX)
-      throw badArgs(
-        `${inputName} has more than 1 GiB, which is not kept in memory: name a file instead`,
-      );
-    pieces.push(Buffer.from(piece));
-  }
-  return pieces;
-}
-
-async function* keysOf(
-  inputName: string,
-  pieces: AsyncIterable<Buffer> | Iterable<Buffer>,
-): AsyncGenerator<NumberedLine, void, undefined> {
-  let number = 0;
-  try {
-    for await (const text of decodeLines(inputName, pieces)) {
-      number++;
-      if (text.trim() !== "") yield { ...parseKeyLine(text, inputName, number), number };
-    }
-  } catch (thrown) {
-    // An error with a cause comes from reading the file. An invalid line gives an error without a cause.
-    const isUnreadable = thrown instanceof QuorateError && thrown.cause !== undefined;
-    throw isUnreadable ? badArgs(thrown.message) : thrown;
-  }
-}
-
-/** Groups lines into batches of parallel puts. A batch never has a key twice, so that the key's last line wins. */
-async function* batchesOf(
-  lines: AsyncIterable<NumberedLine>,
-): AsyncGenerator<readonly NumberedLine[], void, undefined> {
-  let batch: NumberedLine[] = [];
+/** Yields a decision for each line. */
+async function* decisionsOf(
+  client: Client,
+  lines: AsyncIterable<KeyLine>,
+  rules: Rules,
+): AsyncGenerator<Step | Skip, void, undefined> {
+  const groupSize = new GroupSize();
+  const decideAll = async (group: readonly KeyLine[]): Promise<(Step | Skip)[]> => {
+    const rows = await readKeys(
+      client,
+      group.map(({ key }) => key),
+    );
+    groupSize.adaptTo([...group, ...rows.filter((row) => row !== null)]);
+    return group.map(({ key, value, isLeased }, at) => {
+      const present = rows[at] ?? undefined;
+      // A line has no lease ID, so only the values are compared.
+      const unleased = present && {
+        value: present.value,
+        modRevision: present.modRevision,
+        lease: 0n,
+      };
+      return decide(key, { value, lease: isLeased ? "ended" : 0n }, unleased, rules);
+    });
+  };
+  let group: KeyLine[] = [];
   for await (const line of lines) {
-    if (batch.length === PARALLEL_PUTS || batch.some(({ key }) => key.equals(line.key))) {
-      yield batch;
-      batch = [];
-    }
-    batch.push(line);
+    if (group.push(line) < groupSize.keys) continue;
+    yield* await decideAll(group);
+    group = [];
   }
-  yield batch;
+  if (group.length > 0) yield* await decideAll(group);
 }
 
-/** Describes how far a failed load got, and what to do. `failures` must be in the order of their lines. */
-function failureText(
-  inputName: string,
-  written: number,
-  total: number,
-  failures: readonly Failure[],
-): string {
-  // A put that was too large is certain to have failed, even if the client reports its outcome as unknown.
-  const maybeWritten = failures.filter(
-    ({ thrown }) => thrown instanceof ClientError && thrown.outcomeUnknown && !isTooLarge(thrown),
-  ).length;
-  const progress = `${written} of ${total} keys were written${maybeWritten > 0 ? `, and ${maybeWritten} more may have been` : ""}.`;
-  const [first] = failures;
-  if (first === undefined) return `${progress} The command can be repeated.`;
-  const line = `line ${first.line.number} of ${inputName}, with the key ${printable(first.line.key)}`;
-  return isTooLarge(first.thrown)
-    ? `${progress} The member's --max-request-bytes is too small for ${line}. Raise it or remove the line, and repeat the command.`
-    : `${progress} The first error was at ${line}. The command can be repeated.`;
+function resultText(skipped: Groups<Skip["action"]>, outcomes: Groups<Outcome>): string {
+  const same = countOf(skipped, "same");
+  return textOf([
+    `${keysText(countOf(outcomes, "done"))} written`,
+    same > 0 ? `Left ${keysText(same)} with the same value.` : null,
+    ...groupLines(SKIP_TITLES, skipped),
+    ...groupLines(OUTCOME_TITLES, outcomes),
+  ]);
 }
 
 export const LOAD_COMMAND = command({
   words: "load",
   usage: "FILE",
-  help: "writes keys from the output of 'snapshot extract' or 'archive extract'; if FILE is -, reads standard input",
+  help: "creates the missing keys from the output of 'snapshot extract' or 'archive extract'; if FILE is -, reads standard input",
   misuse: "load needs one argument, the file with the keys, or - for standard input",
+  flags: {
+    overwrite: flag.boolean(false, "also replace keys that have another value"),
+    "drop-leases": flag.boolean(
+      false,
+      "also write keys that had a lease; these keys never expire, so a lock among them stays taken",
+    ),
+    ...SHOW_KEYS_FLAG,
+  },
   async run(ctl, [path]) {
-    const inputName = descriptorOf(path) === 0 ? "standard input" : path;
-    const pipedBytes = await readIfPiped(ctl, path, inputName);
-    const keys = (): AsyncIterable<NumberedLine> =>
-      keysOf(inputName, pipedBytes ?? streamUserBytes(path));
-    // The whole input is parsed first, so that a mistake in it is found before anything is written.
-    let total = 0;
-    for await (const _ of keys()) total++;
-    if (total === 0) throw new QuorateError("configuration", `${inputName} has no keys`);
+    const { overwrite: overwrites, "drop-leases": dropsLeases, "show-keys": keysMax } = ctl.flags;
+    const lines = await openKeyFile(ctl.input, path);
     const client = await ctl.client();
-    let written = 0;
-    const failures: Failure[] = [];
-    const put = async (line: NumberedLine): Promise<void> => {
-      try {
-        await client.kv.put(line.key, line.value);
-        written++;
-      } catch (thrown) {
-        failures.push({ line, thrown });
-      }
+    const [skipped, outcomes] = [new Tally<Skip["action"]>(keysMax), new Tally<Outcome>(keysMax)];
+    const options: WriteOptions = {
+      client,
+      dropsLeases,
+      forcesLargePuts: overwrites,
+      signal: ctl.io.signal,
+      onOutcome: ({ key }, outcome) => outcomes.add(outcome, key),
     };
+    const rules = { overwrites, dropsLeases, deletesNew: false };
     try {
-      for await (const batch of batchesOf(keys())) {
-        await Promise.all(batch.map(put));
-        const [first] = failures.sort((a, b) => a.line.number - b.line.number);
-        if (first !== undefined) throw first.thrown;
+      using progress = startProgressLine(ctl.io, "Compared");
+      const batch = new Batch();
+      for await (const decision of decisionsOf(client, lines, rules)) {
+        progress.count();
+        if (isStep(decision)) await writeSteps(options, batch.add(decision) ?? []);
+        else skipped.add(decision.action, decision.key);
       }
-      if (written !== total)
-        throw new QuorateError("aborted", `${inputName} changed while it was read`);
+      await writeSteps(options, batch.steps);
     } catch (thrown) {
-      ctl.warn(failureText(inputName, written, total, failures));
+      const written = keysText(countOf(outcomes.groups, "done"));
+      ctl.warn(`Stopped after writing at least ${written}. To continue, repeat the command.`);
       throw thrown;
     }
-    ctl.print(`${written} keys written\n`);
+    ctl.print(resultText(skipped.groups, outcomes.groups));
+    const isComplete =
+      countOf(skipped.groups, "keepChanged", "leaseEnded") === 0 && isAllDone(outcomes.groups);
+    return isComplete ? Exit.success : Exit.incomplete;
   },
 });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { type Key, prefixEnd, toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { plainQuery } from "../../../src/mvcc/range.ts";
-import { keyOf, valueOf } from "../../../src/mvcc/record.ts";
+import { keyOf, leaseOf, valueOf } from "../../../src/mvcc/record.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
@@ -27,7 +27,7 @@ const ROWS_PER_READ = 500;
 export const COMMAND = command({
   usage: "FILE",
   about:
-    "Prints the keys of a snapshot with their values, each as a line of JSON. 'quorate ctl load' writes such lines to a cluster.\nLeases are omitted. FILE and --log mean the same as in 'snapshot restore'. The command unpacks the data in the folder for\ntemporary files (TMPDIR).",
+    "Prints the keys of a snapshot with their values, each as a line of JSON. 'quorate ctl load' writes such lines to a cluster.\nKeys with a lease are marked. FILE and --log mean the same as in 'snapshot restore'. The command unpacks the data in the\nfolder for temporary files (TMPDIR).",
   flags: {
     prefix: flag.text("", "print only the keys with this prefix (default: all keys)", {
       placeholder: "PREFIX",
@@ -69,7 +69,7 @@ async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
     if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
     if (from === first && found.rows.length === 0) io.stderr.write("no keys found\n");
     const lines = found.rows.map((row) =>
-      toKeyLine(Buffer.from(keyOf(row), "latin1"), valueOf(row)),
+      toKeyLine(Buffer.from(keyOf(row), "latin1"), valueOf(row), leaseOf(row) !== 0n),
     );
     if (!io.stdout.write(lines.join(""))) await once(io.stdout, "drain");
     const last = found.rows.at(-1);

@@ -1,5 +1,6 @@
 /** Declares `quorate ctl undo`, which brings a key or a prefix back to a past revision. */
 import * as flag from "../../../../src/process/flag.ts";
+import { SHOW_KEYS_FLAG } from "../changes/report.ts";
 import { type Context, command } from "../context.ts";
 import { badArgs } from "../exit.ts";
 import { keyOf, LITERAL_FLAG, pointOf } from "../past.ts";
@@ -36,9 +37,7 @@ const FLAGS = {
   ),
   "dry-run": flag.boolean(false, "print the plan, and write nothing"),
   yes: flag.boolean(false, "write without asking", { short: "y" }),
-  "show-keys": flag.integer(10, "maximum number of keys to list in each part of the plan", {
-    min: 0,
-  }),
+  ...SHOW_KEYS_FLAG,
   ...LITERAL_FLAG,
 };
 

@@ -6,9 +6,9 @@ import { appendFile, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { toKeyLine } from "../../base/key-lines.ts";
+import type { Step } from "../changes/compare.ts";
+import { keysText } from "../changes/report.ts";
 import { messageOf } from "../exit.ts";
-import type { Step } from "./plan.ts";
-import { keysText } from "./report.ts";
 
 export class Leftovers {
   #path: string | null = null;
@@ -26,7 +26,7 @@ export class Leftovers {
     if (this.#problem !== null)
       return `Could not save the unwritten values in ${where}: ${this.#problem}`;
     if (this.#path === null) return null;
-    return `In case the revision is compacted, ${where} has the ${keysText(this.#count)} not written, for 'quorate ctl load'. Unlike undo, load overwrites later changes and drops leases. Delete the file when you no longer need it.`;
+    return `In case the revision is compacted, ${where} has the ${keysText(this.#count)} not written, for 'quorate ctl load'. Delete the file when you no longer need it.`;
   }
 
   /** Appends the values of these planned writes to the file. Never rejects, so that it cannot hide the error of the writes. */
@@ -35,7 +35,7 @@ export class Leftovers {
     if (puts.length === 0 || this.#problem !== null) return;
     try {
       this.#path ??= join(await mkdtemp(join(tmpdir(), "quorate-undo-")), "keys.jsonl");
-      const lines = puts.map(({ key, value }) => toKeyLine(key, value));
+      const lines = puts.map(({ key, value, lease }) => toKeyLine(key, value, lease !== 0n));
       await appendFile(this.#path, lines.join(""), { mode: 0o600 });
       this.#count += puts.length;
     } catch (thrown) {

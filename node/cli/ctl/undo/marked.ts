@@ -5,7 +5,7 @@
 import { isMarkedForDeletion } from "../../../../src/reports/kubernetes/deletion-mark.ts";
 import type { Scope } from "../../../../src/reports/past-revision.ts";
 import { shownKey } from "../../../../src/reports/report.ts";
-import type { Step } from "./plan.ts";
+import type { UndoStep } from "./plan.ts";
 import type { MarkedObjects } from "./report.ts";
 
 const VERSIONS_MAX = 200;
@@ -13,9 +13,9 @@ const VERSIONS_MAX = 200;
 export class MarkedObjectFinder {
   #count = 0;
   /** The marked object whose value was written at the lowest revision. */
-  #oldest: Pick<Step, "key" | "pastRevision"> | null = null;
+  #oldest: Pick<UndoStep, "key" | "pastRevision"> | null = null;
 
-  async add({ key, value, pastRevision }: Step): Promise<void> {
+  async add({ key, value, pastRevision }: UndoStep): Promise<void> {
     if (!(await isMarkedForDeletion(value))) return;
     this.#count++;
     if (pastRevision < (this.#oldest?.pastRevision ?? Number.POSITIVE_INFINITY))

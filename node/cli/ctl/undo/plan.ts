@@ -9,15 +9,18 @@ import { toKey } from "../../../../src/base/bytes.ts";
 import { keyAfter } from "../../../../src/client/bytes.ts";
 import { CompactedError } from "../../../../src/client/client.ts";
 import type { Scope } from "../../../../src/reports/past-revision.ts";
+import {
+  decide,
+  isStep,
+  type Rules,
+  type Skip,
+  type Step,
+  type Wanted,
+} from "../changes/compare.ts";
+import { GroupSize } from "../changes/read.ts";
 
 /** What the user has allowed besides bringing back deleted keys. */
-export interface Choices {
-  /** --overwrite: overwrite keys that were changed or recreated after the target revision. */
-  readonly overwrites: boolean;
-  /** --delete-new: delete keys that were created after the target revision. */
-  readonly deletesNew: boolean;
-  /** --drop-leases: bring back keys whose lease has ended, without a lease. */
-  readonly dropsLeases: boolean;
+export interface Choices extends Rules {
   /** --retake-locks: bring back the keys of locks and elections. */
   readonly retakesLocks: boolean;
   /** --skip-leased: leave out the deleted keys whose lease is still alive. */
@@ -26,28 +29,18 @@ export interface Choices {
   readonly deletion: number | null;
 }
 
-/** A planned write. It may happen only if the key is still at `modRevision`, which is 0 for a key that does not exist. */
-export interface Step {
-  readonly action: "recreate" | "overwrite" | "delete";
-  readonly key: Uint8Array;
-  /** Empty for a deletion. */
-  readonly value: Uint8Array;
-  readonly lease: bigint;
-  readonly modRevision: number;
+export interface UndoStep extends Step {
   /** The revision at which the value was written; 0 for a deletion. */
   readonly pastRevision: number;
 }
 
-/**
- * A key that `undo` leaves as it is. `action` gives the reason: "same" means that there is nothing to undo, and each of the
- * others that one of the `Choices` rules the write out.
- */
-export interface Skip {
-  readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded" | "lock" | "leased";
+/** A key with a lease that one of the `Choices` leaves deleted. */
+interface LeasedSkip {
+  readonly action: "lock" | "leased";
   readonly key: Uint8Array;
 }
 
-export type Decision = Step | Skip;
+export type Decision = UndoStep | Skip | LeasedSkip;
 
 /** The past row and the present row of one key. At least one of the two rows exists. */
 interface Pair {
@@ -56,18 +49,7 @@ interface Pair {
   readonly present: KeyValue | undefined;
 }
 
-/**
- * The target size of one read. The API cannot limit a read in bytes, so the planner chooses the number of keys from the largest
- * value in the previous read.
- */
-const READ_BYTES = 4 * 1024 * 1024;
-const READ_KEYS_FIRST = 4;
-const READ_KEYS_MAX = 64;
 const KNOWN_LEASES_MAX = 10_000;
-
-export function isStep(decision: Decision): decision is Step {
-  return "value" in decision;
-}
 
 export class Planner {
   readonly #scope: Scope;
@@ -76,8 +58,7 @@ export class Planner {
   readonly #choices: Choices;
   /** A cache of whether each lease still exists. */
   readonly #leases = new Map<bigint, Promise<boolean>>();
-  /** The number of keys in the next group. */
-  #groupSize = READ_KEYS_FIRST;
+  readonly #groupSize = new GroupSize();
   /** The last key that has a decision. */
   #lastKey: Uint8Array | null = null;
   /** The last key that the plan covers, if a compaction interrupted the planning. Otherwise null. */
@@ -98,7 +79,7 @@ export class Planner {
       let group: Pair[] = [];
       for await (const pair of this.#pairs()) {
         group.push(pair);
-        if (group.length >= this.#groupSize) {
+        if (group.length >= this.#groupSize.keys) {
           yield* await this.#decideAll(group);
           group = [];
         }
@@ -148,14 +129,7 @@ export class Planner {
       differing.every(({ key }) => pastByKey.has(toKey(key))),
       "two reads at one revision have the same keys",
     );
-    const sizes = [...pastByKey.values(), ...presentByKey.values()].map(
-      ({ value }) => value.length,
-    );
-    if (sizes.length > 0) {
-      // The next group may be twice as large, as long as values of the largest size seen here add up to about `READ_BYTES`.
-      const fitting = Math.ceil(READ_BYTES / Math.max(1, ...sizes));
-      this.#groupSize = Math.min(READ_KEYS_MAX, 2 * this.#groupSize, fitting);
-    }
+    this.#groupSize.adaptTo([...pastByKey.values(), ...presentByKey.values()]);
     const decisions = await Promise.all(
       group.map((pair) =>
         this.#decide({
@@ -185,35 +159,19 @@ export class Planner {
   }
 
   async #decide({ key, past, present }: Pair): Promise<Decision> {
-    const { overwrites, deletesNew, dropsLeases, retakesLocks, skipsLeased } = this.#choices;
-    const modRevision = present?.modRevision ?? 0;
-    if (past === undefined)
-      return deletesNew
-        ? {
-            action: "delete",
-            key,
-            value: new Uint8Array(),
-            lease: 0n,
-            modRevision,
-            pastRevision: 0,
-          }
-        : { action: "keepNew", key };
+    const choices = this.#choices;
+    if (past === undefined) return withPastRevision(decide(key, past, present, choices), 0);
     if (isSameVersion(past, present)) return { action: "same", key };
-    if (present === undefined && isLock(past) && !retakesLocks) return { action: "lock", key };
+    if (present === undefined && isLock(past) && !choices.retakesLocks)
+      return { action: "lock", key };
     const hasLeaseEnded = past.lease !== 0n && !(await this.#leaseExists(past.lease));
-    if (present !== undefined) {
-      const isEqual = Buffer.compare(past.value, present.value) === 0;
-      // A different lease counts as a change only if the past lease still exists, so that the key could get it back.
-      if (isEqual && (hasLeaseEnded || past.lease === present.lease))
-        return { action: "same", key };
-      if (!overwrites && !this.#isSingleKeyWrittenOnce(past, present))
-        return { action: "keepChanged", key };
-    }
-    if (hasLeaseEnded && !dropsLeases) return { action: "leaseEnded", key };
-    const action = present === undefined ? "recreate" : "overwrite";
-    const lease = hasLeaseEnded ? 0n : past.lease;
-    if (action === "recreate" && lease !== 0n && skipsLeased) return { action: "leased", key };
-    return { action, key, value: past.value, lease, modRevision, pastRevision: past.modRevision };
+    const wanted: Wanted = { value: past.value, lease: hasLeaseEnded ? "ended" : past.lease };
+    const overwrites =
+      choices.overwrites || (present !== undefined && this.#isSingleKeyWrittenOnce(past, present));
+    const decision = decide(key, wanted, present, { ...choices, overwrites });
+    if (decision.action === "recreate" && decision.lease !== 0n && choices.skipsLeased)
+      return { action: "leased", key };
+    return withPastRevision(decision, past.modRevision);
   }
 
   /**
@@ -235,6 +193,10 @@ export class Planner {
     this.#leases.set(lease, doesExist);
     return doesExist;
   }
+}
+
+function withPastRevision(decision: Step | Skip, pastRevision: number): Decision {
+  return isStep(decision) ? { ...decision, pastRevision } : decision;
 }
 
 /** Given the next row of each list, returns the pair for the lower key. Returns null if both lists have ended. */

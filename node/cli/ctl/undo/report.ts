@@ -3,17 +3,19 @@
  * do, and `UndoResult` says what it did. Both are printed as JSON, or as the text that this file builds.
  */
 import { timeText } from "../../../../src/base/time-text.ts";
-import { type ShownKey, shownKey } from "../../../../src/reports/report.ts";
+import type { ShownKey } from "../../../../src/reports/report.ts";
+import {
+  countOf,
+  groupLines,
+  type Groups,
+  type KeyGroup,
+  keysText,
+  OUTCOME_TITLES,
+  textOf,
+  type Titles,
+} from "../changes/report.ts";
+import type { Outcome } from "../changes/write.ts";
 import type { Decision } from "./plan.ts";
-import type { Outcome } from "./write.ts";
-
-export interface KeyGroup {
-  readonly count: number;
-  /** The first keys of the group, up to --show-keys. */
-  readonly keys: readonly ShownKey[];
-}
-
-type Groups<Name extends string> = Readonly<Partial<Record<Name, KeyGroup>>>;
 
 export interface ShownDeletion {
   readonly revision: number;
@@ -77,32 +79,6 @@ export interface UndoResult {
   readonly savedFile: string | null;
 }
 
-/** Counts keys in named groups, and keeps the first `keysMax` keys of each group. */
-export class Tally<Name extends string> {
-  readonly groups: Partial<Record<Name, { count: number; keys: ShownKey[] }>> = {};
-  readonly #keysMax: number;
-
-  constructor(keysMax: number) {
-    this.#keysMax = keysMax;
-  }
-
-  add(name: Name, key: Uint8Array): void {
-    const group = (this.groups[name] ??= { count: 0, keys: [] });
-    if (group.count++ < this.#keysMax) group.keys.push(shownKey(key));
-  }
-}
-
-export function countOf<Name extends string>(groups: Groups<Name>, ...names: Name[]): number {
-  return names.reduce((sum, name) => sum + (groups[name]?.count ?? 0), 0);
-}
-
-export function keysText(count: number): string {
-  return `${count} ${count === 1 ? "key" : "keys"}`;
-}
-
-/** The title of each group. `#` stands for the number of keys. */
-type Titles<Name extends string> = readonly (readonly [Name, string])[];
-
 const PLAN_TITLES: Titles<Decision["action"]> = [
   ["recreate", "Recreate # deleted since then"],
   ["overwrite", "Overwrite # changed since then"],
@@ -119,13 +95,6 @@ const LIVE_LEASE_TITLES: Titles<"withLiveLease"> = [
     "withLiveLease",
     "Warning: this recreates # with a live lease, whose client may have released a lock (see --skip-leased)",
   ],
-];
-
-const OUTCOME_TITLES: Titles<Outcome> = [
-  ["changedMeanwhile", "Kept # that another client changed after the plan was made"],
-  ["leaseEnded", "Skipped # whose lease ended after the plan was made (see --drop-leases)"],
-  ["tooLarge", "Could not write # within the member's --max-request-bytes"],
-  ["noSpace", "Found no space for #"],
 ];
 
 export function planText(report: UndoPlan): string {
@@ -207,21 +176,4 @@ function deletionText({ revision, count, unixMs, by }: ShownDeletion): string {
   // Round up to a whole second, as `history` does.
   const time = unixMs === null ? "" : ` at ${timeText(unixMs + 999)}`;
   return `revision ${revision}${time}: ${keysText(count)}${by === null ? "" : ` (${by})`}`;
-}
-
-function groupLines<Name extends string>(titles: Titles<Name>, groups: Groups<Name>): string[] {
-  return titles.flatMap(([name, title]) => {
-    const group = groups[name];
-    if (group === undefined) return [];
-    const more = group.count - group.keys.length;
-    return [
-      `${title.replace("#", keysText(group.count))}:`,
-      ...group.keys.map(({ text }) => `  ${text}`),
-      ...(more > 0 ? [`  and ${more} more (see --show-keys)`] : []),
-    ];
-  });
-}
-
-function textOf(lines: readonly (string | null)[]): string {
-  return lines.flatMap((line) => (line === null ? [] : `${line}\n`)).join("");
 }

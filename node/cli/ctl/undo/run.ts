@@ -20,24 +20,22 @@ import {
   type Scope,
 } from "../../../../src/reports/past-revision.ts";
 import { shownKey } from "../../../../src/reports/report.ts";
-import { CLEAR_LINE } from "../../base/command-io.ts";
+import { isStep, type Step } from "../changes/compare.ts";
+import { countOf, isAllDone, keysText, startProgressLine, Tally } from "../changes/report.ts";
+import { type Outcome, writeSteps } from "../changes/write.ts";
 import { badArgs, CtlError, Exit } from "../exit.ts";
 import type { UndoContext } from "./command.ts";
 import { Leftovers } from "./leftovers.ts";
 import { MarkedObjectFinder } from "./marked.ts";
-import { type Decision, isStep, Planner, type Step } from "./plan.ts";
+import { type Decision, Planner } from "./plan.ts";
 import {
-  countOf,
-  keysText,
   planText,
   resultText,
   type ShownDeletion,
-  Tally,
   type UndoPlan,
   type UndoResult,
 } from "./report.ts";
 import { Spool } from "./spool.ts";
-import { type Outcome, writeSteps } from "./write.ts";
 
 /**
  * The revision to go back to, and how it was chosen. `UndoPlan` describes each field. There are three cases:
@@ -65,9 +63,6 @@ const NO_OTHER_DELETIONS = {
   earlierDeletions: null,
   searchedFrom: null,
 };
-
-/** The number of keys between two updates of the progress line. */
-const PROGRESS_KEYS = 500;
 
 /** Resolves with the exit code. `point` is the value of --revision or --at, or null if neither is given. */
 export async function undo(
@@ -186,7 +181,7 @@ async function makePlan(
   const leased = new Tally<"recreate">(flags["show-keys"]);
   // Kubernetes would again delete the objects that come back marked for deletion, so the plan reports them.
   const marked = new MarkedObjectFinder();
-  using progress = startProgressLine(ctl, "Compared");
+  using progress = startProgressLine(ctl.io, "Compared");
   for await (const decision of planner.decisions()) {
     tally.add(decision.action, decision.key);
     progress.count();
@@ -256,7 +251,7 @@ async function write(
 ): Promise<void> {
   const tally = new Tally<Outcome>(ctl.flags["show-keys"]);
   const leftovers = new Leftovers();
-  const progress = startProgressLine(ctl, "Processed");
+  const progress = startProgressLine(ctl.io, "Processed");
   const failures: unknown[] = [];
   // The revision with which the user can undo this undo. If it cannot be read, nothing is written, but the values are saved.
   const revisionBefore = await readRevision(client, range, signal).catch((thrown: unknown) => {
@@ -315,26 +310,13 @@ function isComplete(
 ): boolean {
   const keptNewCount = isPrefix ? 0 : countOf(keysByAction, "keepNew");
   const skippedCount = countOf(keysByAction, "keepChanged", "leaseEnded") + keptNewCount;
-  const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
   // The keys of locks are skipped without --retake-locks. If a deletion had such keys and there was nothing else to write (so
   // `result` is null), the user must have meant a different deletion.
   const undoesDeletion = (deletion ?? onlyDeletion) !== null;
   const isWrongDeletion = undoesDeletion && result === null && keysByAction.lock !== undefined;
   // If a compaction interrupted the planning, the plan lacks the keys after `cutAfter`.
   const coversAllKeys = cutAfter === null;
-  return skippedCount === 0 && isAllDone && coversAllKeys && !isWrongDeletion;
-}
-
-/** Shows a line such as "Compared 1500 keys" on the terminal. `count` adds one key, and disposing clears the line. */
-function startProgressLine({ io }: UndoContext, verb: string): Disposable & { count(): void } {
-  let keys = 0;
-  const show = (text: string): void => {
-    if (io.isTerminal && keys >= PROGRESS_KEYS) io.stderr.write(CLEAR_LINE + text);
-  };
-  return {
-    count() {
-      if (++keys % PROGRESS_KEYS === 0) show(`${verb} ${keys} keys`);
-    },
-    [Symbol.dispose]: () => show(""),
-  };
+  return (
+    skippedCount === 0 && isAllDone(result?.outcomes ?? {}) && coversAllKeys && !isWrongDeletion
+  );
 }

@@ -7,13 +7,11 @@ import { type FileHandle, open, unlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
+import type { Step } from "../changes/compare.ts";
+import { Batch } from "../changes/write.ts";
 import { CtlError, Exit, messageOf } from "../exit.ts";
-import type { Step } from "./plan.ts";
 
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
-/** With these two limits, a batch fits into one transaction under a member's default limits. */
-const BATCH_STEPS_MAX = 128;
-const BATCH_BYTES_MAX = 1024 * 1024;
 
 export class Spool implements AsyncDisposable {
   /** For each batch, its serialized steps if it is in memory, or its length in bytes if it is in the file. */
@@ -22,16 +20,11 @@ export class Spool implements AsyncDisposable {
   #serializedBytes = 0;
   #file: FileHandle | null = null;
   /** The batch that is still being filled. It is not in `#batches` yet. */
-  #current: Step[] = [];
-  #currentBytes = 0;
+  readonly #current = new Batch();
 
   async add(step: Step): Promise<void> {
-    // A transaction has each key twice: in the comparison and in the write.
-    const bytes = 2 * step.key.length + step.value.length;
-    if (this.#current.length === BATCH_STEPS_MAX || this.#currentBytes + bytes > BATCH_BYTES_MAX)
-      await this.#finishBatch();
-    this.#current.push(step);
-    this.#currentBytes += bytes;
+    const full = this.#current.add(step);
+    if (full !== null) await this.#keep(full);
   }
 
   async *batches(): AsyncGenerator<readonly Step[], void, undefined> {
@@ -44,18 +37,15 @@ export class Spool implements AsyncDisposable {
       }
       yield deserialize(bytes) as Step[];
     }
-    if (this.#current.length > 0) yield this.#current;
+    if (this.#current.steps.length > 0) yield this.#current.steps;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#file?.close();
   }
 
-  async #finishBatch(): Promise<void> {
-    if (this.#current.length === 0) return;
-    const bytes = serialize(this.#current);
-    this.#current = [];
-    this.#currentBytes = 0;
+  async #keep(steps: readonly Step[]): Promise<void> {
+    const bytes = serialize(steps);
     this.#serializedBytes += bytes.length;
     if (this.#serializedBytes <= MEMORY_BYTES_MAX) {
       this.#batches.push(bytes);

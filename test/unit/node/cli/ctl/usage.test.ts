@@ -160,28 +160,6 @@ describe("quorate ctl with a member", () => {
     assert.equal((await ctl("del dry/ --prefix --prev-kv")).stdout, withValues.stdout);
   });
 
-  it("load counts the keys that it wrote, and names the line that is too large", async () => {
-    const line = (_: unknown, at: number): string =>
-      JSON.stringify({ key: `load/${at + 1}`, value: "x".repeat(at === 40 ? 3e6 : 1) });
-    const { code, stderr } = await ctl("load -", Array.from({ length: 100 }, line).join("\n"));
-    const count = /"Count" : (\d+)/.exec((await ctl("get load/ --prefix -w fields")).stdout)?.[1];
-    assert.equal(code, Exit.error);
-    assert.match(
-      stderr,
-      new RegExp(`^${count} of 100 keys were written\\. .*line 41 .*load/41\\.`),
-    );
-  });
-
-  it("load sends a key's next line only after the one before is written, so that the last wins", async () => {
-    const load = async (...values: string[]): Promise<[number, string]> => {
-      const lines = values.map((value) => JSON.stringify({ key: "twice", value }));
-      const { code } = await ctl("load -", lines.join("\n"));
-      return [code, (await ctl("get twice --print-value-only")).stdout];
-    };
-    assert.deepEqual(await load("first", "last"), [Exit.success, "last\n"]);
-    assert.deepEqual(await load("x".repeat(3e6), "too early"), [Exit.error, "last\n"]);
-  });
-
   it("put stops reading a value that the member would reject", async () => {
     const { code, stderr } = await ctl("put huge", "x".repeat(17 * 1024 * 1024));
     assert.equal(code, Exit.error);

@@ -1,5 +1,5 @@
 /**
- * Carries out the plan of `quorate ctl undo` in transactions. A step of the plan is one put or deletion, which happens only if
+ * Carries out a plan in transactions. A step of the plan is one put or deletion, which happens only if
  * its key is unchanged since the plan was made. So sending a step twice does no harm.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,7 +7,7 @@ import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
 import { type Client, ClientError, compare, op } from "../../../../src/client/client.ts";
 import { retryPauseMs } from "../../../../src/client/retry.ts";
 import { isTooLarge } from "../too-large.ts";
-import type { Step } from "./plan.ts";
+import type { Step } from "./compare.ts";
 
 /** What became of a step. `done` also covers a step that another run of the command has carried out. */
 export type Outcome = "done" | "changedMeanwhile" | "leaseEnded" | "tooLarge" | "noSpace";
@@ -15,14 +15,37 @@ export type Outcome = "done" | "changedMeanwhile" | "leaseEnded" | "tooLarge" | 
 /** Writing fails after this many attempts in a row in which no step got an outcome. */
 const ATTEMPTS_MAX = 4;
 const PARALLEL_READS = 16;
+/** With these two limits, a batch fits into one transaction under a member's default limits. */
+const BATCH_STEPS_MAX = 128;
+const BATCH_BYTES_MAX = 1024 * 1024;
 
 export interface WriteOptions {
   readonly client: Client;
   /** `--drop-leases`: a key whose lease has ended is written without a lease, instead of being skipped. */
   readonly dropsLeases: boolean;
+  /** Whether a put that is too large only because of its comparison is sent without it, and so replaces any change. */
+  readonly forcesLargePuts?: boolean;
   /** Takes effect between transactions, so that the outcome of each is known. */
   readonly signal: AbortSignal;
   readonly onOutcome: (step: Step, outcome: Outcome) => void;
+}
+
+/** Collects the steps for one call of `writeSteps`. No key may be added twice. */
+export class Batch {
+  steps: Step[] = [];
+  #bytes = 0;
+
+  /** If the step does not fit, it begins a new batch, and the full one is returned. */
+  add(step: Step): readonly Step[] | null {
+    // A transaction has each key twice: in the comparison and in the write.
+    const bytes = 2 * step.key.length + step.value.length;
+    const isFull = this.steps.length === BATCH_STEPS_MAX || this.#bytes + bytes > BATCH_BYTES_MAX;
+    const full = isFull && this.steps.length > 0 ? this.steps : null;
+    if (full !== null) [this.steps, this.#bytes] = [[], 0];
+    this.steps.push(step);
+    this.#bytes += bytes;
+    return full;
+  }
 }
 
 /** Writes the steps, and calls `onOutcome` once for each. If this function rejects, some steps may not have been reported. */
@@ -92,12 +115,23 @@ async function writeInHalves(
     return;
   }
   // This step alone causes the error.
-  if (isTooLarge(error)) options.onOutcome(step, "tooLarge");
+  if (isTooLarge(error)) options.onOutcome(step, await writeLarge(options, step));
   else if (error.is("noSpace")) options.onOutcome(step, "noSpace");
   else if (error.is("leaseNotFound") && step.lease !== 0n) {
     if (options.dropsLeases) await writeSteps(options, [{ ...step, lease: 0n }]);
     else options.onOutcome(step, "leaseEnded");
   } else throw error;
+}
+
+async function writeLarge(options: WriteOptions, step: Step): Promise<Outcome> {
+  if (options.forcesLargePuts !== true || step.action === "delete") return "tooLarge";
+  try {
+    await options.client.kv.put(step.key, step.value, { lease: step.lease });
+    return "done";
+  } catch (thrown) {
+    if (isTooLarge(thrown)) return "tooLarge";
+    throw thrown;
+  }
 }
 
 /** Reports the steps whose keys have changed since the plan, and returns the others. */
