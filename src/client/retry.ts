@@ -56,7 +56,7 @@ export function isTokenRejected(text: string, lacksToken = false): boolean {
   );
 }
 
-/** Errors after which a proposal may still be applied. */
+/** Errors after which a write may have been applied, or may still be. */
 const UNKNOWN_OUTCOME_TEXTS: ReadonlySet<string> = new Set([
   API_ERRORS.stopped.text,
   API_ERRORS.leaderChanged.text,
@@ -67,16 +67,23 @@ const UNKNOWN_OUTCOME_TEXTS: ReadonlySet<string> = new Set([
   API_ERRORS.timeoutLeaderTransfer.text,
   API_ERRORS.requestCancelled.text,
   API_ERRORS.canceled.text,
+  // If a write passes etcd's first check of the quota but not the second, etcd applies it and returns this error.
+  API_ERRORS.noSpace.text,
+  // grpc-js reports a malformed response with these texts, and the code "unimplemented".
+  "No message received",
+  "Too many responses received",
 ]);
 
-/** Codes with which a server rejects a request without executing it. */
+/**
+ * Codes with which a server rejects a request without executing it. "outOfRange" is not among them, because a member also sends it
+ * if it has applied a write and cannot send the response.
+ */
 const NOT_EXECUTED_CODES: ReadonlySet<ErrorCode> = new Set([
   "invalidArgument",
   "notFound",
   "alreadyExists",
   "permissionDenied",
   "failedPrecondition",
-  "outOfRange",
   "unimplemented",
   "unauthenticated",
 ] as const);
@@ -126,19 +133,23 @@ export function decideRetry(
 
 /** Returns whether a failed write may have been applied, or may still be. */
 export function isOutcomeUnknown(kind: CallKind, failure: Failure): boolean {
-  if (kind !== "write" || !failure.sent || NOT_EXECUTED_CODES.has(failure.code)) return false;
+  if (kind !== "write" || !failure.sent) return false;
   if (UNKNOWN_OUTCOME_TEXTS.has(failure.text)) return true;
+  if (NOT_EXECUTED_CODES.has(failure.code)) return false;
   // Any other error from a member is definite. An error that is not from a member says nothing about the write.
   return !failure.text.startsWith("etcdserver: ") && !isSidelined(failure.text);
 }
 
 /**
  * Returns whether to send a write again whose condition lets only one copy succeed. That is worthwhile after an unknown outcome,
- * except for "resourceExhausted", because a request that is too large would fail again.
+ * except if the request or its response was too large, or the store is full, because it would fail again.
  */
 export function mayResend(thrown: unknown): thrown is ClientError {
   return (
-    thrown instanceof ClientError && thrown.outcomeUnknown && thrown.code !== "resourceExhausted"
+    thrown instanceof ClientError &&
+    thrown.outcomeUnknown &&
+    thrown.code !== "resourceExhausted" &&
+    thrown.code !== "outOfRange"
   );
 }
 

@@ -24,8 +24,9 @@ function transport(code: ErrorCode, text: string): Failure {
   return { code, text, sent: !provesUnsent(text) };
 }
 
-/** Errors of etcd after which a proposal may still be applied. */
+/** Errors of etcd after which a write may have been applied, or may still be. */
 const OPEN: ReadonlySet<ApiErrorName> = new Set([
+  "noSpace",
   "stopped",
   "leaderChanged",
   "timeout",
@@ -133,6 +134,11 @@ describe("isOutcomeUnknown", () => {
     assert.ok(isOutcomeUnknown("write", transport("resourceExhausted", "Received message larger")));
     assert.ok(!isOutcomeUnknown("write", transport("unavailable", "No connection established")));
     assert.ok(!isOutcomeUnknown("write", transport("unimplemented", "unknown service")));
+  });
+
+  it("is true if grpc-js rejects the response of a write", () => {
+    for (const text of ["No message received", "Too many responses received"])
+      assert.ok(isOutcomeUnknown("write", transport("unimplemented", text)), text);
   });
 
   it("is always false for a read", () => {
