@@ -1,5 +1,7 @@
 /** `quorate ctl` on a terminal: prompts, passwords, and the effect of Ctrl-C, Ctrl-D and a closed window. */
 import assert from "node:assert/strict";
+import { symlinkSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { Cluster, MAIN } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
@@ -147,10 +149,15 @@ describe("quorate ctl on a terminal", () => {
     assert.equal((await preview.end()).code, 0);
   });
 
-  it("warns that a value with spaces needs quotes", async () => {
+  it("says that a value with spaces needs quotes, and as etcdctl stores the first word", async () => {
     const terminal = ctl("put greeting hello world");
-    await terminal.shows("Quote a value that has spaces");
-    assert.equal((await terminal.end()).code, 0);
+    await terminal.shows("Quote an argument that has spaces");
+    assert.equal((await terminal.end()).code, 128);
+    const link = join(cluster.folder, "etcdctl");
+    symlinkSync(MAIN, link);
+    const lenient = onTerminal(`"${process.execPath}" "${link}" put greeting hello world`);
+    await lenient.shows("Quote a value that has spaces");
+    assert.equal((await lenient.end()).code, 0);
   });
 
   it("prompts for each part of a transaction", async () => {

@@ -10,6 +10,7 @@ import { type Context, command, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { roleText } from "./role.ts";
+import { actsAsEtcdTool } from "./strictness.ts";
 
 const INTERACTIVE = {
   interactive: flag.boolean(
@@ -19,7 +20,14 @@ const INTERACTIVE = {
 };
 
 async function readNewPassword(ctl: Context<typeof INTERACTIVE>, user: string): Promise<string> {
-  if (!ctl.flags.interactive) return await ctl.input.word();
+  if (!ctl.flags.interactive) {
+    // etcdctl silently takes only the first word.
+    const [word = "", ...more] = await ctl.input.words();
+    if (more.length === 0 || actsAsEtcdTool()) return word;
+    throw badArgs(
+      "with --interactive=false, a password cannot have spaces. Remove that flag, and give the password twice",
+    );
+  }
   const first = await ctl.input.password(`Password of ${user}: `, "new");
   if (first === "") throw badArgs("empty password");
   const prompt = `Type password of ${user} again for confirmation: `;

@@ -36,6 +36,8 @@ interface Declaration<OwnFlags extends FlagTable, Usage extends string, Args> ex
    * With `completes`, a signal is the normal way to end the command, and `run` decides the exit code.
    */
   readonly atSignal?: "cleansUp" | "completes";
+  /** Set if `run` checks the number of arguments, because it has messages of its own, or takes a program with its arguments. */
+  readonly countsArguments?: true;
   /** Runs the command, and resolves with the exit code. No result means 0. */
   readonly run: (ctl: Context<OwnFlags>, args: Args) => Promise<number | void> | void;
 }
@@ -46,7 +48,7 @@ export type CtlCommand = Declaration<FlagTable, string, readonly string[]> & {
 
 /**
  * Declares a command. `misuse` is etcdctl's error message for more or fewer arguments than `usage` names. Without `misuse`, the
- * arguments are not counted, and the command gets all that were typed. Some commands need that, because etcdctl ignores their
+ * command may get fewer arguments, and under the name etcdctl also more. Some commands need that, because etcdctl ignores their
  * extra arguments, or has several messages for them.
  */
 export function command<

@@ -1,6 +1,12 @@
 /** Runs `quorate ctl`, which has etcdctl's commands, arguments, output, and exit codes, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/error.ts";
-import { findCommand, fitsUsage, flagWarnings, HELP_FLAG } from "../../../src/process/command.ts";
+import {
+  findCommand,
+  fitsUsage,
+  flagWarnings,
+  HELP_FLAG,
+  operandsOf,
+} from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
 import { variablesOf } from "../base/variables.ts";
@@ -8,6 +14,7 @@ import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { parseLine } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
+import { rejectExtraArguments } from "./strictness.ts";
 import { commandOrHelp, ctlWith, type Tool } from "./tool.ts";
 
 /**
@@ -68,9 +75,11 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
     // Scripts that were written for etcd's tools often read standard error too, so only a terminal gets these warnings.
     if (io.isTerminal)
       for (const text of flagWarnings({ ...command, flags: table }, given)) context.warn(text);
-    // `misuse` is etcdctl's message for a wrong number of arguments. A command without it takes any number.
+    // `misuse` is etcdctl's message for a wrong number of arguments.
     if (command.misuse !== undefined && !fitsUsage(command, line.args))
       throw badArgs(command.misuse);
+    if (command.countsArguments !== true)
+      rejectExtraArguments(command.words, line.args, operandsOf(command).max);
     // A signal may have arrived while the modules were loaded.
     io.signal.throwIfAborted();
     const running = Promise.resolve(command.run(context, line.args));

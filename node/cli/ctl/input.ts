@@ -32,10 +32,10 @@ export class Input {
     return isWhole ? text : null;
   }
 
-  /** Reads a line, and returns its first word, or an empty string if it has none. */
-  async word(): Promise<string> {
+  /** Reads a line, and returns its words. */
+  async words(): Promise<readonly string[]> {
     const { text } = await this.#lineOrRest();
-    return /^\s*(\S*)/.exec(text)?.[1] ?? "";
+    return text.match(/\S+/g) ?? [];
   }
 
   /**

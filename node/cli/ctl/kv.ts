@@ -145,7 +145,7 @@ export const KV_COMMANDS = [
       const request = await putRequestOf(ctl, () =>
         readValue(ctl.input.pieces(), () => ctl.client()),
       );
-      // etcdctl silently ignores extra arguments. So does this command, except that it warns on a terminal.
+      // etcdctl silently ignores extra arguments. Under that name, so does this command, except that it warns on a terminal.
       if (ctl.args.length > 2 && ctl.io.isTerminal)
         ctl.warn("Warning: arguments after the value are ignored. Quote a value that has spaces.");
       const answer = await (await ctl.client()).call(KV.put, request, "write");
@@ -160,6 +160,7 @@ export const KV_COMMANDS = [
     words: "del",
     usage: "KEY [RANGE_END]",
     help: "deletes a key or a range",
+    countsArguments: true,
     flags: {
       ...DEL_FLAGS,
       // This flag is not in DEL_FLAGS, which `txn` uses too. A transaction must reject the flag rather than ignore it and delete.

@@ -1,8 +1,6 @@
 /**
  * Implements `lock` and `elect`. Each command holds its lock until a signal arrives, or until the program that it runs has ended.
  */
-import { spawn, type StdioOptions } from "node:child_process";
-import type { Writable } from "node:stream";
 import { KV } from "../../../src/api/gen/methods.ts";
 import type { Client, Lock } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
@@ -12,11 +10,11 @@ import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { showRange } from "./kv.ts";
+import { runProgram } from "./program.ts";
+import { actsAsEtcdTool } from "./strictness.ts";
 
 /** The TTL of a candidate's lease, as in etcdctl. */
 const ELECT_TTL_SECONDS = 60;
-/** Short, because another holder of the lock may already be running. */
-const STOP_WITHIN_MS = 5_000;
 
 /** Prints `key` and its value, or fails with `missingMessage` if the key does not exist. */
 async function showKey(
@@ -44,63 +42,7 @@ function untilAborted(a: AbortSignal, b: AbortSignal): Promise<void> {
   });
 }
 
-export interface ProgramEnd {
-  /** The program's exit code, or 255 if a signal ended the program. */
-  readonly code: number;
-  /** How the program ended, in etcdctl's words, such as `exit status 1`. */
-  readonly state: string;
-}
-
-/** Go's names of signals. */
-const SIGNAL_TEXTS: Partial<Record<NodeJS.Signals, string>> = {
-  SIGINT: "interrupt",
-  SIGTERM: "terminated",
-  SIGHUP: "hangup",
-  SIGQUIT: "quit",
-  SIGKILL: "killed",
-};
-
-/**
- * Runs a program, and resolves when it ends. The program inherits standard output and error, so that it can detect a terminal.
- * When `stop` is aborted, the program gets SIGTERM, and SIGKILL if it has not ended after `STOP_WITHIN_MS`.
- */
-export function runProgram(
-  ctl: Context,
-  command: readonly string[],
-  environment: Readonly<Record<string, string>>,
-  stop?: AbortSignal,
-): Promise<ProgramEnd> {
-  const [program = "", ...args] = command;
-  const env = { ...ctl.io.environment, ...environment };
-  const { stdout, stderr } = ctl.io;
-  const stdio: StdioOptions = ["ignore", descriptorOf(stdout), descriptorOf(stderr)];
-  return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio, env });
-    if (stop !== undefined) {
-      onAborted(stop, () => {
-        child.kill("SIGTERM");
-        setTimeout(() => child.kill("SIGKILL"), STOP_WITHIN_MS).unref();
-      });
-    }
-    child.stdout?.on("data", (chunk: Buffer) => stdout.write(chunk));
-    child.stderr?.on("data", (chunk: Buffer) => stderr.write(chunk));
-    child.on("error", (error: NodeJS.ErrnoException) => {
-      const why = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
-      reject(new CtlError(Exit.error, `exec: "${program}": ${why}`));
-    });
-    child.on("close", (code, signal) => {
-      if (signal === null) resolve({ code: code ?? 0, state: `exit status ${code ?? 0}` });
-      else resolve({ code: Exit.signal, state: `signal: ${SIGNAL_TEXTS[signal] ?? signal}` });
-    });
-  });
-}
-
-/** Returns the stream's file descriptor, or "pipe" if it has none, like the streams that tests pass. */
-function descriptorOf(stream: Writable): number | "pipe" {
-  return "fd" in stream && typeof stream.fd === "number" ? stream.fd : "pipe";
-}
-
-/** Runs a program, and then releases the lock. As in etcdctl, losing the lock changes nothing unless `stopsOnLoss` is set. */
+/** Runs a program, and then releases the lock. Without `stopsOnLoss`, losing the lock changes nothing, as in etcdctl. */
 async function runWithLock(
   ctl: Context,
   held: Lock,
@@ -163,14 +105,15 @@ export const LOCK_COMMANDS = [
     words: "lock",
     usage: "NAME [-- PROGRAM ARGUMENTS]",
     help: "holds a lock until Ctrl-C, or while a program runs",
+    countsArguments: true,
     flags: {
       ttl: flag.integer(
         10,
         "seconds until the lock is released if its holder stops renewing the lease",
       ),
       "stop-on-loss": flag.boolean(
-        false,
-        "if the lock is lost, end the program with SIGTERM (SIGKILL after 5 seconds), and exit with 1",
+        !actsAsEtcdTool(),
+        "if the lock is lost, end the program and its child processes with SIGTERM (SIGKILL after 5 seconds), and exit with 1",
       ),
     },
     atSignal: "completes",

@@ -96,6 +96,7 @@ export const MAINTENANCE_COMMANDS = [
   command({
     words: "downgrade validate",
     usage: "VERSION",
+    countsArguments: true,
     help: "checks whether the cluster can be downgraded to a version",
     formats: MESSAGE_FORMATS,
     run: downgradeRunner("validate"),
@@ -103,6 +104,7 @@ export const MAINTENANCE_COMMANDS = [
   command({
     words: "downgrade enable",
     usage: "VERSION",
+    countsArguments: true,
     help: "starts a downgrade to a version",
     formats: MESSAGE_FORMATS,
     run: downgradeRunner("enable"),

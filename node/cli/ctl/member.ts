@@ -99,6 +99,7 @@ export const MEMBER_COMMANDS = [
     words: "member add",
     usage: "NAME --peer-urls=URLS",
     help: "adds a member; start its process afterwards",
+    countsArguments: true,
     flags: {
       ...PEER_URLS,
       learner: flag.boolean(false, "add the member as a learner, which does not vote"),

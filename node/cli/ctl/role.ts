@@ -13,6 +13,7 @@ import { FIELD_FORMATS } from "./globals.ts";
 import { quote } from "./go-text.ts";
 import { RANGE_FLAGS } from "./kv-requests.ts";
 import { bytesOf, toLatin1 } from "./kv-text.ts";
+import { rejectExtraArguments } from "./strictness.ts";
 
 const TYPE_NAMES = ["READ", "WRITE", "READWRITE"];
 const ROOT = "root";
@@ -159,6 +160,9 @@ export const ROLE_COMMANDS = [
       }
       const permType = TYPE_NAMES.indexOf(type.toUpperCase());
       if (permType < 0) throw badArgs(`invalid permission type: ${type}`);
+      // An empty key is sent without its range end.
+      if (range[0] === "")
+        rejectExtraArguments("role grant-permission with an empty key", ctl.args, 3);
       const request = { name, perm: { permType, ...permissionRange(ctl, range) } };
       const answer = await (await ctl.client()).call(Auth.roleGrantPermission, request, "write");
       ctl.show({

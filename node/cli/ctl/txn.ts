@@ -26,6 +26,7 @@ import {
   putRequestOf,
 } from "./kv-requests.ts";
 import { bytesOf, fieldsTxn, simpleTxn } from "./kv-text.ts";
+import { rejectExtraArguments } from "./strictness.ts";
 
 const RESULTS_BY_OPERATOR: ReadonlyMap<string, number> = new Map([
   ["=", CompareResult.equal],
@@ -73,11 +74,15 @@ async function parseOp(line: string): Promise<RequestOp> {
   if (args.length === 0)
     throw new CtlError(Exit.invalidInput, `invalid txn compare request: ${shorten(line)}`);
   const parse = <Table extends flag.FlagTable>(table: Table): Line<Table> => {
+    let parsed: Line<Table>;
     try {
-      return parseLine(table, args);
+      parsed = parseLine(table, args);
     } catch {
       throw new CtlError(Exit.invalidInput, `invalid txn request: ${shorten(line)}`);
     }
+    // `delRequest` has etcdctl's message for this mistake.
+    if (name !== "del") rejectExtraArguments(`${name} in a transaction`, parsed.args, 2);
+    return parsed;
   };
   switch (name) {
     case "get":

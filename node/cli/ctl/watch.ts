@@ -16,7 +16,8 @@ import { FIELD_FORMATS } from "./globals.ts";
 import { messageJson } from "./go-json.ts";
 import { quote, splitLine } from "./go-text.ts";
 import { bytesOf, fieldsRow, simpleRow } from "./kv-text.ts";
-import { runProgram } from "./lock.ts";
+import { runProgram } from "./program.ts";
+import { rejectExtraArguments } from "./strictness.ts";
 
 const WATCH_FLAGS = {
   interactive: flag.boolean(false, "read watch commands from standard input", { short: "i" }),
@@ -46,6 +47,7 @@ function argumentsOf(
     throw badArgs(`${BAD_NUMBER} (found separator --, but no commands)`);
   if (rangeFromEnvironment.length > 0 && rangeFromArgs.length > 0)
     throw badArgs(`${BAD_NUMBER} (found conflicting environment key)`);
+  rejectExtraArguments("watch", rangeFromArgs, 2);
   const [key, end] = rangeFromEnvironment.length > 0 ? rangeFromEnvironment : rangeFromArgs;
   if (key === undefined) throw badArgs(BAD_NUMBER);
   const isPrefix = flags.prefix;
@@ -144,6 +146,7 @@ async function runForEachEvent(
 
 /** Implements `watch --interactive`. Each line of the input starts a watch or requests progress. */
 async function interact(ctl: Context, rangeFromEnvironment: readonly string[]): Promise<number> {
+  rejectExtraArguments("watch --interactive", ctl.args, 0);
   const client = await ctl.client();
   const watches: Watch[] = [];
   for (;;) {
@@ -175,6 +178,7 @@ export const WATCH_COMMAND = command({
   usage: "KEY [RANGE_END] [-- PROGRAM ARGUMENTS]",
   help: "prints changes as they happen",
   flags: WATCH_FLAGS,
+  countsArguments: true,
   formats: FIELD_FORMATS,
   async run(ctl) {
     const { environment } = ctl.io;

@@ -237,7 +237,8 @@ async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise
   // Show the plan on the terminal if it has not been printed there yet.
   if (ctl.format !== "simple" || columnsOf(io.stdout) === null) io.stderr.write(planText(plan));
   io.stderr.write(`Change ${keysText(count)}? [y/N] `);
-  if (!/^y(es)?$/i.test(await ctl.input.word()))
+  const [answer = ""] = await ctl.input.words();
+  if (!/^y(es)?$/i.test(answer))
     throw new CtlError(Exit.interrupted, "canceled: nothing was written");
 }
 

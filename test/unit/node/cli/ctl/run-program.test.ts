@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import type { Context } from "../../../../../node/cli/ctl/context.ts";
-import { runProgram } from "../../../../../node/cli/ctl/lock.ts";
+import { runProgram } from "../../../../../node/cli/ctl/program.ts";
 
 describe("runProgram", () => {
   it("passes the values of the event, also if the environment has the same names", async () => {

@@ -138,6 +138,27 @@ describe("quorate ctl with a member", () => {
     assert.deepEqual([USAGE_CODES.includes(code), hasSent], [true, false]);
   });
 
+  it("no command silently drops an argument", async () => {
+    const lines = [
+      ...names.filter((name) => name !== "lock").map((name) => `${lineOf(name)} one two`),
+      "put greeting hello world",
+      "watch k --interactive",
+      "role grant-permission r read  end",
+    ];
+    for (const line of lines) {
+      const { code, hasSent } = await ctl(line);
+      assert.deepEqual([code, hasSent], [Exit.badArgs, false], line);
+    }
+    for (const [line, stdin] of [
+      ["txn", "\nput greeting hello world\n\n\n"],
+      ["watch -i", "watch a b c\n"],
+      ["user add u --interactive=false", "two words\n"],
+    ] as const) {
+      const { code, hasSent } = await ctl(line, stdin);
+      assert.deepEqual([code, hasSent], [Exit.badArgs, false], line);
+    }
+  });
+
   it("snapshot save leaves files alone if a flag is wrong", async () => {
     using own = scratch();
     writeFileSync(join(own.path, "a.db.part"), "of another download");
