@@ -8,6 +8,8 @@ import { enableCompileCache } from "node:module";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { notTextMessage } from "../src/base/words.ts";
+import { exactArguments, exactEnvironment } from "../src/process/exact-words.ts";
 import { endOnUnhandledSignals } from "../src/process/first-process.ts";
 import { commandFirst } from "./cli/is-command.ts";
 import { ignoreUnusedSignals } from "./runtime/end-signals.ts";
@@ -51,6 +53,21 @@ function exitIfDescriptorWouldClose(): void {
   process.stderr.write(
     `${program}: ${path} cannot be read, because Node.js closes the descriptors 3 to 15: use - for standard input, a named pipe, or a higher descriptor\n`,
   );
+  process.exit(2);
+}
+
+/** Exits if a setting is not UTF-8. The restart would change its bytes, and so name another directory or prefix. */
+async function exitIfSettingIsNotText(): Promise<void> {
+  let message = notTextMessage(args);
+  for (const [name, value] of Object.entries(exactEnvironment())) {
+    const [, suffix] = /^(?:ETCD|QUORATE)_(.*)/.exec(name) ?? [];
+    if (suffix === undefined || value?.isWellFormed() !== false) continue;
+    const { FLAG_NAMES } = await import("./config/flags.ts");
+    if (FLAG_NAMES.has(suffix.toLowerCase().replaceAll("_", "-")))
+      message = `${name} must be valid UTF-8`;
+  }
+  if (message === null) return;
+  process.stderr.write(`${program}: ${message}\n`);
   process.exit(2);
 }
 
@@ -135,7 +152,7 @@ endOnUnhandledSignals();
 ignoreUnusedSignals();
 const program = programOf();
 const isNamed = nameProcess();
-const args = process.argv.slice(2);
+const args = exactArguments();
 // The arguments of a command, or null if this process is to run a member.
 const commandArgs =
   program === "etcdctl" || program === "etcdutl" ? args : await commandFirst(args);
@@ -146,6 +163,7 @@ if (commandArgs !== null) {
   const { main } = await import("./cli/run-command.ts");
   await main(commandArgs);
 } else {
+  await exitIfSettingIsNotText();
   restartTuned();
   const { main } = await import("./member-process.ts");
   await main(args);

@@ -2,12 +2,13 @@
  * Entry point: `quorate-operator FLAGS` runs the operator, and `quorate-operator transfer …` runs in the Jobs of backups.
  * `quorate-operator archive …` does the same as `quorate archive …`, and is the command that the archivers' pods run.
  */
+import { exactArguments } from "../src/process/exact-words.ts";
 import { endOnUnhandledSignals } from "../src/process/first-process.ts";
 import { ensurePromptExit } from "../src/process/prompt-exit.ts";
 
 endOnUnhandledSignals();
 ensurePromptExit();
-const [command, ...rest] = process.argv.slice(2);
+const [command, ...rest] = exactArguments();
 if (command === "transfer" || command === "archive") {
   const { runAsProcess } = await import("../src/backup/program.ts");
   const program =

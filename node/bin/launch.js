@@ -36,7 +36,8 @@ export async function launch(name, folder, { mayFetch = true, oldest = OLDEST } 
   // The new Node runs this launcher again, by the same path: the name of a link to it selects the program.
   const args = process.argv.slice(1);
   const descriptors = descriptorsFor(args);
-  replaceProcess(node, args, descriptors);
+  // This Node has replaced bytes that are not UTF-8. A child can still read them from the command line of this process.
+  if (!args.some((arg) => arg.includes("\ufffd"))) replaceProcess(node, args, descriptors);
   runAsChild(name, node, args, descriptors);
 }
 
@@ -46,7 +47,8 @@ function runAsChild(name, node, args, descriptors) {
     descriptors.includes(at) ? at : "ignore",
   );
   for (const signal of IGNORED) process.on(signal, () => {});
-  const child = spawn(node, args, { stdio });
+  const env = { ...process.env, QUORATE_LAUNCHER_PID: String(process.pid) };
+  const child = spawn(node, args, { stdio, env });
   for (const signal of [...FORWARDED, "SIGQUIT"]) process.on(signal, () => child.kill(signal));
   child.on("error", (error) => {
     console.error(

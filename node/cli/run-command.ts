@@ -2,6 +2,7 @@
 import { isSea } from "node:sea";
 import type { Writable } from "node:stream";
 import { QuorateError } from "../../src/base/errors.ts";
+import { exactEnvironment } from "../../src/process/exact-words.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, type RunCommand } from "./base/command-io.ts";
 import { endBySignal, type EndSignal, onEndSignal } from "../runtime/end-signals.ts";
@@ -42,7 +43,7 @@ export async function main(args: readonly string[]): Promise<void> {
     stdout: process.stdout,
     stderr: process.stderr,
     isTerminal: process.stderr.isTTY,
-    environment: process.env,
+    environment: exactEnvironment(),
     signal: abort.signal,
     ownCommand: isSea() ? [process.execPath] : process.argv.slice(0, 2),
   };

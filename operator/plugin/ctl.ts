@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { exactCommand, exactEnvironment } from "../../src/process/exact-words.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { textOf } from "../cluster/model/pem.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
@@ -95,7 +96,7 @@ export async function runCtl(
     // The added flags go right after the command's name, before the user's flags, because the last of a repeated flag counts.
     const args = passed.toSpliced(1, 0, ...(added?.args ?? []));
     codeOrSignal = await runLoggedIn(args, logins, stdio, {
-      ...withoutConnection(process.env),
+      ...withoutConnection(exactEnvironment()),
       ...env,
       ...added?.env,
       // grpc-js would print each failed connection.
@@ -212,7 +213,8 @@ async function runProgram(
   env: Environment,
   stdio: StdioOptions,
 ): Promise<number | NodeJS.Signals> {
-  const child = spawn(process.execPath, [PROGRAM, "ctl", ...args], { stdio, env });
+  const exact = exactCommand([process.execPath, PROGRAM, "ctl", ...args], env);
+  const child = spawn(exact.program, exact.args, { stdio, env: exact.env });
   const forward = (signal: NodeJS.Signals): void => void child.kill(signal);
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
   try {

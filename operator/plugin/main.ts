@@ -6,6 +6,7 @@ import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { helpTopic } from "../../src/process/command.ts";
 import { ownCommit } from "../../src/process/commit.ts";
+import { exactArguments } from "../../src/process/exact-words.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
 import { ctlCommandHelp, helpText, PLUGIN, readArguments, splitCtlCommand } from "./arguments.ts";
@@ -15,7 +16,7 @@ import { run } from "./run.ts";
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
 
-const argv = process.argv.slice(2);
+const argv = exactArguments();
 const dashesAt = argv.indexOf("--");
 /** The plugin's own arguments. Those after `--` are passed on to `quorate ctl`. */
 const ownArgs = dashesAt < 0 ? argv : argv.slice(0, dashesAt);

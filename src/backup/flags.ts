@@ -230,7 +230,9 @@ export const WORK = {
   ),
   dir: flag.text(null, "folder for temporary files", DIR),
 };
-export const EXTRACT = { prefix: flag.text(null, "print only the keys with this prefix") };
+export const EXTRACT = {
+  prefix: flag.text(null, "print only the keys with this prefix", { takesBytes: true }),
+};
 
 /** Which backup owns the files. */
 export const OWNER = {

@@ -111,21 +111,21 @@ export class LineDecoder {
     this.#pending = this.#buffer.subarray(this.#filled - length, this.#filled);
   }
 
-  /** Returns the next line without its ending, or null if it is not complete yet. `isLoose` decodes like `decodeLoosely`. */
-  next(isLoose = false): string | null {
+  /** Returns the next line without its ending, or null if it is not complete yet. */
+  next(): string | null {
     if (this.#decoded.length === 0) {
       const end = this.#endOfLine();
       if (end < 0) return null;
       // The text ends with a line feed, so the last part of the split is empty, and is dropped.
-      this.#decoded = this.#decode(end, isLoose).split("\n").slice(0, -1).reverse();
+      this.#decoded = this.#decode(end).split("\n").slice(0, -1).reverse();
     }
     this.#lineCount++;
     return this.#decoded.pop() ?? null;
   }
 
   /** Returns the text after the last line feed. Call it at the end of the input, once `next` returns null. */
-  last(isLoose = false): string {
-    return this.#decode(this.#pending.length, isLoose);
+  last(): string {
+    return this.#decode(this.#pending.length);
   }
 
   /** Removes bytes that were not decoded, and returns them as they are. */
@@ -156,13 +156,13 @@ export class LineDecoder {
     return -1;
   }
 
-  #decode(count: number, isLoose: boolean): string {
+  #decode(count: number): string {
     const bytes = this.take(count);
-    const decoder = new TextDecoder(this.#encoding ?? "utf-8", { fatal: !isLoose });
+    const decoder = new TextDecoder(this.#encoding ?? "utf-8", { fatal: true });
     try {
       const text = decoder.decode(bytes);
       // UTF-32 and binary data often decode without an error.
-      if (isLoose || !text.includes("\0")) return normalize(text);
+      if (!text.includes("\0")) return normalize(text);
     } catch {
       // Invalid bytes get the error below.
     }

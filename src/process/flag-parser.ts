@@ -14,6 +14,7 @@ import { parseBoolean } from "./go-values.ts";
 export type FlagProblem =
   | { kind: "unknown"; argument: string; name: string; known: readonly string[] }
   | { kind: "valueMissing"; argument: string; name: string }
+  | { kind: "notText"; name: string }
   | { kind: "operand"; argument: string }
   | { kind: "invalid"; name: string; flag: Flag; text: string; expected: string };
 
@@ -57,6 +58,8 @@ export function describeProblem(problem: FlagProblem): string {
     }
     case "valueMissing":
       return `--${problem.name} needs a value: write --${problem.name}=VALUE`;
+    case "notText":
+      return `--${problem.name} must be valid UTF-8`;
     case "operand":
       return `'${problem.argument}' is not a flag: flags are written --name=value`;
     case "invalid":
@@ -227,6 +230,8 @@ export function readFlags<Table extends FlagTable>(
 }
 
 function readValue(name: string, flag: Flag, text: string, dialect: Dialect): unknown {
+  if (flag.takesBytes !== true && !text.isWellFormed())
+    throw dialect.error({ kind: "notText", name });
   const reject = (expected: string): never => {
     throw dialect.error({ kind: "invalid", name, flag, text, expected });
   };

@@ -25,6 +25,8 @@ export interface FlagOptions {
   readonly isFinal?: boolean;
   /** A boolean flag whose value may be the next argument: `--name false` as well as `--name=false`. */
   readonly takesWord?: boolean;
+  /** The value may have any bytes, which `bytesOfWord` returns. Other values must be UTF-8. */
+  readonly takesBytes?: boolean;
 }
 
 export interface Flag<Value = unknown> extends FlagOptions {

@@ -1,4 +1,5 @@
 /** What all reports have in common. A report is plain JSON: `-w json` prints it, and the console's pages receive it. */
+import { bytesOfWord } from "../base/words.ts";
 
 export interface Report {
   /** What could not be seen, and why, as sentences. Typical causes are a member that is down, an older release, or etcd. */
@@ -50,7 +51,7 @@ export function printable(content: Uint8Array | string): string {
 
 /** The reverse of `printable`. A backslash that begins no escape stands for itself. */
 export function fromPrintable(text: string): Uint8Array {
-  const bytes = Buffer.from(text)
+  const bytes = bytesOfWord(text)
     .toString("latin1")
     .replaceAll(/\\(?:\\|x([\da-fA-F]{2}))/g, (_, hex?: string) =>
       hex === undefined ? "\\" : String.fromCharCode(Number.parseInt(hex, 16)),

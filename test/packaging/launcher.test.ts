@@ -1,5 +1,5 @@
 /** Which program the launcher starts in a checkout and in an installed package, and how it passes on exit codes and signals. */
-import { equal, match } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -159,4 +159,25 @@ for (const koffi of ["with", "without"] as const)
       },
     );
     equal(stdout, "secret\n");
+  });
+
+for (const koffi of ["with", "without"] as const)
+  test(`the program gets the bytes of its arguments and variables, ${koffi} koffi`, (context) => {
+    const root = withBundledNode(context, koffi);
+    const program = `
+      import { exactArguments, exactEnvironment } from ${JSON.stringify(join(BIN, "../../src/process/exact-words.ts"))};
+      console.log(JSON.stringify([...exactArguments(), exactEnvironment().KEY]));`;
+    writeFileSync(join(root, "node/main.ts"), program);
+    const command = [process.execPath, OLD_NODE, join(root, "node/bin/quorate.js")];
+    const wordsAfter = (script: string): unknown =>
+      JSON.parse(
+        spawnSync("bash", ["-c", script, "-", ...command], { timeout: 20_000, encoding: "utf8" })
+          .stdout,
+      );
+    deepEqual(wordsAfter(String.raw`KEY=$'\xff' exec "$@" $'caf\xe9' ''`), [
+      "caf\udce9",
+      "",
+      "\udcff",
+    ]);
+    deepEqual(wordsAfter(String.raw`KEY=$'\xff' exec "$@" text`), ["text", "\udcff"]);
   });

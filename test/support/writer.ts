@@ -6,6 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { Client, ClientError, Watch } from "../../src/client/client.ts";
 import type { KeptLease } from "../../src/client/lease.ts";
 
@@ -286,7 +287,9 @@ export class Writer implements Disposable {
       this.#acknowledgedAtMs = Date.now();
       return null;
     } catch (error) {
-      const { outcomeUnknown } = error as ClientError;
+      // Unlike etcd, Quorate never applies a write that it answers with "no space".
+      const { message, outcomeUnknown: mayBeApplied } = error as ClientError;
+      const outcomeUnknown = mayBeApplied && message !== API_ERRORS.noSpace.text;
       if (!outcomeUnknown) this.#attempts.set(key, { lane, value, outcome: "rejected" });
       this.failures.push({
         text: `${new Date().toISOString()} ${key}: ${String(error)}`,

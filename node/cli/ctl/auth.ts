@@ -28,10 +28,10 @@ async function readNewPassword(ctl: Context<typeof INTERACTIVE>, user: string): 
       "with --interactive=false, a password cannot have spaces. Remove that flag, and give the password twice",
     );
   }
-  const first = await ctl.input.password(`Password of ${user}: `, "new");
+  const first = await ctl.input.password(`Password of ${user}: `);
   if (first === "") throw badArgs("empty password");
   const prompt = `Type password of ${user} again for confirmation: `;
-  const second = await ctl.input.password(prompt, "new");
+  const second = await ctl.input.password(prompt);
   if (first !== second) throw badArgs("given passwords are different");
   return first;
 }

@@ -36,6 +36,8 @@ interface Declaration<OwnFlags extends FlagTable, Usage extends string, Args> ex
    * With `completes`, a signal is the normal way to end the command, and `run` decides the exit code.
    */
   readonly atSignal?: "cleansUp" | "completes";
+  /** The index of the first argument that may have any bytes, such as a key. By default, all arguments must be UTF-8. */
+  readonly bytesFrom?: number;
   /** Set if `run` checks the number of arguments, because it has messages of its own, or takes a program with its arguments. */
   readonly countsArguments?: true;
   /** Runs the command, and resolves with the exit code. No result means 0. */

@@ -1,4 +1,5 @@
 /** Runs `quorate ctl`, which has etcdctl's commands, arguments, output, and exit codes, so that an image needs no second tool. */
+import { notTextMessage } from "../../../src/base/words.ts";
 import { ClientError } from "../../../src/client/error.ts";
 import {
   findCommand,
@@ -80,6 +81,8 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
       throw badArgs(command.misuse);
     if (command.countsArguments !== true)
       rejectExtraArguments(command.words, line.args, operandsOf(command).max);
+    const notText = notTextMessage(line.args, command.bytesFrom);
+    if (notText !== null) throw badArgs(notText);
     // A signal may have arrived while the modules were loaded.
     io.signal.throwIfAborted();
     const running = Promise.resolve(command.run(context, line.args));

@@ -3,6 +3,7 @@ import { suggestName } from "../../../src/base/nearest.ts";
 import type { Flag, FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import {
   type CommandLine,
+  describeProblem,
   type Dialect,
   type FlagProblem,
   type Flags,
@@ -55,6 +56,7 @@ function pflagMessage(problem: FlagProblem): string {
     const reason = valueError(flag, text) ?? `must be ${problem.expected}`;
     return `invalid argument ${quote(text)} for ${quote(shown)} flag: ${reason}`;
   }
+  if (problem.kind === "notText") return describeProblem(problem);
   const { argument } = problem;
   if (problem.kind === "valueMissing") return `flag needs an argument: ${argument}`;
   const message = argument.startsWith("--")

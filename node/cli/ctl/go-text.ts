@@ -1,4 +1,5 @@
 /** Formats and parses text like Go's fmt and strconv, which etcdctl uses. */
+import { bytesOfWord, sequenceSize, wordOf } from "../../../src/base/words.ts";
 import { CtlError, Exit } from "./exit.ts";
 
 /** The character codes of Go's short escapes, by the character after the backslash. */
@@ -24,7 +25,7 @@ const PRINTABLE = /[ \p{L}\p{M}\p{N}\p{P}\p{S}]/u;
 
 /** Go's `%q`: in double quotes, with everything escaped that is not printable UTF-8. */
 export function quote(bytes: Uint8Array | string): string {
-  const buffer = Buffer.from(bytes);
+  const buffer = typeof bytes === "string" ? bytesOfWord(bytes) : Buffer.from(bytes);
   let text = '"';
   for (let at = 0; at < buffer.length;) {
     const size = sequenceSize(buffer, at);
@@ -47,19 +48,6 @@ function quoteChar(char: string): string {
   if (PRINTABLE.test(char)) return char;
   if (code < 0x80) return `\\x${hexOf(code, 2)}`;
   return code > 0xffff ? `\\U${hexOf(code, 8)}` : `\\u${hexOf(code, 4)}`;
-}
-
-/** Length of the UTF-8 sequence at this offset; 0 if the bytes are not valid UTF-8. */
-function sequenceSize(buffer: Buffer, at: number): number {
-  const first = buffer[at] ?? 0;
-  if (first < 0x80) return 1;
-  let size = 2;
-  if (first >= 0xf0) size = 4;
-  else if (first >= 0xe0) size = 3;
-  const part = buffer.subarray(at, at + size);
-  // Decoding replaces invalid bytes, so only a valid sequence is the same after decoding and encoding.
-  const isValid = part.length === size && Buffer.from(part.toString()).equals(part);
-  return isValid ? size : 0;
 }
 
 function hexOf(value: number, digits: number): string {
@@ -90,9 +78,9 @@ export function unquote(text: string): Buffer | null {
   return Buffer.concat(pieces);
 }
 
-/** Splits a line of input into words like etcdctl. Quoted text is one word. */
+/** Splits a line of input into words like etcdctl. Quoted text is one word. As in Go, only ASCII spaces separate words. */
 export function splitLine(line: string): string[] {
-  const words = line.match(/"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g) ?? [];
+  const words = line.match(/"(?:[^"\\]|\\.)*"|'[^']*'|[^'" \t\n\f\r][^ \t\n\f\r]*/g) ?? [];
   return words.map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
@@ -100,37 +88,6 @@ export function splitLine(line: string): string[] {
     if (bytes === null) throw new CtlError(Exit.invalidInput, "invalid syntax");
     return wordOf(bytes);
   });
-}
-
-/**
- * Words are strings, but may contain bytes that are not UTF-8. As in Python, such a byte is stored as a lone surrogate, whose
- * code is this number plus the byte.
- */
-const BYTE_SURROGATE = 0xdc00;
-
-function wordOf(bytes: Buffer): string {
-  let word = "";
-  for (let at = 0; at < bytes.length;) {
-    const size = sequenceSize(bytes, at);
-    word +=
-      size === 0
-        ? String.fromCharCode(BYTE_SURROGATE + (bytes[at] ?? 0))
-        : bytes.toString("utf8", at, at + size);
-    at += Math.max(1, size);
-  }
-  return word;
-}
-
-/** The bytes of a word from the command line or from `splitLine`. */
-export function bytesOfWord(word: string): Buffer {
-  if (word.isWellFormed()) return Buffer.from(word);
-  const pieces = Array.from(word, (char) => {
-    const code = char.charCodeAt(0);
-    const standsForByte =
-      char.length === 1 && code > BYTE_SURROGATE + 0x7f && code <= BYTE_SURROGATE + 0xff;
-    return standsForByte ? Buffer.of(code - BYTE_SURROGATE) : Buffer.from(char);
-  });
-  return Buffer.concat(pieces);
 }
 
 const INT64_MAX = 2n ** 63n - 1n;

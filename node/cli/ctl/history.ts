@@ -66,6 +66,7 @@ const INDENT = "    ";
 export const HISTORY_COMMAND = command({
   words: "history",
   usage: "KEY",
+  bytesFrom: 0,
   help: "lists the versions of a key, each with its time, user, and diff, or prints one version",
   misuse: "history needs one argument: a key, or a Kubernetes object as deployments/NAMESPACE/NAME",
   flags: FLAGS,

@@ -1,4 +1,5 @@
 /** The commands that show who holds leases, locks and watchers, and why leases have ended. */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import { END_REASONS } from "../../../src/api/lease-ends.ts";
 import { age, columns, size } from "../../../src/base/columns.ts";
 import { fitText } from "../../../src/base/terminal-text.ts";
@@ -57,6 +58,7 @@ export const HOLDERS_COMMANDS = [
     words: "lease history",
     // KEY is an argument instead of a flag, because --key already names the client's private key.
     usage: "[KEY]",
+    bytesFrom: 0,
     help: "lists ended leases and why they ended; KEY selects the leases of a key, a lock, or a prefix",
     flags: {
       prefix: flag.boolean(false, "treat KEY as a prefix, even if it does not end with a slash"),
@@ -86,7 +88,7 @@ export const HOLDERS_COMMANDS = [
       const isPrefix = key !== undefined && (ctl.flags.prefix || key.endsWith("/"));
       const { readEndedLeases } = await import("../../../src/reports/leases.ts");
       const report = await readEndedLeases(await ctl.client(), {
-        key: key === undefined ? undefined : Buffer.from(key),
+        key: key === undefined ? undefined : bytesOfWord(key),
         isPrefix,
         id,
         sinceUnixMs: since ?? undefined,
@@ -109,12 +111,13 @@ export const HOLDERS_COMMANDS = [
   command({
     words: "locks",
     usage: "[PREFIX]",
+    bytesFrom: 0,
     help: "lists locks and elections with their holders and waiters",
     formats: REPORT_FORMATS,
     misuse: "locks takes at most one argument, a prefix of their names",
     async run(ctl, [prefix = ""]) {
       const { readLocks } = await import("../../../src/reports/locks.ts");
-      const report = await readLocks(await ctl.client(), { prefix: Buffer.from(prefix) });
+      const report = await readLocks(await ctl.client(), { prefix: bytesOfWord(prefix) });
       const titles = ["NAME", "STATE", "CLIENT", "ASKED", "ENDS IN", "LEASE", "VALUE"];
       showReport(ctl, report, (width) => columns(titles, report.locks.flatMap(lockRows), width));
       if (report.more)

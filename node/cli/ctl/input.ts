@@ -6,7 +6,7 @@ import type { Readable } from "node:stream";
 import { ReadStream } from "node:tty";
 import { LineDecoder } from "../../../src/base/text.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { CtlError, Exit } from "./exit.ts";
+import { badArgs, CtlError, Exit } from "./exit.ts";
 import { PasswordEntry } from "./password-entry.ts";
 
 export class Input {
@@ -38,22 +38,17 @@ export class Input {
     return text.match(/\S+/g) ?? [];
   }
 
-  /**
-   * Prompts for a password, and returns it without surrounding whitespace. A terminal does not echo it. A new password must be
-   * valid text. A password for a login may contain invalid bytes, because an earlier release accepted those in new passwords.
-   */
-  async password(prompt: string, use: "new" | "login" = "login"): Promise<string> {
+  /** Prompts for a password, and returns it without surrounding whitespace. A terminal does not echo it. */
+  async password(prompt: string): Promise<string> {
     const { stderr } = this.#io;
     const terminal = this.#terminal();
     // Raw mode turns the echo off, which must happen before the user can type.
     terminal?.setRawMode(true);
     stderr.write(prompt);
     try {
-      const allowsInvalidBytes = use === "login";
       const text =
-        terminal === null
-          ? (await this.#lineOrRest(allowsInvalidBytes)).text
-          : await this.#typedPassword();
+        terminal === null ? (await this.#lineOrRest()).text : await this.#typedPassword();
+      if (!text.isWellFormed()) throw badArgs("the password must be valid UTF-8");
       return text.trim();
     } finally {
       terminal?.setRawMode(false);
@@ -85,14 +80,11 @@ export class Input {
   }
 
   /** Returns the next line. At the end of the input, returns the text after the last newline, with `isWhole` false. */
-  async #lineOrRest(
-    allowsInvalidBytes = false,
-  ): Promise<{ readonly text: string; readonly isWhole: boolean }> {
+  async #lineOrRest(): Promise<{ readonly text: string; readonly isWhole: boolean }> {
     for (;;) {
-      const text = this.#buffered.next(allowsInvalidBytes);
+      const text = this.#buffered.next();
       if (text !== null) return { text, isWhole: true };
-      if (!(await this.#receive()))
-        return { text: this.#buffered.last(allowsInvalidBytes), isWhole: false };
+      if (!(await this.#receive())) return { text: this.#buffered.last(), isWhole: false };
     }
   }
 

@@ -2,6 +2,7 @@
  * Declares the flags of `quorate ctl get`, `put`, and `del`, and builds the requests from them. `txn` uses this file too, for the
  * operations of a transaction.
  */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -17,7 +18,7 @@ import { type WireRange, toWireRange } from "../../../src/client/bytes.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import type { Line } from "./flags.ts";
-import { bytesOfWord, parseInt64 } from "./go-text.ts";
+import { parseInt64 } from "./go-text.ts";
 
 export const RANGE_FLAGS = {
   prefix: flag.boolean(false, "select all keys that have KEY as their prefix"),

@@ -4,6 +4,7 @@
  *
  * Keys and values may be any bytes, so the text is latin1: one character for each byte.
  */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import type {
   DeleteRangeResponse,
   PutResponse,
@@ -26,9 +27,9 @@ function rawText(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("latin1");
 }
 
-/** Returns the UTF-8 bytes of `text` as latin1 text, so that it can be joined with the other text of this file. */
+/** Returns the bytes of `text` as latin1 text, so that it can be joined with the other text of this file. */
 export function toLatin1(text: string): string {
-  return rawText(Buffer.from(text));
+  return rawText(bytesOfWord(text));
 }
 
 /** The bytes of latin1 text. */

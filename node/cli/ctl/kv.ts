@@ -100,6 +100,7 @@ export const KV_COMMANDS = [
   command({
     words: "get",
     usage: "KEY [RANGE_END]",
+    bytesFrom: 0,
     help: "reads a key or a range",
     flags: {
       ...GET_FLAGS,
@@ -138,6 +139,7 @@ export const KV_COMMANDS = [
   command({
     words: "put",
     usage: "KEY [VALUE]",
+    bytesFrom: 0,
     help: "writes a key; the value may come from standard input",
     flags: PUT_FLAGS,
     formats: FIELD_FORMATS,
@@ -159,6 +161,7 @@ export const KV_COMMANDS = [
   command({
     words: "del",
     usage: "KEY [RANGE_END]",
+    bytesFrom: 0,
     help: "deletes a key or a range",
     countsArguments: true,
     flags: {

@@ -1,6 +1,7 @@
 /**
  * Implements `lock` and `elect`. Each command holds its lock until a signal arrives, or until the program that it runs has ended.
  */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import { KV } from "../../../src/api/gen/methods.ts";
 import type { Client, Lock } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
@@ -93,7 +94,7 @@ async function campaign(
 ): Promise<void> {
   const { signal } = ctl.io;
   const election = client.election(name, { ttl: ELECT_TTL_SECONDS });
-  const leadership = await election.campaign(proposal, { signal });
+  const leadership = await election.campaign(bytesOfWord(proposal), { signal });
   await showKey(ctl, client, leadership.key, "elect: session expired");
   await untilAborted(signal, leadership.lost);
   if (!signal.aborted) throw new CtlError(Exit.error, "elect: session expired");
@@ -104,6 +105,7 @@ export const LOCK_COMMANDS = [
   command({
     words: "lock",
     usage: "NAME [-- PROGRAM ARGUMENTS]",
+    bytesFrom: 1,
     help: "holds a lock until Ctrl-C, or while a program runs",
     countsArguments: true,
     flags: {
@@ -140,6 +142,7 @@ export const LOCK_COMMANDS = [
   command({
     words: "elect",
     usage: "NAME [PROPOSAL]",
+    bytesFrom: 1,
     help: "campaigns in an election; with --listen, only prints the leaders",
     flags: {
       listen: flag.boolean(false, "print the leaders without campaigning", { short: "l" }),

@@ -1,4 +1,5 @@
 /** Implements `quorate ctl make-mirror`, which copies keys to another cluster and then keeps copying their changes. */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import { toKey } from "../../../src/base/bytes.ts";
 import {
   type Client,
@@ -13,7 +14,7 @@ import { badArgs } from "./exit.ts";
 import { openClient } from "./globals.ts";
 
 const MIRROR_FLAGS = {
-  prefix: flag.text("", "mirror only the keys with this prefix"),
+  prefix: flag.text("", "mirror only the keys with this prefix", { takesBytes: true }),
   rev: flag.integer(
     0,
     "if greater than 1, skip the existing keys and copy only the changes from this revision on",
@@ -22,7 +23,9 @@ const MIRROR_FLAGS = {
     128,
     "maximum number of changes in one transaction; 0 means no limit",
   ),
-  "dest-prefix": flag.text("", "prefix that replaces --prefix in the destination's keys"),
+  "dest-prefix": flag.text("", "prefix that replaces --prefix in the destination's keys", {
+    takesBytes: true,
+  }),
   "no-dest-prefix": flag.boolean(false, "remove --prefix from the destination's keys"),
   "dest-cacert": flag.text("", "like --cacert, for the destination"),
   "dest-cert": flag.text("", "like --cert, for the destination"),
@@ -67,6 +70,7 @@ class Mirror {
   readonly #ctl: MirrorContext;
   readonly #source: Client;
   readonly #destination: Client;
+  readonly #prefix: Buffer;
   readonly #destinationPrefix: Buffer;
 
   constructor(ctl: MirrorContext, source: Client, destination: Client) {
@@ -74,16 +78,17 @@ class Mirror {
     this.#ctl = ctl;
     this.#source = source;
     this.#destination = destination;
+    this.#prefix = bytesOfWord(prefix);
     // With --no-dest-prefix, `newPrefix` is empty.
     const isPrefixReplaced = newPrefix !== "" || isPrefixRemoved;
-    this.#destinationPrefix = Buffer.from(isPrefixReplaced ? newPrefix : prefix);
+    this.#destinationPrefix = bytesOfWord(isPrefixReplaced ? newPrefix : prefix);
   }
 
   /** Copies the existing keys, and returns the revision at which they were read. */
   async copyKeys(): Promise<number> {
-    const { flags, unlimited } = this.#ctl;
+    const { unlimited } = this.#ctl;
     let revision = 0;
-    for await (const page of this.#source.kv.pages({ prefix: flags.prefix })) {
+    for await (const page of this.#source.kv.pages({ prefix: this.#prefix })) {
       for (const rows of chunksOf(page.rows, CONCURRENT_COPIES)) {
         const { kv } = this.#destination;
         await Promise.all(
@@ -101,8 +106,8 @@ class Mirror {
    * retried, because the first attempt could still arrive and overwrite a later change.
    */
   async copyChanges(fromRevision: number): Promise<void> {
-    const { flags, io } = this.#ctl;
-    const watch = this.#source.watch({ prefix: flags.prefix }, { fromRevision, signal: io.signal });
+    const { io } = this.#ctl;
+    const watch = this.#source.watch({ prefix: this.#prefix }, { fromRevision, signal: io.signal });
     let resumeRevision = fromRevision;
     try {
       for await (const batch of watch) {
@@ -145,7 +150,7 @@ class Mirror {
   }
 
   #destinationKeyOf(key: Uint8Array): Buffer {
-    const afterPrefix = key.subarray(Buffer.byteLength(this.#ctl.flags.prefix));
+    const afterPrefix = key.subarray(this.#prefix.length);
     return Buffer.concat([this.#destinationPrefix, afterPrefix]);
   }
 }

@@ -2,6 +2,7 @@
  * Reads a password from a terminal in raw mode, and handles the usual editing keys. Turning off only the echo would need the
  * program `stty`, which small images do not have.
  */
+import { bytesOfWord, wordOf } from "../../../src/base/words.ts";
 
 export type EntryState = "open" | "done" | "interrupted";
 
@@ -29,7 +30,7 @@ export class PasswordEntry {
   #committed = 0;
 
   get text(): string {
-    return Buffer.from(this.#bytes).toString();
+    return wordOf(Buffer.from(this.#bytes));
   }
 
   /** Handles one typed byte. Ctrl-Z is ignored. */
@@ -64,8 +65,8 @@ export class PasswordEntry {
   }
 
   #erase(pattern: RegExp): void {
-    const editable = Buffer.from(this.#bytes.slice(this.#committed)).toString();
-    const kept = Buffer.from(editable.replace(pattern, ""));
+    const editable = wordOf(Buffer.from(this.#bytes.slice(this.#committed)));
+    const kept = bytesOfWord(editable.replace(pattern, ""));
     this.#bytes.length = this.#committed;
     this.#bytes.push(...kept);
   }

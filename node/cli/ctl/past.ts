@@ -1,4 +1,5 @@
 /** Reads the arguments with which `history` and `undo` name a key and a point in its past. */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import * as flag from "../../../src/process/flag.ts";
 import type { HistoryPoint } from "../../../src/reports/archived-changes.ts";
 import { fromPrintable, printable } from "../../../src/reports/report.ts";
@@ -32,9 +33,10 @@ export async function keyOf(
   isPrefix = false,
 ): Promise<{ readonly key: Uint8Array; readonly isObject: boolean }> {
   if (name === "" && !isPrefix) throw badArgs("the key is empty");
-  if (ctl.flags.literal) return { key: Buffer.from(name), isObject: false };
+  if (ctl.flags.literal) return { key: bytesOfWord(name), isObject: false };
   const { resolveKey } = await import("../../../src/reports/object-name.ts");
-  const resolved = isPrefix ? name : await resolveKey(await ctl.client(), name);
+  const resolved =
+    isPrefix || !name.isWellFormed() ? name : await resolveKey(await ctl.client(), name);
   if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
   return { key: fromPrintable(resolved), isObject: resolved !== name };
 }

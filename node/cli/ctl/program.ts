@@ -2,6 +2,7 @@
 import { spawn, type StdioOptions } from "node:child_process";
 import type { Writable } from "node:stream";
 import { onAborted } from "../../../src/client/time.ts";
+import { exactCommand } from "../../../src/process/exact-words.ts";
 import type { Context } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { stopProcessTree } from "./process-tree.ts";
@@ -32,8 +33,7 @@ export async function runProgram(
   environment: Readonly<Record<string, string>>,
   stop?: AbortSignal,
 ): Promise<ProgramEnd> {
-  const [program = "", ...args] = command;
-  const env = { ...ctl.io.environment, ...environment };
+  const { program, args, env } = exactCommand(command, { ...ctl.io.environment, ...environment });
   const { stdout, stderr } = ctl.io;
   const stdio: StdioOptions = ["ignore", descriptorOf(stdout), descriptorOf(stderr)];
   const child = spawn(program, args, { stdio, env });

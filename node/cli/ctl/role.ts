@@ -1,4 +1,5 @@
 /** Implements the `quorate ctl role` commands, which manage roles and their permissions. */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import type {
   AuthRoleGetResponse,
   AuthRoleRevokePermissionResponse,
@@ -70,11 +71,11 @@ function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string
     if (isPrefix) throw badArgs("unexpected endkey argument with --prefix flag");
     if (isFrom) throw badArgs("unexpected endkey argument with --from-key flag");
   }
-  if (isPrefix) return toWireRange({ prefix: key });
-  if (isFrom) return toWireRange({ from: key });
+  if (isPrefix) return toWireRange({ prefix: bytesOfWord(key) });
+  if (isFrom) return toWireRange({ from: bytesOfWord(key) });
   // An empty key is sent as a single zero byte.
   if (key === "") return { key: new Uint8Array(1), rangeEnd: new Uint8Array(0) };
-  return { key: Buffer.from(key), rangeEnd: Buffer.from(end ?? "") };
+  return { key: bytesOfWord(key), rangeEnd: bytesOfWord(end ?? "") };
 }
 
 function revokedText(role: string, key: string, { rangeEnd }: WireRange): string {
@@ -148,6 +149,7 @@ export const ROLE_COMMANDS = [
   command({
     words: "role grant-permission",
     usage: "ROLE read|write|readwrite KEY [END]",
+    bytesFrom: 2,
     help: "grants a role a permission on a key or a range",
     flags: RANGE_FLAGS,
     formats: FIELD_FORMATS,
@@ -175,6 +177,7 @@ export const ROLE_COMMANDS = [
   command({
     words: "role revoke-permission",
     usage: "ROLE KEY [END]",
+    bytesFrom: 1,
     help: "revokes a permission from a role",
     flags: RANGE_FLAGS,
     formats: FIELD_FORMATS,
@@ -191,7 +194,7 @@ export const ROLE_COMMANDS = [
         client.call(Auth.roleRevokePermission, { role, ...which }, "write");
       // An empty KEY is sent as a zero byte. If the role has no such permission, retry with a key that is really empty. Release
       // 0.2.0 imported permissions with such a key, and no other command can revoke them.
-      const retryRangeEnd = more[0] === undefined ? range.rangeEnd : Buffer.from(more[0]);
+      const retryRangeEnd = more[0] === undefined ? range.rangeEnd : bytesOfWord(more[0]);
       const answer = await revoke(range).catch((thrown: unknown) => {
         const isAbsent = thrown instanceof ClientError && thrown.is("permissionNotGranted");
         if (key !== "" || !isAbsent) throw thrown;

@@ -12,6 +12,7 @@ import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 export const USAGE_COMMAND: CtlCommand = command({
   words: "usage",
   usage: "[PREFIX]",
+  bytesFrom: 0,
   help: "shows which keys use the store's space, how they grow, and which clients write the most",
   misuse: "usage takes at most one prefix",
   formats: REPORT_FORMATS,

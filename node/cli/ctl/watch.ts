@@ -2,6 +2,7 @@
  * Implements `quorate ctl watch`, which prints changes and can run a program for each. With --interactive, it reads the watches
  * to start from standard input.
  */
+import { bytesOfWord } from "../../../src/base/words.ts";
 import type { WatchResponse } from "../../../src/api/gen/watch.ts";
 import { EventType } from "../../../src/api/gen/mvcc.ts";
 import type { Event, KeyValue as WireKeyValue } from "../../../src/api/gen/mvcc.ts";
@@ -53,8 +54,9 @@ function argumentsOf(
   const isPrefix = flags.prefix;
   if (end !== undefined && isPrefix)
     throw badArgs("`range_end` and `--prefix` are mutually exclusive");
-  if (isPrefix) return { range: { prefix: key }, program };
-  return { range: end === undefined ? key : { from: key, end }, program };
+  const from = bytesOfWord(key);
+  if (isPrefix) return { range: { prefix: from }, program };
+  return { range: end === undefined ? from : { from, end: bytesOfWord(end) }, program };
 }
 
 function startWatch(client: Client, range: KeyRange, { flags }: Line<typeof WATCH_FLAGS>): Watch {
@@ -176,6 +178,7 @@ async function interact(ctl: Context, rangeFromEnvironment: readonly string[]): 
 export const WATCH_COMMAND = command({
   words: "watch",
   usage: "KEY [RANGE_END] [-- PROGRAM ARGUMENTS]",
+  bytesFrom: 0,
   help: "prints changes as they happen",
   flags: WATCH_FLAGS,
   countsArguments: true,

@@ -1,5 +1,6 @@
 /** Declares and runs the subcommands of `quorate` that work on files or on a single member. */
 import { QuorateError } from "../../../src/base/errors.ts";
+import { notTextMessage } from "../../../src/base/words.ts";
 import {
   type Command,
   commandHelp,
@@ -24,6 +25,8 @@ interface Declaration<Flags extends FlagTable, Usage extends string> extends Omi
   "words" | "help"
 > {
   readonly about: string;
+  /** The index of the first operand that may have any bytes, such as a key. By default, all operands must be UTF-8. */
+  readonly bytesFrom?: number;
   /**
    * The names of the flags that `quorate ctl` has too. Unless they are on the command line, they are read from ctl's environment
    * variables, QUORATECTL_NAME or ETCDCTL_NAME.
@@ -70,6 +73,8 @@ export async function runOffline(
   const firstExtra = operands[max];
   if (firstMissing !== undefined) throw usageError(`missing argument: ${firstMissing}`);
   if (firstExtra !== undefined) throw usageError(`unexpected argument '${firstExtra}'`);
+  const notText = notTextMessage(operands, declared.bytesFrom);
+  if (notText !== null) throw usageError(notText);
   for (const text of flagWarnings({ words, flags: table }, given)) io.stderr.write(`${text}\n`);
   await declared.run(values, io, operands, (name) => given.has(name));
   return 0;

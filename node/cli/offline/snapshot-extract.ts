@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Key, prefixEnd, toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
+import { bytesOfWord } from "../../../src/base/words.ts";
 import { plainQuery } from "../../../src/mvcc/range.ts";
 import { keyOf, leaseOf, valueOf } from "../../../src/mvcc/record.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
@@ -31,13 +32,14 @@ export const COMMAND = command({
   flags: {
     prefix: flag.text("", "print only the keys with this prefix (default: all keys)", {
       placeholder: "PREFIX",
+      takesBytes: true,
     }),
     ...SOURCE_FLAGS,
   },
   async run(flags, io, [path]) {
     // The default configuration, without flags or environment variables.
     const config = loadConfig([], {});
-    const prefix = toKey(Buffer.from(flags.prefix));
+    const prefix = toKey(bytesOfWord(flags.prefix));
     const source = await openRestoreSource(path, flags, config, io);
     const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
     try {

@@ -17,6 +17,7 @@ import { SnapshotFile } from "./snapshot-file.ts";
 
 export const COMMAND = command({
   usage: "FILE [PREFIX]",
+  bytesFrom: 1,
   about:
     "Shows what uses the space in a snapshot of Quorate or etcd: the number of keys, the size of the live data and of the history,\nand the largest values. 'quorate ctl usage' shows the same for a running cluster.",
   flags: {

@@ -7,6 +7,7 @@ import { basename, dirname, join } from "node:path";
 import { shellWord } from "../../base/shell-word.ts";
 import { columnsOf } from "../../base/terminal-text.ts";
 import { timeText } from "../../base/time-text.ts";
+import { exactCommand } from "../../process/exact-words.ts";
 import type { FlagValues } from "../../process/flag.ts";
 import { openLog } from "../../process/logger.ts";
 import { systemTime } from "../../process/time.ts";
@@ -324,9 +325,13 @@ async function printKeys(
   folder: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const child = spawn(program, [...programArgs, ...args], {
+  const exact = exactCommand([program, ...programArgs, ...args], {
+    ...process.env,
+    TMPDIR: folder,
+  });
+  const child = spawn(exact.program, exact.args, {
     stdio: ["ignore", "inherit", "inherit"],
-    env: { ...process.env, TMPDIR: folder },
+    env: exact.env,
     signal,
   });
   const code = await new Promise<number | null>((resolve, reject) => {

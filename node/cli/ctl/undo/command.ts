@@ -46,6 +46,7 @@ export type UndoContext = Context<typeof FLAGS>;
 export const UNDO_COMMAND = command({
   words: "undo",
   usage: "KEY",
+  bytesFrom: 0,
   help: "brings back deleted keys, or the values of a past revision or time; shows its plan first",
   misuse:
     "undo needs one argument: a key, a prefix with --prefix, or a Kubernetes object as deployments/NAMESPACE/NAME",

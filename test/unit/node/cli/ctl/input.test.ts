@@ -109,7 +109,8 @@ describe("the input of quorate ctl", () => {
     const latin = Buffer.from("café\n", "latin1");
     await logIn("marked", Buffer.from("\ufeffpw\n"));
     await logIn("latin", latin);
-    assert.equal((await ctl("user get latin --user=latin", latin)).code, 0);
+    assert.match((await ctl("user get latin --user=latin", latin)).stderr, /neither UTF-8/);
+    assert.equal((await ctl("user get latin --user=latin", "caf\ufffd\n")).code, 0);
     await assert.rejects(logIn("root", latin), /FILE is neither UTF-8 nor UTF-16/);
     await assert.rejects(logIn("root", Buffer.from("\n")), /FILE has no password/);
     const added = await ctl("user add other", Buffer.concat([latin, latin]));

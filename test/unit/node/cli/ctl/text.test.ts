@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { CompareResult, CompareTarget } from "../../../../../src/api/gen/kv.ts";
 import { hex16 } from "../../../../../src/base/hex.ts";
 import { durationText } from "../../../../../src/base/time-text.ts";
+import { bytesOfWord } from "../../../../../src/base/words.ts";
 import { findCommand } from "../../../../../src/process/command.ts";
 import * as flag from "../../../../../src/process/flag.ts";
 import { GLOBAL_FLAGS } from "../../../../../node/cli/ctl/globals.ts";
@@ -11,7 +12,6 @@ import { CtlError } from "../../../../../node/cli/ctl/exit.ts";
 import { parseLine } from "../../../../../node/cli/ctl/flags.ts";
 import { messageJson } from "../../../../../node/cli/ctl/go-json.ts";
 import {
-  bytesOfWord,
   parseInt64,
   parseUint64,
   quote,
@@ -46,6 +46,7 @@ describe("quote and unquote", () => {
 
   it("split a line into words, including quoted ones and bytes that are not UTF-8", () => {
     assert.deepEqual(splitLine(`put "a b" 'c "d"' e=f`), ["put", "a b", 'c "d"', "e=f"]);
+    assert.deepEqual(splitLine("put price 5\u00a0€"), ["put", "price", "5\u00a0€"]);
     const [, word = ""] = splitLine(String.raw`put "\x00\xff\xc3\xa9"`);
     assert.deepEqual(bytesOfWord(word), Buffer.of(0, 0xff, 0xc3, 0xa9));
   });
