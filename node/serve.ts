@@ -254,6 +254,8 @@ async function startServing(
     revision: () => member.machine.store.revision,
   });
   const health = new HealthService();
+  health.setOutvoted(member.fence.isRaised);
+  member.fence.watchers.add(() => health.setOutvoted(member.fence.isRaised));
   const stalls = new Stalls(member);
   const diagnostics = await openDiagnostics(member);
   const listenerParts = { ...parts, options, stalls, watchdog, slow, health, diagnostics };

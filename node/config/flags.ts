@@ -294,8 +294,17 @@ const BUDGETS = {
 };
 
 const INTEGRITY = {
+  "compare-interval": free(
+    duration(
+      "24h",
+      "how often members compare their data without an alarm, as they also do after a start; 0 turns off both. On Kubernetes, the operator compares instead",
+      {
+        sign: "notNegative",
+      },
+    ),
+  ),
   "corrupt-check-time": free(
-    duration("0s", "time between comparisons of all members' data; 0 is off", {
+    duration("0s", "time between comparisons of all members' data that raise the alarm CORRUPT; 0 is off", {
       sign: "notNegative",
       formerNames: ["experimental-corrupt-check-time"],
     }),

@@ -7,7 +7,7 @@
  * also echoes the send time of the last report from its receiver, which gives the round-trip time. Members of release 0.1.0 send
  * no reports, and so never count as healthy peers.
  *
- * A leader gives up leadership in three cases:
+ * A leader gives up leadership if its data is outvoted, and in three more cases:
  * - It is impaired: one of its delays has been much longer than those of a quorum of its peers for some time.
  * - It is distant: it is healthy, but its links are much slower than those of its peers, as in another region.
  * - It is outrun: its write to the WAL hangs, while its peers have committed the same entries.
@@ -154,7 +154,7 @@ export class HealthMonitor {
   }
 
   get #wantsSuccessor(): boolean {
-    return this.isSick || this.#isDistant;
+    return this.isSick || this.#isDistant || this.#context.states.own === "outvoted";
   }
 
   /** Whether the peer has echoed a new report of this member within the last election timeout. */

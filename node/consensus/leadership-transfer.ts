@@ -11,9 +11,9 @@ export async function transferLeadershipAway(context: Replica): Promise<boolean>
   const status = context.raftStatus();
   if (status.role !== "leader") return false;
   // A suspended member has lost votes or entries, so its log may be shorter than the leader believes.
-  const voters = status.progress.filter(
-    (peer) => !peer.isLearner && peer.recentlyActive && !status.suspended.has(peer.id),
-  );
+  const voters = status.progress
+    .filter((peer) => !peer.isLearner && peer.recentlyActive && !status.suspended.has(peer.id))
+    .filter(({ id }) => context.states.of(id) !== "outvoted");
   const healthy = voters.filter(
     ({ id }) => MEMBER_STATES[context.states.of(id)].mayLead && !context.health.isPeerImpaired(id),
   );

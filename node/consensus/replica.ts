@@ -28,6 +28,8 @@ export interface Health {
 /** The state of each member, such as "serving" or "behind". `src/api/member-states.ts` lists the states and their effects. */
 export interface States {
   readonly own: MemberState;
+  /** Why this member must not serve its data; null if it may. */
+  readonly withheld: string | null;
   /** Why this member is not ready, for people; empty if it is ready. */
   readonly reason: string;
   /**

@@ -102,9 +102,13 @@ function removeError(id: MemberId, observed: ObservedMembership): ApiError | nul
   const remainingVoters = voters.filter((member) => member.id !== id);
   if (remainingVoters.filter(isStarted).length < majority(remainingVoters.length))
     return API_ERRORS.notEnoughStarted;
-  const { calls: callHandling, counts: isTargetCounted } = MEMBER_STATES[observed.stateOf(id)];
-  // A member withholds all calls if its disk lacks data or has another history.
-  const hasWrongDisk = callHandling === "withhold";
+  const {
+    calls: callHandling,
+    counts: isTargetCounted,
+    votes,
+  } = MEMBER_STATES[observed.stateOf(id)];
+  // A member withholds all calls if its disk lacks data or has another history. An outvoted one does too, but still votes.
+  const hasWrongDisk = callHandling === "withhold" && !votes;
   if (hasWrongDisk) return null;
   const isDown = id !== observed.self && observed.connectedMs(id) === null;
   if (isDown) return null;

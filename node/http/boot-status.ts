@@ -39,10 +39,9 @@ export interface LiveMember {
   readonly wal: { lastIndex(): number; term(index: number): number | null };
   /** `refusal` returns why this member's peers reject it, if too many do for it to be part of a quorum; otherwise "". */
   readonly links: { refusal(): string };
-  /** `problem` says why this member must not serve its data; null if it may. */
-  readonly admission: { readonly problem: string | null };
   readonly health: { readonly impairment: Impairment | null };
-  readonly states: { readonly own: MemberState };
+  /** `withheld` says why this member must not serve its data; null if it may. */
+  readonly states: { readonly own: MemberState; readonly withheld: string | null };
   leader(): bigint;
   neededFormats(): Formats;
 }
@@ -89,7 +88,7 @@ export class BootStatus {
   get reason(): string {
     const member = this.#member;
     if (member === null) return this.#reason;
-    if (member.admission.problem != null) return member.admission.problem;
+    if (member.states.withheld != null) return member.states.withheld;
     if (member.leader() === NO_MEMBER) return explainMissingLeader(member);
     const { impairment } = member.health;
     return impairment === null ? this.#reason : describeImpairment(impairment);

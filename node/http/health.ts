@@ -9,7 +9,6 @@ import { NO_MEMBER } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
-import type { Admission } from "../admission/admission.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 const JSON_TYPE = { "content-type": "application/json" };
@@ -21,7 +20,6 @@ export interface StuckWork {
 }
 
 export interface HealthContext extends Replica {
-  readonly admission: Admission;
   readonly freshness: Freshness;
 }
 
@@ -31,10 +29,11 @@ const CHECKS: Readonly<Record<string, Check>> = {
   data_corruption: async (context) => {
     if (context.machine.alarms.isRaised(AlarmType.corrupt))
       throw new Error("alarm activated: CORRUPT");
+    if (context.states.own === "outvoted") throw new Error(context.states.reason);
   },
   serializable_read: (context) => readLocalStore(context),
   linearizable_read: async (context) => {
-    if (context.admission.problem !== null) throw new Error(context.admission.problem);
+    if (context.states.withheld !== null) throw new Error(context.states.withheld);
     await withinCheckTimeout(linearize(context));
     await readLocalStore(context);
   },
@@ -86,7 +85,7 @@ async function unhealthyReason(context: HealthContext, query: URLSearchParams): 
   }
   const serializable = query.get("serializable") === "true";
   if (!serializable && context.leader() === NO_MEMBER) return "RAFT NO LEADER";
-  if (!serializable && context.admission.problem !== null) return context.admission.problem;
+  if (!serializable && context.states.withheld !== null) return context.states.withheld;
   try {
     if (!serializable) await withinCheckTimeout(linearize(context));
     await readLocalStore(context);

@@ -6,7 +6,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
 import { DataDir } from "../storage/data-dir.ts";
-import { doubtStore } from "../storage/discard-store.ts";
+import { markOutvoted } from "../storage/discard-store.ts";
 import { explainDisk } from "../storage/disk-error.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import { restartInPlace } from "../runtime/restart-process.ts";
@@ -90,7 +90,7 @@ export function restartToRebuild(config: Config, logger: MemberLogger, finding: 
   dataDir.writeLastRun(null);
   try {
     // A finding lists members to avoid only if they were outvoted, as this one was.
-    if (finding.avoid.length > 0) doubtStore(dataDir.storePath(), finding.reason);
+    if (finding.avoid.length > 0) markOutvoted(dataDir.storePath(), finding.reason);
     writeRebuildRequest(dataDir, request);
   } catch (error) {
     // A disk that damages data often cannot be written either. The next start looks for the damage again.

@@ -1,13 +1,19 @@
 /**
- * Compares the data of all members by the hashes of their key histories, as etcd does. Each member compares before it serves. The
- * leader compares periodically, and also after compactions, because every member keeps a hash at the revision of a compaction.
+ * Compares the data of all members by the hashes of their key histories, as etcd does: at the newest revision, or at that of a
+ * compaction, for which every member keeps a hash.
  *
- * If all members agree, each of them becomes a witness. `integrity.ts` acts on differences: it has a member rebuild its data from
- * its peers, or raises the alarm CORRUPT.
+ * If all members agree, each of them becomes a witness. `integrity.ts` decides when to compare, and acts on differences.
  */
+import { setTimeout as sleep } from "node:timers/promises";
+import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { compareHashes, type Testimony, type Verdict } from "../../src/base/witnesses.ts";
+import {
+  compareHashes,
+  isMajority,
+  type Testimony,
+  type Verdict,
+} from "../../src/base/witnesses.ts";
 import { type HistoryHash, NEWEST_REVISION } from "../../src/mvcc/hash.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
@@ -20,11 +26,27 @@ import type { Origin } from "../storage/origin.ts";
 const HASH_MS_MAX = 600_000;
 /** A starting member waits at most this long for a peer. */
 const START_MS_MAX = 10_000;
+/** A round is repeated if a compaction has made the members hash different revisions. */
+const ROUNDS_MAX = 3;
+/** How often, and after which pause, a peer is asked for a revision that it has not applied yet. */
+const CATCH_UP_ATTEMPTS = 10;
+const CATCH_UP_PAUSE_MS = 100;
+
+type Revisions = Pick<HistoryHash, "revision" | "compactRevision">;
 
 /** The result of a comparison that found a difference. */
 export interface Difference {
   readonly verdict: Exclude<Verdict<MemberId>, { kind: "equal" }>;
   readonly reason: string;
+  /** The store that each member has hashed. The verdict says nothing about a store that has replaced it since. */
+  readonly copyIds: ReadonlyMap<MemberId, bigint>;
+}
+
+export interface Comparison {
+  readonly difference: Difference | null;
+  readonly isUnanimous: boolean;
+  /** Whether there is no difference, and all members or a majority of witnesses have this member's hash. */
+  readonly isConfirmed: boolean;
 }
 
 interface Answer {
@@ -44,6 +66,7 @@ export interface HashCheckContext extends Replica {
 export class HashCheck {
   readonly #context: HashCheckContext;
   readonly #onFatal: (error: unknown) => void;
+  readonly #stop = new AbortController();
   /** The revision of the newest compaction for which all members had equal hashes; -1 before the first. */
   #newestEqualCompaction = -1;
   /** The number of comparisons so far. */
@@ -52,6 +75,14 @@ export class HashCheck {
   constructor(context: HashCheckContext, onFatal: (error: unknown) => void) {
     this.#context = context;
     this.#onFatal = onFatal;
+  }
+
+  get isStopped(): boolean {
+    return this.#stop.signal.aborted;
+  }
+
+  stop(): void {
+    this.#stop.abort();
   }
 
   /** Called when all members had the same hash at `revision`, and this member's came from `copyId`. */
@@ -66,30 +97,89 @@ export class HashCheck {
   /** Compares this member, at its newest revision, with all peers that answer. Null if there is no difference. */
   async atStart(): Promise<Difference | null> {
     const own = await this.#localHash();
-    return this.#compare(own, await this.#askPeers(own.revision, START_MS_MAX));
+    return this.#compareForWitnesses(own, await this.#askPeers(own, START_MS_MAX));
   }
 
   /** Compares the newest revision of all members. */
-  async newest(): Promise<Difference | null> {
-    const context = this.#context;
-    const own = await this.#localHash();
-    const answers = await this.#askPeers(own.revision, HASH_MS_MAX);
-    // A peer may be ahead merely because it has applied more of the log. But a member applies only committed entries, and
-    // `linearize` waits until this member has applied all that are committed by now. A peer whose answer is still ahead after
-    // that differs from this member, whatever its hash is.
-    await linearize(context);
-    const { revision, compactRevision } = context.machine.store;
-    const ahead = answers.filter(({ response }) => {
+  async newest(): Promise<Comparison> {
+    let caughtUp: ReadonlySet<MemberId> | null = null;
+    for (let round = 1; ; round++) {
+      // All members begin at once, so that a compaction rarely comes between them, however long a hash takes.
+      const { revision, compactRevision } = this.#context.machine.store;
+      const [own, answers] = await Promise.all([
+        this.#localHash(),
+        this.#askPeers({ revision, compactRevision }, HASH_MS_MAX, CATCH_UP_ATTEMPTS),
+      ]);
+      const ahead = await this.#findAhead(answers);
+      if (ahead.length > 0) {
+        if (caughtUp !== null) return this.#compareWithAhead(own, answers, ahead, caughtUp);
+        caughtUp = await this.#findCaughtUp(answers);
+        continue;
+      }
+      const isSpoiled = comparable(own, answers).length < answers.length;
+      if (isSpoiled && round < ROUNDS_MAX) continue;
+      const comparison = this.#compare(own, answers);
+      if (comparison.isUnanimous) this.#reportAgreement(own, answers);
+      return comparison;
+    }
+  }
+
+  /**
+   * A peer may be ahead merely because it has applied more of the log. But a member applies only committed entries, and
+   * `linearize` waits until this member has applied all that are committed by now. A peer whose answer is still ahead after that
+   * differs from this member, whatever its hash is.
+   */
+  async #findAhead(answers: readonly Answer[]): Promise<readonly Answer[]> {
+    await linearize(this.#context);
+    const { revision, compactRevision } = this.#context.machine.store;
+    return answers.filter(({ response }) => {
       const theirs = response.header?.revision ?? 0;
       return theirs > revision || response.compactRevision > compactRevision;
     });
-    if (ahead.length === 0) return this.#compare(own, answers);
-    // This member may be the one that lacks data, so there is a vote too. Each peer that is ahead gets a hash that no other has.
-    const loners = ahead.map(({ id }, at) => ({ id, hash: -1 - at, isWitness: false }));
-    const others = answers.filter((answer) => !ahead.includes(answer));
-    const verdict = this.#vote([...this.#testimonies(own, others), ...loners]);
+  }
+
+  /** Returns the peers that have applied as much of the log as this member. */
+  async #findCaughtUp(answers: readonly Answer[]): Promise<ReadonlySet<MemberId>> {
+    const { machine, peers } = this.#context;
+    const { appliedIndex } = machine;
+    const found = await Promise.all(
+      answers.map(async ({ id }) => {
+        const described = await peers.describe(id).catch(() => null);
+        return (described?.raftAppliedIndex ?? -1) >= appliedIndex ? [id] : [];
+      }),
+    );
+    return new Set(found.flat());
+  }
+
+  /**
+   * This member may be the one that lacks data, so the peers that are ahead vote too, but never with this member. Another peer
+   * votes only if it had `caughtUp` before it was asked, because it may otherwise be about to get the same data as they have.
+   */
+  #compareWithAhead(
+    own: OwnHash,
+    all: readonly Answer[],
+    ahead: readonly Answer[],
+    caughtUp: ReadonlySet<MemberId>,
+  ): Comparison {
+    const keys = ahead.map(({ response: { hash, hashRevision, compactRevision } }) =>
+      [hash, hashRevision, compactRevision].join(),
+    );
+    // No real hash is negative.
+    const theirs = ahead.map(({ id, response }, at) => ({
+      id,
+      hash: -1 - keys.indexOf(keys[at] ?? ""),
+      isWitness: response.witness,
+    }));
+    const { machine } = this.#context;
+    const others = all.filter((answer) => !ahead.includes(answer) && caughtUp.has(answer.id));
+    const { revision } = machine.store;
     const reason = `members ${formatIds(ahead.map(({ id }) => id))} have data beyond revision ${revision}, the newest committed one`;
-    return verdict.kind === "equal" ? null : { verdict, reason };
+    // Peers that are ahead can differ merely in their revisions. So if some of them are the majority, they outvote only this member.
+    const majority = [...Map.groupBy(theirs, ({ hash }) => hash).values()].find((group) =>
+      isMajority(group, machine.members.list().length),
+    );
+    const hashes = this.#testimonies(own, majority === undefined ? others : []);
+    return this.#vote(own, all, [...hashes, ...(majority ?? theirs)], reason);
   }
 
   /**
@@ -101,8 +191,8 @@ export class HashCheck {
     for (const hash of this.#context.machine.store.compactHashes.toReversed()) {
       const own = { ...hash, isWitness, copyId };
       if (own.revision <= this.#newestEqualCompaction) return null;
-      const answers = await this.#askPeers(own.revision, HASH_MS_MAX);
-      const difference = this.#compare(own, answers);
+      const answers = await this.#askPeers(own, HASH_MS_MAX);
+      const difference = this.#compareForWitnesses(own, answers);
       if (difference !== null) return difference;
       // If a member has no comparable hash at this revision, try the compaction before it.
       const comparedCount = 1 + comparable(own, answers).length;
@@ -117,25 +207,29 @@ export class HashCheck {
     const { isWitness, copyId } = this.#context.origin;
     const outcome = await this.#context.machine.store.hash(
       NEWEST_REVISION,
-      AbortSignal.timeout(HASH_MS_MAX),
+      AbortSignal.any([this.#stop.signal, AbortSignal.timeout(HASH_MS_MAX)]),
     );
     if (outcome.kind !== "hash")
       throw new QuorateError("internal", "the newest revision cannot be hashed");
     return { ...outcome.hash, isWitness, copyId };
   }
 
-  /** Returns the peers' hashes at `revision`. Leaves out peers that do not answer or have not reached the revision. */
-  async #askPeers(revision: number, deadlineMs: number): Promise<readonly Answer[]> {
-    const { admission, identity, machine, peers, logger } = this.#context;
+  /** Returns the peers' hashes at a revision. Leaves out peers that do not answer or have not reached the revision. */
+  async #askPeers(at: Revisions, deadlineMs: number, attempts = 1): Promise<readonly Answer[]> {
+    const { admission, identity, machine, logger } = this.#context;
     const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
     const answers = await Promise.all(
       others.map(async (member): Promise<Answer | null> => {
         const id = member.id as MemberId;
         try {
-          return { id, response: await peers.hashKv(id, revision, deadlineMs) };
+          return { id, response: await this.#askPeer(id, at, deadlineMs, attempts) };
         } catch (error) {
-          const reason = QuorateError.from(error).message;
-          logger.debug({ peer: id, revision, reason }, "member was left out of the comparison");
+          const fields = {
+            peer: id,
+            revision: at.revision,
+            reason: QuorateError.from(error).message,
+          };
+          logger.debug(fields, "member was left out of the comparison");
           return null;
         }
       }),
@@ -144,6 +238,30 @@ export class HashCheck {
     // have started on a wrong disk. Their data differs, but is not damaged, so both remedies for a difference would do harm. The
     // alarm would stop the healthy majority, and a rebuild would erase the writes that only those peers have.
     return answers.filter((answer) => answer !== null).filter(({ id }) => !admission.isApart(id));
+  }
+
+  async #askPeer(
+    id: MemberId,
+    at: Revisions,
+    deadlineMs: number,
+    attempts: number,
+  ): Promise<HashKVResponse> {
+    const { peers } = this.#context;
+    let response: HashKVResponse;
+    try {
+      response = await peers.hashKv(id, at.revision, deadlineMs);
+    } catch (error) {
+      const isBehind = QuorateError.from(error).message === API_ERRORS.futureRevision.text;
+      if (!isBehind || attempts <= 1) throw error;
+      await sleep(CATCH_UP_PAUSE_MS, null, { signal: this.#stop.signal });
+      return await this.#askPeer(id, at, deadlineMs, attempts - 1);
+    }
+    // Asked for the revision of a compaction, a member answers with the hash that it remembers from before it, as etcd does. A
+    // quiet cluster stays at that revision, so a request for the newest one gets the hash of the present data.
+    const isRemembered =
+      at.compactRevision === at.revision && response.compactRevision < at.revision;
+    const isQuiet = response.header?.revision === at.revision;
+    return isRemembered && isQuiet ? await peers.hashKv(id, NEWEST_REVISION, deadlineMs) : response;
   }
 
   /** Returns this member's hash, and the peers' hashes that cover the same revisions. */
@@ -159,38 +277,58 @@ export class HashCheck {
     ];
   }
 
-  #vote(hashes: readonly Testimony<MemberId>[]): Verdict<MemberId> {
+  /** `reason` describes the difference, if there is one. */
+  #vote(
+    own: OwnHash,
+    answers: readonly Answer[],
+    hashes: readonly Testimony<MemberId>[],
+    reason: string,
+  ): Comparison {
+    const { identity, machine } = this.#context;
     this.completed++;
-    return compareHashes(hashes, this.#context.machine.members.list().length);
+    // A member that was removed during the comparison has no vote. One that has just joined knows no members yet.
+    const members = machine.members.list();
+    const valid = hashes.filter(({ id }) => members.some((member) => member.id === id));
+    const verdict = compareHashes(valid, members.length);
+    if (verdict.kind === "equal") {
+      const isUnanimous = verdict.isUnanimous && valid.some(({ id }) => id === identity.memberId);
+      return {
+        difference: null,
+        isUnanimous,
+        isConfirmed: isUnanimous || isMajority(valid, members.length),
+      };
+    }
+    const copyIds = new Map(answers.map(({ id, response }) => [id, response.copyId]));
+    copyIds.set(identity.memberId, own.copyId);
+    return { difference: { verdict, reason, copyIds }, isUnanimous: false, isConfirmed: false };
   }
 
-  #compare(own: OwnHash, answers: readonly Answer[]): Difference | null {
+  #compare(own: OwnHash, answers: readonly Answer[]): Comparison {
     const hashes = this.#testimonies(own, answers);
-    const verdict = this.#vote(hashes);
-    if (verdict.kind === "equal") {
-      if (verdict.isUnanimous) this.#reportAgreement(own, comparable(own, answers));
-      return null;
-    }
     const memberHashes = hashes.map(
       ({ id, hash, isWitness }) =>
         `${id.toString(16)}: ${hash.toString(16)}${isWitness ? "" : " from a possible copy"}`,
     );
     const at = `revision ${own.revision}, compact revision ${own.compactRevision}`;
-    return { verdict, reason: `the members differ at ${at} (${memberHashes.join(", ")})` };
+    const reason = `the members differ at ${at} (${memberHashes.join(", ")})`;
+    return this.#vote(own, answers, hashes, reason);
   }
 
-  /** Makes all members witnesses. One that misses the report gets another after the next comparison. */
+  /** Compares like `#compare`. The agreement concerns only the peers that are no witnesses yet. */
+  #compareForWitnesses(own: OwnHash, answers: readonly Answer[]): Difference | null {
+    const { difference, isUnanimous } = this.#compare(own, answers);
+    const copies = answers.filter(({ response }) => !response.witness);
+    if (isUnanimous) this.#reportAgreement(own, copies);
+    return difference;
+  }
+
+  /** Makes these members witnesses, and postpones their next comparison. One that misses the report compares by itself. */
   #reportAgreement(own: OwnHash, answers: readonly Answer[]): void {
-    const { identity, machine, peers } = this.#context;
-    // A member that has just joined knows no members yet. One that was removed during the comparison cannot stand for another.
-    const members = machine.members.list();
-    const compared = new Set<bigint>([identity.memberId, ...answers.map(({ id }) => id)]);
-    if (members.length === 0 || !members.every(({ id }) => compared.has(id))) return;
+    const { identity, peers } = this.#context;
     this.onAgreed(own.copyId, own.revision);
-    for (const { id, response } of answers) {
+    for (const { id, response } of comparable(own, answers)) {
       // Without a `copyId`, the peer has a release that knows no witnesses.
-      if (!response.witness && response.copyId !== 0n)
-        peers.reportAgreement(identity, id, response).catch(() => {});
+      if (response.copyId !== 0n) peers.reportAgreement(identity, id, response).catch(() => {});
     }
   }
 }

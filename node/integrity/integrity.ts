@@ -4,7 +4,8 @@
  * data with a snapshot from a peer.
  *
  * If hashes differ, the verdict is "minority" or "split" (src/base/witnesses.ts). With "minority", the other members than the
- * majority are divergent. With "split", it is unknown which members are wrong, and a person decides.
+ * majority are outvoted, and raise their fence (fence.ts). With "split", it is unknown which members are wrong, and a person
+ * decides. Only the checks that etcd's flags turn on also raise the alarm CORRUPT.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
@@ -20,17 +21,22 @@ import type { MemberLogger } from "../runtime/logger.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
 import { RETRY_MAX_MS } from "../peer/dialer.ts";
 import type { Links } from "../peer/links.ts";
+import { systemRandom } from "../runtime/random.ts";
+import { keptStores } from "../storage/set-aside.ts";
+import { type Attempt, ComparisonSchedule } from "./comparison-schedule.ts";
+import type { Fence } from "./fence.ts";
 import { canRebuild, OutvotedError, restartToRebuild } from "./damage.ts";
 import { type Difference, HashCheck, type HashCheckContext } from "./hash-check.ts";
 import { Scrub, type ScrubContext } from "./scrub.ts";
 
 export interface IntegrityContext extends HashCheckContext, ScrubContext {
+  readonly fence: Fence;
   readonly links: Links;
   readonly logger: MemberLogger;
 }
 
-/** After this many rebuilds, a member that differs again gets the alarm CORRUPT instead. */
-const REBUILDS_MAX = 3;
+/** Each rebuild sets the outvoted store aside. With this many, a member is not rebuilt again, so that its disk does not fill up. */
+const KEPT_STORES_MAX = 3;
 /** How long a divergent member waits before it restarts, so that the leader receives the answer to its report. */
 const REPORT_GRACE_MS = 100;
 
@@ -40,8 +46,9 @@ export class Integrity {
   readonly scrub: Scrub;
   readonly checks: HashCheck;
   readonly #timers: Timer[] = [];
-  /** How often this member, as the leader, has had each peer rebuilt. */
-  readonly #rebuildCounts = new Map<MemberId, number>();
+  readonly #schedule: ComparisonSchedule;
+  /** Whether a peer has asked this process for a hash of the store in use. Until then, an agreement is about older data. */
+  #hasGivenHash = false;
   #checking = false;
   /**
    * Whether this member may be about to stop because of damage. It then rejects the peer call `Describe`, so that another damaged
@@ -62,14 +69,22 @@ export class Integrity {
       this.#onScrubDamage(damage),
     );
     this.checks = new HashCheck(context, onFatal);
+    this.#schedule = new ComparisonSchedule({
+      intervalMs: context.config.integrity.compareMs,
+      random: systemRandom,
+      storeBytes: () => context.machine.buffer.liveBytes,
+      compare: () => this.#compareQuietly(),
+    });
   }
 
   /**
    * Compares this member's data with its peers' before it serves clients. Rejects if the member must not serve. The error's code
-   * is "corruption" if the majority has other data.
+   * is "corruption" if the majority has other data. A member that was outvoted before its start is rebuilt here, if it may be.
    */
   async checkAtStart(): Promise<void> {
-    const { config, logger, identity } = this.#context;
+    const { config, fence, logger, identity } = this.#context;
+    if (fence.finding !== null && this.#mayRebuild())
+      this.#rebuildSelf(fence.finding, [identity.memberId]);
     if (!config.integrity.initialCheck) return;
     let difference = await this.checks.atStart();
     if (difference !== null) {
@@ -95,7 +110,8 @@ export class Integrity {
         `${found}, and no majority shows which data is right: keep the data directory, and start the other members, or start without InitialCorruptCheck. ${SPLIT_REMEDY}`,
       );
     }
-    this.#rebuildSelf(difference);
+    this.#raiseFence(reason);
+    this.#rebuildSelf(reason, verdict.divergent);
     throw new OutvotedError(found, verdict.divergent);
   }
 
@@ -103,32 +119,78 @@ export class Integrity {
     const { checkMs, compactHashCheckMs } = this.#context.config.integrity;
     // The random number varies the delay of the first scrub.
     this.scrub.start(Math.random());
-    this.#every(checkMs, () => this.checks.newest());
+    this.#schedule.start();
+    this.#every(checkMs, async () => {
+      const { difference, isUnanimous } = await this.checks.newest();
+      if (isUnanimous) this.#schedule.onDecided();
+      return difference;
+    });
     this.#every(compactHashCheckMs, () => this.checks.compactions());
   }
 
   stop(): void {
     this.scrub.stop();
+    this.#schedule.stop();
+    this.checks.stop();
     for (const timer of this.#timers) timer.cancel();
   }
 
+  onStoreReplaced(): void {
+    this.#hasGivenHash = false;
+    this.#schedule.onStoreReplaced();
+  }
+
+  /** Called when a peer asks for this member's hash. */
+  onHashRequest(): void {
+    this.#hasGivenHash = true;
+  }
+
+  /** Called when a peer has found that all members had the same hash at `revision`, and this member's came from `copyId`. */
+  onAgreed(copyId: bigint, revision: number): void {
+    this.checks.onAgreed(copyId, revision);
+    if (this.#hasGivenHash && copyId === this.#context.origin.copyId) this.#schedule.onDecided();
+  }
+
   /**
-   * Called when another member has found that this one differs from the majority. Returns whether this member will be
-   * rebuilt. It then stops serving within a moment.
+   * Called when a comparison has found that this member differs from the majority. Returns whether its store will be replaced,
+   * or already was. `copyId` identifies the store that was compared, and is 0 if the peer's release does not say so.
    */
-  onDivergent(reason: string, divergent: readonly MemberId[]): boolean {
+  onDivergent(reason: string, divergent: readonly MemberId[], copyId: bigint): boolean {
     const context = this.#context;
+    if (copyId !== 0n && copyId !== context.origin.copyId) return true;
     context.logger.error({ reason }, "this member's history differs from that of the majority");
-    if (!canRebuild(context.config)) return false;
-    const verdict = { kind: "minority", divergent } as const;
+    this.#raiseFence(reason);
+    if (!this.#mayRebuild()) return false;
     void transferLeadershipAway(context).then(() => {
       setTimeout(() => {
-        this.#rebuildSelf({ verdict, reason });
+        this.#rebuildSelf(reason, divergent);
         // Reached only if the rebuild did not start. Stop anyway: the leader expects that, and therefore raises no alarm.
         this.#onFatal(new OutvotedError(reason, divergent));
       }, REPORT_GRACE_MS);
     }, this.#onFatal);
     return true;
+  }
+
+  #raiseFence(reason: string): void {
+    const { config, fence } = this.#context;
+    try {
+      if (config.integrity.fencesItself) fence.raise(reason);
+    } catch (error) {
+      this.#onFatal(error);
+    }
+  }
+
+  /** Whether this member is rebuilt when it is outvoted. */
+  #mayRebuild(): boolean {
+    const { config, dataDir, logger } = this.#context;
+    if (!canRebuild(config)) return false;
+    const kept = keptStores(dataDir);
+    if (kept.length < KEPT_STORES_MAX) return true;
+    logger.error(
+      { kept },
+      "this member was outvoted too often to be rebuilt again: replace its machine, or move the stores that it has set aside, and restart it",
+    );
+    return false;
   }
 
   /** Stops this member because of the damage that the scrub found, or logs why it keeps serving. */
@@ -193,66 +255,99 @@ export class Integrity {
     this.#checking = true;
     try {
       const difference = await check();
-      if (difference !== null) await this.#actOnDifference(difference);
+      if (difference !== null) await this.#alarmOnDifference(difference);
     } catch (error) {
-      const reason = QuorateError.from(error).message;
-      this.#context.logger.warn({ reason }, "could not compare the members");
+      this.#warnOfFailure(error);
     } finally {
       this.#checking = false;
     }
   }
 
-  /**
-   * Starts a rebuild of each divergent member, this member last. Raises the alarm CORRUPT for a member that cannot be rebuilt.
-   */
-  async #actOnDifference(difference: Difference): Promise<void> {
-    const { logger, identity } = this.#context;
-    const { verdict, reason } = difference;
-    this.differences++;
-    logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
-    if (verdict.kind === "split") {
-      logger.error({ remedy: SPLIT_REMEDY }, "no majority shows which data is right");
-      // It is unknown which members are wrong. As in etcd, the alarm names member 0, which stands for all.
-      await this.#raiseCorruptAlarm(0n as MemberId);
-      return;
-    }
-    for (const id of verdict.divergent) {
-      if (id === identity.memberId) continue;
-      if (!(await this.#reportDivergence(id, difference))) await this.#raiseCorruptAlarm(id);
-    }
-    if (!verdict.divergent.includes(identity.memberId)) return;
-    if (canRebuild(this.#context.config)) {
-      await transferLeadershipAway(this.#context);
-      this.#rebuildSelf(difference);
-    }
-    // Reached only if the rebuild did not start, because a rebuild replaces the process.
-    await this.#raiseCorruptAlarm(identity.memberId);
+  /** Raises the alarm CORRUPT for each divergent member that is not rebuilt. */
+  async #alarmOnDifference(difference: Difference): Promise<void> {
+    this.#logDifference(difference);
+    // It is unknown which members are wrong. As in etcd, the alarm names member 0, which stands for all.
+    if (difference.verdict.kind === "split") await this.#raiseCorruptAlarm(0n as MemberId);
+    for (const id of this.#divergentOf(difference))
+      if ((await this.#report(id, difference)) !== "rebuilds") await this.#raiseCorruptAlarm(id);
   }
 
-  /** Reports to the member that it differs. Resolves true if the member will be rebuilt. */
-  async #reportDivergence(id: MemberId, { verdict, reason }: Difference): Promise<boolean> {
-    const { peers, identity, logger } = this.#context;
-    const rebuildCount = (this.#rebuildCounts.get(id) ?? 0) + 1;
-    if (verdict.kind !== "minority" || rebuildCount > REBUILDS_MAX) return false;
+  /** The comparison that runs by default. It raises no alarm. */
+  async #compareQuietly(): Promise<Attempt> {
+    if (!this.#canCompare()) return "postponed";
+    const { origin } = this.#context;
+    const { copyId } = origin;
     try {
-      const willRebuild = await peers.reportDivergence(identity, id, reason, verdict.divergent);
-      if (!willRebuild) return false;
-      this.#rebuildCounts.set(id, rebuildCount);
+      const { difference, isConfirmed } = await this.checks.newest();
+      let isDecided = isConfirmed;
+      if (difference !== null) {
+        this.#logDifference(difference);
+        isDecided = difference.verdict.kind === "minority";
+        for (const id of this.#divergentOf(difference))
+          if ((await this.#report(id, difference)) === "unreached") isDecided = false;
+      }
+      return isDecided && copyId === origin.copyId ? "decided" : "undecided";
+    } catch (error) {
+      this.#warnOfFailure(error);
+      return "undecided";
+    }
+  }
+
+  /** Whether this member has caught up and is healthy, and is connected to enough others for a majority. */
+  #canCompare(): boolean {
+    const { identity, links, machine, states } = this.#context;
+    const { own } = states;
+    if (!MEMBER_STATES[own].isReady && own !== "learner" && own !== "stale") return false;
+    const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
+    const connected = others.filter(({ id }) => links.activeSinceMs(id as MemberId) !== null);
+    return others.length > 0 && 1 + connected.length >= majority(1 + others.length);
+  }
+
+  #warnOfFailure(error: unknown): void {
+    if (this.checks.isStopped) return;
+    const reason = QuorateError.from(error).message;
+    this.#context.logger.warn({ reason }, "could not compare the members");
+  }
+
+  #logDifference({ verdict, reason }: Difference): void {
+    const { logger } = this.#context;
+    this.differences++;
+    logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
+    if (verdict.kind === "split")
+      logger.error({ remedy: SPLIT_REMEDY }, "no majority shows which data is right");
+  }
+
+  /** Returns the outvoted members. This member comes last, because it may restart once it is told. */
+  #divergentOf({ verdict }: Difference): readonly MemberId[] {
+    const isSelf = (id: MemberId): number => Number(id === this.#context.identity.memberId);
+    return verdict.kind === "split"
+      ? []
+      : verdict.divergent.toSorted((a, b) => isSelf(a) - isSelf(b));
+  }
+
+  /** Tells a member, which may be this one, that it is outvoted. */
+  async #report(id: MemberId, difference: Difference): Promise<"rebuilds" | "stays" | "unreached"> {
+    const { peers, identity, logger } = this.#context;
+    const { reason, copyIds } = difference;
+    const [divergent, copyId] = [this.#divergentOf(difference), copyIds.get(id) ?? 0n];
+    if (id === identity.memberId)
+      return this.onDivergent(reason, divergent, copyId) ? "rebuilds" : "stays";
+    try {
+      if (!(await peers.reportDivergence(identity, id, reason, divergent, copyId))) return "stays";
       logger.warn({ peer: id }, "divergent member is being rebuilt from its peers");
-      return true;
+      return "rebuilds";
     } catch (error) {
       logger.warn(
         { peer: id, reason: QuorateError.from(error).message },
         "could not report to divergent member",
       );
-      return false;
+      return "unreached";
     }
   }
 
-  /** Restarts the process to rebuild this member from a peer that is not divergent. Returns only if that is not possible. */
-  #rebuildSelf({ verdict, reason }: Difference): void {
+  /** Restarts the process to rebuild this member from a peer that is not in `avoid`. Returns only if that is not possible. */
+  #rebuildSelf(reason: string, avoid: readonly MemberId[]): void {
     const { config, logger } = this.#context;
-    const avoid = verdict.kind === "minority" ? verdict.divergent : [];
     // `log` says whether the log is damaged too. Different hashes concern only the store.
     restartToRebuild(config, logger, { reason, log: false, avoid });
   }

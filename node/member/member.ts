@@ -25,12 +25,11 @@ import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { Origin } from "../storage/origin.ts";
 import { SelfRemoval } from "./self-removal.ts";
 import { Admission } from "../admission/admission.ts";
+import { Fence } from "../integrity/fence.ts";
 import { Integrity } from "../integrity/integrity.ts";
 import { Usage } from "../recorder/usage.ts";
 import { Writers } from "../recorder/writers.ts";
-import type { Member as StoredMember } from "../../src/state-machine/members.ts";
-import { isDiskFull } from "../storage/disk-error.ts";
-import { peersText, savePeers } from "../storage/peers-file.ts";
+import { SavedPeers } from "./saved-peers.ts";
 import { PrefixLimits } from "../rpc/handlers/prefix-limits.ts";
 import { StateKeeper } from "./state-keeper.ts";
 import { SpaceQuota } from "./space-quota.ts";
@@ -163,6 +162,8 @@ export class Member implements Replica {
   readonly origin: Origin;
   /** Looks for damaged data, and reacts to it. */
   readonly integrity: Integrity;
+  /** Withholds the store after a majority has outvoted it. */
+  readonly fence: Fence;
   /** Protects the cluster from members that have forgotten data, because they run on an empty disk or an older copy. */
   readonly admission: Admission;
   readonly version: ClusterVersion = new ClusterVersion(this);
@@ -179,11 +180,7 @@ export class Member implements Replica {
   #machine: StateMachine;
   /** The directory of `#machine`'s store. It is cached because asking `dataDir` would wait for the disk. */
   #storePath: string;
-  /**
-   * The text of the file PEERS, which keeps the peer URLs outside the store; null if it is unknown. It is cached because reading
-   * the file would block each time a member publishes its name.
-   */
-  #savedPeers: string | null = null;
+  readonly #savedPeers: SavedPeers = new SavedPeers(this);
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
   /** A single voter starts its election once this entry is applied. Null if no such election is pending. */
   #campaignAtIndex: Index | null = null;
@@ -211,6 +208,7 @@ export class Member implements Replica {
     this.requestIds = opened.requestIds;
     this.#machine = opened.machine;
     this.#storePath = opened.dataDir.storePath();
+    this.fence = new Fence(this.#storePath, logger);
     this.headerIds = new HeaderIds(this.identity.clusterId, this.identity.memberId);
     this.memory = openAccounts(config, config.keepaliveTimeoutMs);
     this.diskReads = new DiskReads(this.memory.diskReads);
@@ -260,6 +258,11 @@ export class Member implements Replica {
     this.recorder = new Recorder(this);
     this.#periodicTasks = new PeriodicTasks(this, this.version, this.#selfRemoval, this.retention);
     this.#listenTo(this.#machine);
+    this.fence.watchers.add(() => {
+      if (!this.fence.isRaised) return;
+      this.detours.endStreams();
+      this.snapshots.abortSending();
+    });
   }
 
   get machine(): StateMachine {
@@ -304,6 +307,7 @@ export class Member implements Replica {
     this.prefixLimits.stop();
     this.health.stop();
     this.integrity.stop();
+    this.fence.stop();
     this.sourceReader.stop();
     this.successor.stop();
     this.watch.stop();
@@ -540,6 +544,8 @@ export class Member implements Replica {
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();
     this.#onMembers();
+    this.fence.onReplaced(path);
+    this.integrity.onStoreReplaced();
     this.snapshots.retire(old, oldPath).catch(this.#options.onFatal);
   }
 
@@ -552,25 +558,8 @@ export class Member implements Replica {
     this.peers.update(known);
     const hasPeers = known.some(({ id }) => id !== this.identity.memberId);
     this.#options.opened.logDevice.setHasPeers(hasPeers);
-    this.#savePeers(known);
+    this.#savedPeers.update(known);
     this.#selfRemoval.onMembers();
-  }
-
-  /**
-   * Saves the file PEERS. On a full disk the member keeps running, because it needs the file only if its store is damaged. The
-   * next membership change or start saves the file again.
-   */
-  #savePeers(members: readonly StoredMember[]): void {
-    const text = peersText(members, this.identity.memberId);
-    if (text === this.#savedPeers) return;
-    this.#savedPeers = null;
-    try {
-      savePeers(this.dataDir, members, this.identity.memberId);
-      this.#savedPeers = text;
-    } catch (error) {
-      if (!isDiskFull(error)) throw error;
-      this.logger.warn({ reason: String(error) }, "cannot save the peer URLs: the disk is full");
-    }
   }
 
   /** Tells the parts about a change of the leader, the term, or this member's role. */

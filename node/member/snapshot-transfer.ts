@@ -18,7 +18,8 @@ import type { SnapshotMessage } from "../../src/raft/message.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import type { Index, MemberId, Membership, SnapshotPosition, Term } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
-import { discardStore, doubtStore } from "../storage/discard-store.ts";
+import type { Fence } from "../integrity/fence.ts";
+import { discardStore, doubtStore, markOutvoted } from "../storage/discard-store.ts";
 import { lackOfRoom } from "../storage/set-aside.ts";
 import type { Origin } from "../storage/origin.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
@@ -48,6 +49,7 @@ export interface SnapshotTransferContext {
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
   readonly origin: Origin;
+  readonly fence: Pick<Fence, "isRaised" | "finding">;
   readonly retention: { flushApplied(): Promise<void> };
   readonly loop: RaftLoop;
   readonly machine: StateMachine;
@@ -93,6 +95,9 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   /** Streams a snapshot to a peer that needs entries which the log no longer has. */
   send(message: SnapshotMessage): void {
+    const { fence, loop } = this.#context;
+    // The peer has to wait for another leader. Raft is still sending its messages, so it learns of the failure afterward.
+    if (fence.isRaised) return void setImmediate(() => loop.onSnapshotEnded(message.to));
     const inProgress = this.#sending.get(message.to);
     if (inProgress !== undefined) {
       // The peer would drop a snapshot of an earlier term, so that transfer is aborted. Raft asks again once it has failed.
@@ -107,6 +112,10 @@ export class SnapshotTransfer implements SnapshotTarget {
   close(): void {
     this.#isClosed = true;
     this.inbox.close();
+    this.abortSending();
+  }
+
+  abortSending(): void {
     for (const { abort } of this.#sending.values()) abort.abort();
   }
 
@@ -218,15 +227,17 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   /**
    * Under the alarm CORRUPT, the store in use may be right and the snapshot wrong, so the store is kept. A member that was away
-   * learns of the alarm only from the snapshot.
+   * learns of the alarm only from the snapshot. An outvoted store is kept too.
    */
   async #maybeDoubtStore(received: StateMachine): Promise<void> {
-    const { dataDir, machine, retention } = this.#context;
-    const hasData = machine.members.list().length > 0;
-    if (!hasData || ![machine, received].some(({ alarms }) => alarms.isDataInDoubt)) return;
+    const { dataDir, fence, machine, retention } = this.#context;
+    if (machine.members.list().length === 0) return;
+    if (!fence.isRaised && ![machine, received].some(({ alarms }) => alarms.isDataInDoubt)) return;
     // The snapshot also replaces the log, which has the only durable copy of the last writes.
     await retention.flushApplied();
-    doubtStore(dataDir.storePath(), "a snapshot arrived during the alarm CORRUPT");
+    // A full disk may have kept the fence from marking the store.
+    if (fence.finding !== null) markOutvoted(dataDir.storePath(), fence.finding);
+    else doubtStore(dataDir.storePath(), "a snapshot arrived during the alarm CORRUPT");
   }
 
   /** Tells Raft that a snapshot up to `position` has arrived from the sender of `header`. */

@@ -9,6 +9,7 @@
  *    is behind, provided that it does not lead and some peer is ready.
  * 3. Once the read succeeds without an impairment, the member has caught up, and needs no stand-in.
  */
+import { OUTVOTED } from "../../src/api/boot.ts";
 import { describeImpairment } from "../../src/api/impairments.ts";
 import { type CallHandling, MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
 import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
@@ -16,6 +17,7 @@ import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { Replica, States } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { Admission } from "../admission/admission.ts";
+import type { Fence } from "../integrity/fence.ts";
 import type { RestartGate } from "../rpc/routing/restart-gate.ts";
 import { majority } from "../../src/raft/quorum.ts";
 import type { Links } from "../peer/links.ts";
@@ -31,6 +33,7 @@ const NO_QUORUM_ELECTIONS = 2;
 
 interface StateContext extends Replica {
   readonly admission: Admission;
+  readonly fence: Fence;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
   readonly links: Links;
@@ -77,6 +80,7 @@ export class StateKeeper implements States {
     const { admission, config, freshness, health, identity, machine } = context;
     if (admission.isKeptOut) return "keptOut";
     if (admission.isSuspended) return "suspended";
+    if (context.fence.isRaised) return "outvoted";
     if (context.isLearner()) return "learner";
     if (machine.alarms.isCorrupt(identity.memberId)) return "corrupt";
     if (health.isCutOff) return "cutOff";
@@ -96,12 +100,17 @@ export class StateKeeper implements States {
     return health.isDistant ? "distant" : "serving";
   }
 
+  get withheld(): string | null {
+    const { admission, fence } = this.#context;
+    return admission.problem ?? (fence.isRaised ? OUTVOTED : null);
+  }
+
   /** Why this member is not ready; empty if it is ready. */
   get reason(): string {
-    const { admission, freshness, health } = this.#context;
+    const { freshness, health } = this.#context;
     const state = this.own;
     if (MEMBER_STATES[state].isReady) return "";
-    if (admission.problem !== null) return admission.problem;
+    if (this.withheld !== null) return this.withheld;
     if (health.impairment !== null) return describeImpairment(health.impairment);
     if (this.#context.leader() === NO_MEMBER) return "there is no leader";
     if (state === "corrupt") return "alarm CORRUPT of this member";
@@ -111,10 +120,9 @@ export class StateKeeper implements States {
 
   /** What to do with the calls of clients. Without a stand-in, the member steers: it serves them, but asks clients to move. */
   get calls(): CallHandling {
-    const { admission, health } = this.#context;
+    const { health } = this.#context;
     // This runs for every call, so a healthy member skips working out its exact state.
-    if (!this.#mustCatchUp && health.impairment === null && admission.problem === null)
-      return "serve";
+    if (!this.#mustCatchUp && health.impairment === null && this.withheld === null) return "serve";
     const { calls } = MEMBER_STATES[this.own];
     if (this.#isStranded && calls !== "withhold") return "reject";
     return calls === "forward" && this.#standIn === null ? "steer" : calls;

@@ -139,6 +139,7 @@ export class PeerCalls {
     peer: MemberId,
     reason: string,
     condemned: readonly MemberId[],
+    copyId: bigint,
   ): Promise<boolean> {
     const handshake = makeHandshake(self, peer);
     const { rebuilds } = await this.ask(peer, Peer.condemn, {
@@ -146,6 +147,7 @@ export class PeerCalls {
       reason,
       condemned: [...condemned],
       byWitnesses: true,
+      copyId,
     });
     return rebuilds;
   }

@@ -12,6 +12,7 @@ import type { Freshness } from "../follow/freshness.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import type { SuccessorWatch } from "../follow/successor-watch.ts";
 import type { Admission } from "../admission/admission.ts";
+import type { Fence } from "../integrity/fence.ts";
 import type { PrefixLimits } from "./handlers/prefix-limits.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import type { Links } from "../peer/links.ts";
@@ -70,6 +71,7 @@ export interface LeaseContext extends CallContext, Quota {
 export interface ClusterContext extends CallContext {
   readonly catchUps: CatchUps;
   readonly admission: Admission;
+  readonly fence: Fence;
   readonly links: Links;
   readonly peers: PeerCalls;
   readonly wal: Wal;

@@ -90,6 +90,8 @@ export interface Admission<Request> {
   readonly learner?: "served";
   /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
   readonly diagnostic?: true;
+  /** What an outvoted member does. By default, it serves only the calls that are both unary and diagnostic. */
+  readonly outvoted?: "served" | "rejected";
   /**
    * A member that is cut off from the quorum still answers the call. If this is a function, it selects the requests that are
    * answered. See `route.ts`.

@@ -193,6 +193,7 @@ const RPCS: {
       access: FILTERED_LISTING,
       learner: "served",
       diagnostic: true,
+      outvoted: "rejected",
       handle: holders.listLocks,
     },
     listWatchers: {
@@ -288,6 +289,7 @@ const RPCS: {
         check: (authorizer, info, { action }) =>
           action === AlarmAction.get ? null : authorizer.checkRoot(info),
       },
+      outvoted: "served",
       handle: maintenance.alarm,
     },
     status: { access: IDENTIFIED, learner: "served", diagnostic: true, handle: maintenance.status },

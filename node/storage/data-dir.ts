@@ -10,7 +10,7 @@
  *   STORE                   name of the store directory in use: changes when a snapshot of a peer is installed
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
  *     ORIGIN                whether the store is a witness (origin.ts)
- *     DOUBT                 only if the store must be kept when it is replaced (discard-store.ts)
+ *     DOUBT                 only if the store is outvoted, or must be kept when it is replaced (discard-store.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (node/recorder/log-times.ts)
  *   authors                 which user has made which revision (node/recorder/author-file.ts)

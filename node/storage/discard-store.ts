@@ -5,7 +5,7 @@
  * What is known against a store is in the file DOUBT inside it. The file is written before the store is replaced, so the next
  * start decides the same after a crash.
  */
-import { renameSync, rmSync, statSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { reasonToKeep } from "../../src/base/copies.ts";
@@ -13,11 +13,25 @@ import { replaceFileNow } from "../../src/process/replace-file.ts";
 import { syncDirectoryNow } from "../../src/process/sync-directory.ts";
 
 export const KEPT_STORE = "kept-store";
+/** DOUBT begins with this if the store is known to be wrong. */
+const OUTVOTED_MARK = "outvoted: ";
 const WHOLE = { recursive: true, force: true } as const;
 
 /** Records that the store differs, or may differ, from the one that will replace it. `reason` is for the administrator. */
 export function doubtStore(path: string, reason: string): void {
   replaceFileNow(join(path, "DOUBT"), `${reason}\n`);
+}
+
+/** Records that a majority has other data than the store. */
+export function markOutvoted(path: string, reason: string): void {
+  doubtStore(path, OUTVOTED_MARK + reason);
+}
+
+/** Returns the reason that `markOutvoted` has recorded, or null. */
+export function whyOutvoted(path: string): string | null {
+  const file = join(path, "DOUBT");
+  const text = isThere(file) ? readFileSync(file, "utf8") : "";
+  return text.startsWith(OUTVOTED_MARK) ? text.slice(OUTVOTED_MARK.length).trimEnd() : null;
 }
 
 /** Whether the store would be set aside instead of deleted. */

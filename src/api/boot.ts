@@ -154,15 +154,17 @@ export function parsePodUrl(url: string): PodUrl | null {
 }
 
 /**
- * `SUSPENDED` and `OTHER_HISTORY` are the two reasons why a running member serves no data, as shown in `/boot` and in its status.
+ * These are the reasons why a running member serves no data, as shown in `/boot` and in its status.
  * Other releases recognize these states by the exact text (see `isSidelined`), so the texts must not change.
  */
 export const SUSPENDED =
   "this member's disk lacks data that it had before, so its vote is suspended. It catches up and serves again once every voter is running. If the wrong disk is mounted, restart the member on the right one";
 export const OTHER_HISTORY =
   "this member has another history than the majority, because one side has continued from empty disks or older copies. This disk may have the only copy of acknowledged writes, and is left as it is. Save it, then replace the member";
+export const OUTVOTED =
+  "this member's data differs from that of the majority, so it serves no data. Restart it with --corruption-repair, which sets its data aside and rebuilds it from its peers, or replace the member";
 
 /** Whether a running member serves no data. The status of such a member describes only its own disk, and not the cluster. */
 export function isSidelined(reason: string): boolean {
-  return reason === SUSPENDED || reason === OTHER_HISTORY;
+  return reason === SUSPENDED || reason === OTHER_HISTORY || reason === OUTVOTED;
 }

@@ -69,6 +69,12 @@ export const MEMBER_STATES = {
   },
   learner: { means: "is a learner", calls: "serve", ...ABSENT },
   corrupt: { means: "has the alarm CORRUPT", calls: "serve", ...ABSENT },
+  outvoted: {
+    means: "has other data than the majority",
+    calls: "withhold",
+    ...ABSENT,
+    votes: true,
+  },
   stopping: { means: "is stopping", calls: "serve", ...ABSENT },
   suspended: { means: "has a disk that lacks data that it had", calls: "withhold", ...ABSENT },
   keptOut: { means: "has another history than the majority", calls: "withhold", ...ABSENT },

@@ -18,13 +18,16 @@ export type Verdict<Id> =
   /** The hashes differ, and it is unknown which members are wrong. */
   | { readonly kind: "split" };
 
+/** Whether the witnesses in `group` are a majority of a cluster of this size. */
+export function isMajority<Id>(group: readonly Testimony<Id>[], members: number): boolean {
+  return group.filter(({ isWitness }) => isWitness).length > members / 2;
+}
+
 /** `members` is the size of the whole cluster, including members that did not answer. */
 export function compareHashes<Id>(hashes: readonly Testimony<Id>[], members: number): Verdict<Id> {
   const groups = [...Map.groupBy(hashes, ({ hash }) => hash).values()];
   if (groups.length <= 1) return { kind: "equal", isUnanimous: hashes.length >= members };
-  const majority = groups.find(
-    (group) => group.filter(({ isWitness }) => isWitness).length > members / 2,
-  );
+  const majority = groups.find((group) => isMajority(group, members));
   if (majority === undefined) return { kind: "split" };
   const divergent = hashes.filter((each) => !majority.includes(each)).map(({ id }) => id);
   return { kind: "minority", divergent };

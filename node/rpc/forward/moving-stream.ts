@@ -155,15 +155,15 @@ export class MovingStream implements StreamReceiver {
 
   /**
    * Serves the stream at `peer` or here, and passes on the messages that have waited. Ends the stream instead if this member
-   * would have to serve it, but must not hand out its data (`admission.problem`).
+   * would have to serve it, but must not hand out its data.
    */
   #continueFrom(position: StreamPosition | null, peer: MemberId | null): void {
-    const { admission } = this.#context;
+    const { states } = this.#context;
     const { call } = this;
     if (call.ended) return;
     if (peer !== null) this.#forward(position);
     else {
-      if (admission.problem !== null) return call.end(Status.unavailable, admission.problem);
+      if (states.withheld !== null) return call.end(Status.unavailable, states.withheld);
       // The position may be ahead of this member. Its watchers then wait for their revisions, so that no compaction passes them.
       const stream = this.#open(position);
       this.#place = { kind: "here", stream };

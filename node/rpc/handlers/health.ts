@@ -1,4 +1,4 @@
-/** grpc.health.v1. It knows one service, with the empty name, which is SERVING once the member is ready. */
+/** grpc.health.v1. It knows one service, with the empty name, which is SERVING once the member is ready, unless it is outvoted. */
 import {
   decodeHealthCheckRequest,
   encodeHealthCheckResponse,
@@ -14,13 +14,23 @@ import {
 import { failWith } from "../../consensus/fail.ts";
 
 export class HealthService {
-  #status: number = ServingStatus.notServing;
+  #hasStarted = false;
+  #isOutvoted = false;
   readonly #watching = new Set<StreamCall>();
 
   /** Called after the first linearizable read has succeeded. */
   setServing(): void {
-    this.#status = ServingStatus.serving;
+    this.#hasStarted = true;
     for (const call of this.#watching) this.#send(call);
+  }
+
+  setOutvoted(isOutvoted: boolean): void {
+    this.#isOutvoted = isOutvoted;
+    for (const call of this.#watching) this.#send(call);
+  }
+
+  get #status(): number {
+    return this.#hasStarted && !this.#isOutvoted ? ServingStatus.serving : ServingStatus.notServing;
   }
 
   check(call: UnaryCall, message: Uint8Array): void {

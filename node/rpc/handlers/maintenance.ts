@@ -45,7 +45,7 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
   const errors = machine.alarms
     .list()
     .map(({ memberId, alarm }) => `memberID:${memberId} alarm:${ALARM_NAMES[alarm] ?? alarm} `);
-  if (context.admission.problem !== null) errors.push(context.admission.problem);
+  if (context.states.withheld !== null) errors.push(context.states.withheld);
   if (raft.leader === NO_MEMBER) errors.unshift(API_ERRORS.noLeader.text);
   call.reply(
     encodeStatusResponse({
@@ -216,7 +216,8 @@ async function transferLeadership(
   if (!context.isLeader()) return API_ERRORS.notLeader;
   // The target may have been added or promoted by a change that is not applied here yet.
   if (!isVoter(context, target)) await linearize(context);
-  if (!isVoter(context, target)) return API_ERRORS.badLeaderTransferee;
+  if (!isVoter(context, target) || context.states.of(target) === "outvoted")
+    return API_ERRORS.badLeaderTransferee;
   return (await context.transferLeadership(target)) ? null : API_ERRORS.timeoutLeaderTransfer;
 }
 

@@ -88,7 +88,8 @@ export function buildPeerRouter(
   const rebuildLoad: RebuildLoad = { streams: 0 };
   const leaderOnly = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
     unary<Request, Response>((request) => {
-      if (!context.isLeader()) throw toError(API_ERRORS.notLeader);
+      // An outvoted leader must not answer from its store, and is about to transfer leadership.
+      if (!context.isLeader() || context.fence.isRaised) throw toError(API_ERRORS.notLeader);
       return run(context, request);
     });
   const builders: { [Name in keyof typeof Peer]: HandlerBuilder<(typeof Peer)[Name]> } = {
@@ -110,6 +111,7 @@ export function buildPeerRouter(
       handle: (call, message) => {
         const error = dataWithheldError(context); // not null if this member's data cannot be trusted
         const encode = encoderFor(message, encodeResponse);
+        integrity.onHashRequest();
         // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
         if (error === null) hashKvChecked(context, call, message, () => null, encode);
         else failWith(call, error);
@@ -120,7 +122,7 @@ export function buildPeerRouter(
     condemn: unary((request) => markDivergent(context, integrity, request)),
     agreed: unary(({ handshake, copyId, hashRevision }) => {
       checkedSender(context, handshake);
-      integrity.checks.onAgreed(copyId, hashRevision);
+      integrity.onAgreed(copyId, hashRevision);
       return {};
     }),
     takeOver: unary((request) => takeOver(context, request)),
@@ -343,11 +345,12 @@ async function renewLeases(
 function markDivergent(
   context: RpcContext,
   integrity: Integrity,
-  { handshake, reason, condemned, byWitnesses }: CondemnRequest,
+  { handshake, reason, condemned, byWitnesses, copyId }: CondemnRequest,
 ): CondemnResponse {
   checkedSender(context, handshake);
   // An older leader may have counted copies of its own wrong data. It raises the alarm CORRUPT instead, and a person decides.
-  const rebuilds = byWitnesses && integrity.onDivergent(reason, condemned as readonly MemberId[]);
+  const rebuilds =
+    byWitnesses && integrity.onDivergent(reason, condemned as readonly MemberId[], copyId);
   return { rebuilds };
 }
 

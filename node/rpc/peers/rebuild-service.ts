@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { decodeRebuildRequest, snapshotHeader } from "../../../src/api/gen/peer.ts";
 import type { RebuildRequest } from "../../../src/api/gen/peer.ts";
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import { OUTVOTED } from "../../../src/api/boot.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { SealedView } from "../../../src/backend/buffer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/service.ts";
@@ -75,6 +76,7 @@ export class RebuildStream implements StreamReceiver {
       throw new QuorateError("invalidArgument", "a rebuild request begins with a handshake");
     }
     assertSameHistory(this.#context, handshake);
+    if (this.#context.fence.isRaised) throw outvotedError();
     if (this.#load.streams >= STREAMS_MAX) {
       throw new QuorateError(
         "resourceExhausted",
@@ -146,11 +148,19 @@ export class RebuildStream implements StreamReceiver {
       streamId: randomBytes(8).readBigUInt64BE(),
     });
     if (this.#isClosed) throw new Error("the peer ended the stream");
+    const { fence } = this.#context;
+    if (fence.isRaised) throw outvotedError();
     const sender = new SnapshotSender(header);
     this.#sender = sender;
     const noRoom = new QuorateError("resourceExhausted", "the sender's disk has no room");
     givenUp.addEventListener("abort", () => sender.fail(noRoom), { once: true });
     sender.attach((chunk) => call.sendParts([chunk]));
-    return await sender.run(sealed.view);
+    const onFence = (): void => sender.fail(outvotedError());
+    fence.watchers.add(onFence);
+    return await sender.run(sealed.view).finally(() => fence.watchers.delete(onFence));
   }
+}
+
+function outvotedError(): QuorateError {
+  return new QuorateError("unavailable", OUTVOTED);
 }

@@ -125,13 +125,14 @@ export class Departures {
       const endsNow =
         (isLasting || this.#gainsByEnd(call, predatesAsking)) &&
         (stream.prepareToResume() || isLasting);
-      if (endsNow) this.#endStream(call);
+      if (endsNow) this.endStream(call);
       // Otherwise the stream goes to the end of the queue, for another try later.
       else this.#streams.set(stream, nowMs);
     }
   }
 
-  #endStream(call: ServerCall): void {
+  /** Ends a watch or a stream of renewals so that its client continues at another member. */
+  endStream(call: ServerCall): void {
     this.endedCount++;
     // The GOAWAY comes first, so that the client opens the next stream on a new connection.
     this.#askToReconnect(call, ANY_AGE_MS);

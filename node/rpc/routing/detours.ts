@@ -10,7 +10,7 @@ import {
   type UnaryCall,
 } from "../../../src/grpc/service.ts";
 import { fail } from "../../consensus/fail.ts";
-import { nonVoterError } from "../../consensus/propose.ts";
+import { corruptError, nonVoterError } from "../../consensus/propose.ts";
 import { IGNORE_ALL } from "../access/authorize.ts";
 import { Departures } from "./departures.ts";
 import { ArrivedCall, CurrentMember, readsState } from "./facts.ts";
@@ -39,6 +39,8 @@ export class Detours {
   readonly #repeats: Repeats;
   readonly #departures: Departures;
   readonly #streams = new Set<MovingStream>();
+  /** The open streams that cannot move, such as snapshots. */
+  readonly #fixedStreams = new Set<StreamCall>();
   /** The streams that have yet to be visited in this round. Null between rounds. */
   #streamsToMove: Iterator<MovingStream, undefined> | null = null;
   /** Whether another round must follow, because the member has had a stand-in since this round began. */
@@ -70,6 +72,17 @@ export class Detours {
   /** Returns the method with the detours in front of it. */
   guard(rpc: Rpc, method: Method): Method {
     return method.kind === "unary" ? this.#guardUnary(rpc, method) : this.#guardStream(rpc, method);
+  }
+
+  /** Ends all streams at once, also those of peers. Called when the member may no longer serve its data. */
+  endStreams(): void {
+    for (const stream of Array.from(this.#streams)) {
+      if (stream.call.ended) continue;
+      stream.prepareToResume();
+      this.#departures.endStream(stream.call);
+    }
+    for (const call of Array.from(this.#fixedStreams))
+      if (!call.ended) call.end(Status.unavailable, this.#context.states.reason);
   }
 
   /** Called at the end of each turn of the Raft loop. */
@@ -135,7 +148,8 @@ export class Detours {
       if (route === "hold")
         return this.#held.holdStream(facts, context.memory.requests, () => dispatch(facts));
       // A movable stream goes to the stand-in by itself.
-      if (route === "serve" || facts.form === "movable") return method.open(facts.call);
+      if (facts.form === "movable") return method.open(facts.call);
+      if (route === "serve") return this.#track(facts.call, method.open(facts.call));
       return context.forwarder.fixedStream(facts, () => dispatch(facts));
     };
     const open = (call: StreamCall): StreamReceiver =>
@@ -143,6 +157,19 @@ export class Detours {
         ? dispatch(new ArrivedCall(context, rpc, call, null))
         : openAtFirstMessage((request) => dispatch(new ArrivedCall(context, rpc, call, request)));
     return { kind: method.kind, open };
+  }
+
+  #track(call: StreamCall, receiver: StreamReceiver): StreamReceiver {
+    if (call.ended) return receiver;
+    this.#fixedStreams.add(call);
+    return {
+      onMessage: (message) => receiver.onMessage(message),
+      onHalfClose: () => receiver.onHalfClose(),
+      onClose: () => {
+        this.#fixedStreams.delete(call);
+        receiver.onClose();
+      },
+    };
   }
 
   /** The path of nearly every call. It allocates nothing. */
@@ -186,8 +213,12 @@ export class Detours {
       case "repeat":
         if (request === null || !this.#repeats.isRepeat(call, request)) return redirect();
         return void setTimeout(redirect, REPEAT_PAUSE_MS);
-      case "unavailable":
+      case "unavailable": {
+        // As in etcd, a member that the alarm CORRUPT names says so.
+        const corrupt = this.#member.isOutvoted ? corruptError(this.#context) : null;
+        if (corrupt !== null) return fail(call, corrupt);
         return call.end(Status.unavailable, this.#context.states.reason);
+      }
       case "noLeader":
         return fail(call, API_ERRORS.noLeader);
       case "nonVoter":

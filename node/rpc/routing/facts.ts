@@ -40,6 +40,10 @@ export class CurrentMember implements MemberFacts {
     return this.#context.admission.problem !== null;
   }
 
+  get isOutvoted(): boolean {
+    return this.#context.states.own === "outvoted";
+  }
+
   get gate(): MemberFacts["gate"] {
     return this.#context.restartGate.state;
   }
@@ -140,6 +144,13 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
 
   get isBulky(): boolean {
     return this.rpc.spec.path === Watch.watch.path || this.replyBytes > SHORT_REPLY_BYTES;
+  }
+
+  get isServedWhileOutvoted(): boolean {
+    const { outvoted } = this.rpc.row;
+    return outvoted === undefined
+      ? this.isDiagnostic && this.form === "unary"
+      : outvoted === "served";
   }
 
   get isImplemented(): boolean {

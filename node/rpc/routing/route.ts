@@ -10,6 +10,8 @@ export interface MemberFacts {
   readonly isLearner: boolean;
   /** Whether the member runs on a wrong disk, such as an old copy. */
   readonly hasWrongDisk: boolean;
+  /** Whether a majority has other data than the member. Its log is intact. */
+  readonly isOutvoted: boolean;
   /** See `restart-gate.ts`. */
   readonly gate: "closed" | "overdue" | "open";
   /** Whether the member has yet to find out if a standby has taken over while it was down. */
@@ -48,6 +50,8 @@ export interface CallFacts {
   readonly isBulky: boolean;
   readonly isDiagnostic: boolean;
   readonly isServedByLearner: boolean;
+  /** Whether an outvoted member serves the call, because the answer has none of its keys. */
+  readonly isServedWhileOutvoted: boolean;
   /** Whether all members are known to have the method. */
   readonly isImplemented: boolean;
   /** Whether forwarding would send a credential without TLS, although the client may have sent it with TLS. */
@@ -135,6 +139,7 @@ function routeHere(member: MemberFacts, call: CallFacts): Route {
   const lacksLeader = call.requiresLeader && !member.hasLeader && !isLeftToWatchdog(member, call);
   // The diagnostic streams feed backups and standbys, which must not get the data of a wrong disk.
   if (member.hasWrongDisk && !(call.isDiagnostic && call.form === "unary")) return "unavailable";
+  if (member.isOutvoted && !call.isServedWhileOutvoted) return "unavailable";
   if (!member.hasWrongDisk && !lacksLeader && mustWait(member, call)) return "hold";
   if (member.isLearner && !call.isServedByLearner) return "nonVoter";
   if (lacksLeader) return "noLeader";

@@ -3389,14 +3389,19 @@ export interface CondemnRequest {
   condemned: readonly bigint[];
   /** Since 0.5.0: the majority consists of witnesses. Earlier releases also count the members that have copied each other. */
   byWitnesses: boolean;
+  /** Since 0.6.0: from the receiver's HashKVResponse. The receiver ignores a report about a store that it no longer has. */
+  copyId: bigint;
 }
 
 export function condemnRequest(init: Partial<CondemnRequest> | null = null): CondemnRequest {
-  const m: CondemnRequest = { handshake: null, reason: "", condemned: [], byWitnesses: false };
+  const m: CondemnRequest = { handshake: null, reason: "", condemned: [], byWitnesses: false, copyId: 0n };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendCondemnRequest(w: Writer, m: CondemnRequest): void {
+  if (m.copyId !== 0n) {
+    w.id(40, m.copyId);
+  }
   if (m.byWitnesses) {
     w.bool(32, m.byWitnesses);
   }
@@ -3421,7 +3426,7 @@ export function encodeCondemnRequest(m: CondemnRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_CondemnRequest: ReadonlySet<number> = new Set([1, 2, 3, 4]);
+const KNOWN_CondemnRequest: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
 
 export function mergeCondemnRequest(r: Reader, m: CondemnRequest): CondemnRequest {
   let condemnedList: bigint[] | null = null;
@@ -3450,6 +3455,10 @@ export function mergeCondemnRequest(r: Reader, m: CondemnRequest): CondemnReques
       }
       case 32: {
         m.byWitnesses = r.bool();
+        break;
+      }
+      case 40: {
+        m.copyId = r.uint64Id();
         break;
       }
       default:

@@ -1297,6 +1297,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"reason","property":"reason","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"condemned","property":"condemned","number":3,"type":"uint64","typeName":null,"repeated":true,"id":true,"oneof":null},
     {"name":"by_witnesses","property":"byWitnesses","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"copy_id","property":"copyId","number":5,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
   ]),
   CondemnResponse: defineMessage("quorate.CondemnResponse", condemnResponse, encodeCondemnResponse, decodeCondemnResponse, [
     {"name":"rebuilds","property":"rebuilds","number":1,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -73,10 +73,10 @@ export interface Status {
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
   /**
-   * Why the member serves no data, if it has said so. It is "suspended" if its disk is empty or an older copy, and "keptOut" if
-   * it has another history than the majority.
+   * Why the member serves no data, if it has said so. It is "suspended" if its disk is empty or an older copy, "keptOut" if
+   * it has another history than the majority, and "outvoted" if it has the same history but other data.
    */
-  readonly sidelined?: "suspended" | "keptOut";
+  readonly sidelined?: "suspended" | "keptOut" | "outvoted";
   readonly appliedIndex: number;
   readonly storeBytes: number;
   readonly usedBytes: number;

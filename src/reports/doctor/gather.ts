@@ -3,7 +3,7 @@
  * and its vitals. etcd and older releases have neither, so their metrics are read instead. Whatever cannot be read becomes a gap
  * in the report.
  */
-import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
+import { isSidelined, OTHER_HISTORY, OUTVOTED, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
 import type { StatusResponse } from "../../api/gen/maintenance.ts";
 import { span } from "../../base/time-text.ts";
@@ -269,6 +269,7 @@ function statusFrom({ id, status }: ReachedMember): Status {
     isLeader: status.leader === id,
     ...(status.errors.includes(SUSPENDED) ? { sidelined: "suspended" } : {}),
     ...(status.errors.includes(OTHER_HISTORY) ? { sidelined: "keptOut" } : {}),
+    ...(status.errors.includes(OUTVOTED) ? { sidelined: "outvoted" } : {}),
     appliedIndex: status.raftAppliedIndex,
     storeBytes: status.dbSize,
     usedBytes: status.dbSizeInUse,

@@ -302,7 +302,7 @@ function lagFaults(
   return [{ ...fault, severity: "warning", cause }];
 }
 
-/** Reports a member that runs but serves no data, because its disk has lost data or has another history than the majority. */
+/** Reports a member that runs but serves no data, because its disk has lost data or differs from that of the majority. */
 function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   if (status?.sidelined === undefined) return [];
   const effect = `It serves no data. ${lostVoterEffect(evidence)}`;
@@ -320,6 +320,14 @@ function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): 
       "Check that it has the right disk. It catches up by itself once every voter is running (docs/recovery.md).";
     // Being behind is usually a symptom, but here it is the cause.
     return [{ ...fault, kind: "behind", cause, remedy, isSymptom: false }];
+  }
+  if (status.sidelined === "outvoted") {
+    const cause = `${name} is outvoted: its data differs from that of the majority.`;
+    const remedy =
+      "Restart it with --corruption-repair, which sets its data aside and rebuilds it, or replace the member (docs/recovery.md).";
+    return [
+      { ...fault, kind: "differs", cause, remedy, effect: "It serves no data, but still votes." },
+    ];
   }
   const cause = `${name} is kept out, because it has another history than the majority.`;
   const remedy =

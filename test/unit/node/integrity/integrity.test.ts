@@ -169,6 +169,8 @@ describe("a damaged member whose disk is full", () => {
       config: config({ "data-dir": dir.root, "corruption-repair": "true" }),
       logger: { ...silentLogger, error, flush: () => {} },
       raftStatus: () => ({ role: "follower" }),
+      dataDir: dir,
+      fence: { raise: () => {} },
       errors,
     };
   }
@@ -183,7 +185,7 @@ describe("a damaged member whose disk is full", () => {
   it("stops serving a history that differs from that of the majority", async () => {
     using place = scratch();
     const { promise, resolve } = Promise.withResolvers<unknown>();
-    new Integrity(member(place.dir) as never, false, resolve).onDivergent("other hash", [one]);
+    new Integrity(member(place.dir) as never, false, resolve).onDivergent("other hash", [one], 0n);
     assert.equal(findDamageIn(await promise)?.reason, "other hash");
   });
 });
@@ -268,9 +270,11 @@ describe("flags about damage", () => {
     const of = (values: Readonly<Record<string, string>>) => config(values).integrity;
     const day = 86_400_000;
     const off = { initialCheck: false, checkMs: 0, compactHashCheckMs: 0, scrubMs: day };
-    assert.deepEqual(of({}), off);
+    const own = { compareMs: day, fencesItself: true };
+    assert.deepEqual(of({}), { ...own, ...off });
     const gates = { "feature-gates": "InitialCorruptCheck=true,CompactHashCheck=true" };
     assert.deepEqual(of({ ...gates, "corrupt-check-time": "5m", "scrub-interval": "0" }), {
+      ...own,
       initialCheck: true,
       checkMs: 300_000,
       compactHashCheckMs: 60_000,
@@ -283,11 +287,17 @@ describe("flags about damage", () => {
       "experimental-compact-hash-check-time": "3s",
     };
     assert.deepEqual(of(former), {
+      ...own,
       initialCheck: true,
       checkMs: 2_000,
       compactHashCheckMs: 3_000,
       scrubMs: day,
     });
+  });
+
+  it("leave comparing and fencing to the operator, if it manages the member", () => {
+    const { compareMs, fencesItself } = config({ "boot-dir": "/boot" }).integrity;
+    assert.deepEqual([compareMs, fencesItself], [0, false]);
   });
 
   it("refuse a gate that etcd does not have, and one that is neither true nor false", () => {

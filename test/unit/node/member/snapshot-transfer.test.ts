@@ -30,6 +30,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     peers: { urlOf: () => "http://127.0.0.1:1" },
     storeFormat: { hasChosenFormat2: false },
     catchUps,
+    fence: { isRaised: false },
     loop: { onSnapshotEnded: () => {} },
   } as unknown as SnapshotTransferContext;
   const transfer = new SnapshotTransfer(context, () => new Promise(() => {}));

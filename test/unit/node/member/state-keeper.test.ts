@@ -17,6 +17,7 @@ function memberOf(context) {
   const keeper = new StateKeeper({
     admission: { problem: null, isApart: () => false },
     config: { electionMs: ELECTION_MS },
+    fence: { isRaised: false },
     freshness: { error: null },
     health: {
       get impairment() {

@@ -101,10 +101,11 @@ function memberIn([own, ...circumstances], report) {
     report("serve");
     throw new Served();
   };
+  const withheld = calls === "withhold" ? "the reason" : null;
   const forward = () => report("forward");
   const impairment = { impaired: "disk", slow: "network", cutOff: "network" }[own] ?? null;
   const member = {
-    admission: { isAdmitted: true, problem: calls === "withhold" ? "the reason" : null },
+    admission: { isAdmitted: true, problem: own === "outvoted" ? null : withheld },
     authenticator: { scheme: { kind: "simple" } },
     config: {
       electionMs: has("overdue") ? 0 : 1e9,
@@ -127,6 +128,7 @@ function memberIn([own, ...circumstances], report) {
     loop: { applied: 1, applyBacklog: 0 },
     machine: {
       appliedIndex: 1,
+      alarms: { isCorrupt: () => false },
       members: { isRemoved: () => false },
       store: {
         revision: 1,
@@ -145,6 +147,7 @@ function memberIn([own, ...circumstances], report) {
       lacksQuorum: has("no quorum"),
       standIn: calls === "forward" ? PEER : null,
       reason: "the reason",
+      withheld,
     },
     wal: { lastIndex: () => 2 },
     watch: { open: (sink) => sink.isShadow ?? serve() },
