@@ -8,7 +8,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
-import { createSecureContext, type PeerCertificate, type TLSSocket } from "node:tls";
+import { createSecureContext, type TLSSocket } from "node:tls";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { dialHost, withoutPort } from "../../src/base/urls.ts";
