@@ -25,7 +25,7 @@ export const TAKE_OVER_COMMANDS = [
   command({
     words: "promote",
     usage: "CLUSTER --acknowledge-data-loss",
-    help: "makes a standby accept writes when the cluster that it follows is unreachable; the last writes may be lost",
+    help: "makes a standby take over from a lost cluster, and freezes that cluster if it returns; the last writes may be lost",
     flags: DATA_LOSS_FLAG,
     run: (session, { "acknowledge-data-loss": isConfirmed }, [name]) =>
       runFollow(session, name, ["promote", `--acknowledge-data-loss=${isConfirmed}`]),
@@ -38,6 +38,10 @@ async function runFollow(session: Session, name: string, words: readonly string[
   if (spec.follow === undefined && status?.follow === undefined)
     throw usageError(
       `${name} does not follow another cluster: to get a standby, create a new cluster with spec.follow`,
+    );
+  if (spec.follow === undefined && words[0] === "promote")
+    throw usageError(
+      `${name} still follows the other cluster without spec.follow, and a promotion would freeze that cluster. To take over, set spec.follow again. For an independent copy, restore a backup into a new cluster`,
     );
   await runCtl(session, name, ["follow", ...words]);
 }

@@ -160,6 +160,33 @@ describe("a cluster that follows an etcd", { timeout: 300_000 + 30_000 * SWITCHE
     });
   });
 
+  it("freezes an etcd that returns after a promotion, until it is stopped for a rollback", async () => {
+    await withEtcd(1, async ({ etcd, from, follow }) => {
+      await from.kv.put("k", "in both");
+      const [cluster, to] = await follow({});
+      await awaitEqual(from, to);
+      await etcd.member(0).stop("SIGKILL");
+      await to.call(Follow.promote, {}, "write");
+      await to.kv.put("k", "new");
+      etcd.restart(etcd.member(0));
+      const awaitFreeze = async () => {
+        await until(
+          "etcd is frozen",
+          60_000,
+          async () => (await from.maintenance.alarms()).length > 0,
+        );
+        await assert.rejects(from.kv.put("k", "lost"), /corrupt cluster/);
+        return (await from.maintenance.alarms())[0];
+      };
+      await from.maintenance.disarm(await awaitFreeze());
+      const freeze = await awaitFreeze();
+      await to.kv.put("k", "goes on");
+      await cluster.member(0).stop("SIGTERM");
+      await from.maintenance.disarm(freeze);
+      await from.kv.put("k", "rolled back");
+    });
+  });
+
   it("keeps a lease alive after the switch for as long as its client renews it at the etcd", async () => {
     await withEtcd(1, async ({ from, follow }) => {
       const [, to] = await follow({});

@@ -147,7 +147,7 @@ export const FOLLOW_COMMANDS = [
   }),
   command({
     words: "follow promote",
-    help: "makes this standby accept writes when the cluster that it follows is unreachable",
+    help: "makes this standby take over from a lost cluster, and freezes that cluster if it returns",
     flags: {
       "acknowledge-data-loss": flag.boolean(
         false,
@@ -160,7 +160,7 @@ export const FOLLOW_COMMANDS = [
       if (!ctl.flags["acknowledge-data-loss"]) {
         throw new CtlError(
           Exit.badArgs,
-          "the last writes of the other cluster may be missing here. If that cluster still runs, it would keep taking writes, so use 'follow switch'. Otherwise, confirm with --acknowledge-data-loss",
+          "the last writes of the other cluster may be missing here. That cluster is frozen as soon as this one reaches it. If it still runs, use 'follow switch'. For an independent copy, restore a snapshot instead. Otherwise, confirm with --acknowledge-data-loss",
         );
       }
       const answer = await (await ctl.client()).call(Follow.promote, {}, "write");

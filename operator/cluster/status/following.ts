@@ -10,6 +10,7 @@ import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { type StatusEvent, newState } from "./new-state.ts";
 import { hasOnlySmallProgress } from "./still.ts";
+import { isFrozen } from "../model/freeze.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { setAsideCopies } from "../model/set-aside.ts";
 import { seedObstacle } from "../plan/restore/seed.ts";
@@ -87,7 +88,8 @@ function judge(view: ClusterView, { phase, problem, lagMs, needsSeed }: FollowRe
   // The cluster has taken over from its source, so following is done.
   if (phase === "Off") {
     const remark = problem === "" ? "" : `, but ${problem}`;
-    return ["Done", false, "Done", `this cluster takes writes${remark}`];
+    const role = isFrozen(view.observed) ? "is frozen, and follows no other one" : "takes writes";
+    return ["Done", false, "Done", `this cluster ${role}${remark}`];
   }
   if (phase === "Diverged")
     return ["Diverged", false, "Diverged", `${problem}. ${REMEDIES.createWithoutClaims()}`];

@@ -94,7 +94,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   frozen: [
     "It rejects writes.",
-    "Move its clients to the other cluster, which this one can follow with `quorate ctl follow begin`. Do not disarm the alarm, or both clusters would accept writes (docs/standby.md).",
+    "Move its clients to the other cluster. After a switch, this one can follow it with `quorate ctl follow begin`. Do not disarm the alarm while the other cluster runs (docs/standby.md).",
   ],
   following: [
     "Its data is out of date. If it had to take over now, the latest writes would be lost.",

@@ -80,6 +80,10 @@ describe("a frozen cluster", () => {
       await time.until("it is refused", 20 * MINUTE, () => /switch to it first/.test(says()));
       assert.equal(ready(sandbox)?.reason, "Frozen");
       assert.deepEqual([...world.alarms], [FREEZE]);
+      const following = sandbox.cluster.status?.conditions?.find(
+        ({ type }) => type === "Following",
+      );
+      assert.match(following?.message ?? "", /^this cluster is frozen/);
       world.source.hasTakenOver = true;
       await time.until("settled", 5 * MINUTE, () => sandbox.isSettled(3));
       await time.until("it has the new write", MINUTE, () => lineageOf(sandbox).has(70));

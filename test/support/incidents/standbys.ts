@@ -130,12 +130,13 @@ export const TAKEOVERS: Series = series("takeovers", withStandby, [
     },
   },
   {
-    title: "a lost primary returns after its standby was promoted",
+    title: "a lost primary returns, and its promoted standby has a wrong password for it",
     alerts: ["TwoWriters"],
-    async stage(scene, { other }) {
+    async stage(scene, { other, passwordFile }) {
       const lost = other.cluster.member(0);
       await lost.stop("SIGKILL");
       await scene.ctl("follow", "promote", "--acknowledge-data-loss");
+      writeFileSync(passwordFile, "outdated");
       // Without the flag, it cannot learn of the promotion.
       await other.start(lost);
       const follow = (): Promise<void> =>

@@ -35,7 +35,7 @@ export function planFrozen(view: ClusterView): Action | null {
   }
   const demote = inNamespace(view, REMEDIES.demote(view.observed.cluster.metadata.name));
   return frozenWait(
-    `the operator no longer changes it. Delete it when you no longer need it, or ${demote}`,
+    `the operator no longer changes it. After a promotion, it may have writes that the other cluster lacks. Delete it when you no longer need it, or after a switch, ${demote}`,
   );
 }
 

@@ -134,10 +134,17 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["standby"],
   },
   "a lost cluster that comes back takes writes": {
-    file: "node/follow/successor-watch.ts",
-    find: "if (isSuccessor(other, identity.clusterId, following.record))",
-    replace: "if (false)",
+    file: "node/follow/predecessor.ts",
+    find: "await freezeSource(client, id, signal);",
+    replace: "",
     claim: "a standby takes over",
+    needs: ["standby"],
+  },
+  "a lost cluster takes writes before it has asked its standby": {
+    file: "node/rpc/routing/route.ts",
+    find: "member.mayBeReplaced && call.needsQuorum",
+    replace: "false",
+    claim: "one of two clusters takes writes",
     needs: ["standby"],
   },
   "a switch does not look for the freeze of another one": {

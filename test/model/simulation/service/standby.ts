@@ -151,10 +151,12 @@ export class Standby {
     }
   }
 
-  /** Somebody takes the first cluster for lost. It goes on taking writes, and has to find that out. */
+  /** The first cluster is down, or is only taken for lost. In the end it is frozen, whether it knows its standby or not. */
   async #endByPromotion(last: number): Promise<void> {
     const { client, random, settings, sources } = this.#parts;
     const standby = this.#successor;
+    const isDown = random.chance(0.5);
+    if (isDown) for (const source of sources) source.kill(random.chance(0.5));
     for (;;) {
       const answer = await client.call(standby.one(), Follow.promote, {}, TIMEOUT_MS);
       if (answer.kind === "ok" || (await standby.hasTakenOver())) break;
@@ -165,20 +167,29 @@ export class Standby {
     const grants = standby.members.map((member) => this.#assertGrants(member));
     const [revisions] = await Promise.all([Promise.all(puts), Promise.all(grants)]);
     const taken = Math.min(...revisions);
-    // An archive holds one history, so the first cluster writes no more in runs that have one.
-    const lost = settings.has("archive")
-      ? last + 1
-      : await this.#put(pick(random, sources), "lost");
+    // An archive holds one history, so the first cluster writes no more in runs that have one. In others, it may be frozen by now.
+    const mayWrite = !isDown && !settings.has("archive");
+    const outcome = mayWrite ? await this.#tryPut(pick(random, sources), "lost") : null;
+    const lost = typeof outcome === "number" ? outcome : last + 1;
     check(taken > lost && (await this.#isCompacted(lost + 1)), "a revision has one meaning", () => {
       return `the first cluster wrote revision ${lost}, and the promoted one ${taken}`;
     });
-    const urls = urlsOf(standby.members);
-    for (const source of sources) {
-      source.addFlags(`--follow-endpoints=${urls}`);
-      source.restart();
-    }
+    if (isDown) await this.#bringBack();
     while (!(await this.#isFrozen(pick(random, sources)))) await client.sleep(100);
+    await this.#put(standby.one(), "still taken");
     this.#promotions++;
+  }
+
+  /** Starts the first cluster. If it knows its standby, it acknowledges no write at all. */
+  async #bringBack(): Promise<void> {
+    const { random, settings, sources } = this.#parts;
+    const knowsStandby = random.chance(0.5);
+    for (const source of sources) {
+      if (knowsStandby) source.addFlags(`--follow-endpoints=${urlsOf(this.#successor.members)}`);
+      source.start();
+    }
+    if (knowsStandby && !settings.has("archive"))
+      await Promise.all(sources.map((source) => this.#assertRefuses(source)));
   }
 
   /** Whether a watch that resumes at the successor with this revision is told that it cannot. */
