@@ -3,6 +3,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
 import { readUserBytes } from "../../src/base/user-file.ts";
 import { readFlags } from "../../src/process/flag-parser.ts";
+import { type Program, programOf } from "../runtime/program.ts";
 import { readAuth, type AuthConfig } from "./auth-token.ts";
 import { defaultDataDir } from "./default-data-dir.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
@@ -92,7 +93,11 @@ export function readConfigFile(path: string): string {
   return decodeText(path, readUserBytes(path, `--config-file=${path}`));
 }
 
-export function buildConfig(settings: Settings, memoryLimitBytes: number | null = null): Config {
+export function buildConfig(
+  settings: Settings,
+  memoryLimitBytes: number | null = null,
+  program: Program = programOf(),
+): Config {
   const { values, isSet } = readFlags(FLAGS, settings.values, DIALECT);
   const flags: MemberFlags = Object.assign(values, { isSet });
   // A member accepts these flags of etcd, but ignores them, except that --enable-log-rotation sets `createsLogDirectory`.
@@ -119,8 +124,8 @@ export function buildConfig(settings: Settings, memoryLimitBytes: number | null 
     ...keepalive(flags["grpc-keepalive-interval"], flags["grpc-keepalive-timeout"]),
     ...readMemoryBudgets(flags, memoryLimitBytes),
     ...readAuth(flags, warnings),
-    clientTls: readTlsSettings(flags, "client", warnings),
-    peerTls: readTlsSettings(flags, "peer", warnings),
+    clientTls: readTlsSettings(flags, "client", program, warnings),
+    peerTls: readTlsSettings(flags, "peer", program, warnings),
     discovery: readDiscovery(flags),
     integrity: readIntegrity(flags, gates.enabled),
     follow: readFollow(flags),

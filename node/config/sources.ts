@@ -1,7 +1,7 @@
 /**
  * Reads flag values as text from the command line, the environment or a YAML file. Does not interpret them.
  *
- * Also reports "unread" settings: those that look like security settings, but that the member ignores. For example, if there is a
+ * Also rejects "unread" settings: those that look like security settings, but that the member ignores. For example, if there is a
  * configuration file, the member ignores all other flags and variables.
  */
 import { QuorateError } from "../../src/base/errors.ts";
@@ -13,7 +13,6 @@ import {
   scanFlags,
 } from "../../src/process/flag-parser.ts";
 import { parseBoolean, parseInteger } from "../../src/process/go-values.ts";
-import { type Program, programOf } from "../runtime/program.ts";
 import { readYaml } from "./config-file.ts";
 import { ACCEPTED_FLAGS, DEFAULT_CLIENT_URL, FLAG_NAMES, nearestFlag } from "./flags.ts";
 import {
@@ -70,7 +69,6 @@ export interface SettingsSource {
   readonly args: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly readFile: (path: string) => string;
-  readonly program?: Program;
 }
 
 /** Set by the process itself when it restarts with options of the runtime. */
@@ -97,11 +95,8 @@ export function readSettings(source: SettingsSource): Settings {
       unreadVariable(name, text, settings.values, file === "" ? null : file),
     ),
   ]);
-  // The program can be started as `quorate` or as `etcd`. As `quorate`, it only warns of unread settings, because earlier
-  // releases started with them. As `etcd`, it fails, because it may replace an etcd image that honored those settings.
-  if (problems.length > 0 && (source.program ?? programOf()) === "etcd")
-    throw new QuorateError("configuration", problems.join("; "));
-  return { ...settings, warnings: [...settings.warnings, ...problems] };
+  if (problems.length > 0) throw new QuorateError("configuration", problems.join("; "));
+  return settings;
 }
 
 /** Returns the settings if there is no configuration file. The command line overrides the environment. */

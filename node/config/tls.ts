@@ -1,5 +1,6 @@
 /** Reads the TLS flags and checks that they fit together. `node/tls/material.ts` reads the files that they name. */
 import { type HostUrl, withoutZone } from "../../src/base/urls.ts";
+import type { Program } from "../runtime/program.ts";
 import { throwConfigError } from "./flag.ts";
 import type { FlagOf, MemberFlags } from "./flags.ts";
 import { isSecure, toPlainUrl } from "./urls.ts";
@@ -56,12 +57,13 @@ const LISTEN_FLAGS = {
 } as const;
 
 /**
- * Reads the flags for one side. Throws "configuration" if they contradict each other. Flags that etcd
- * ignores in this combination are ignored too, each with a warning.
+ * Reads the flags for one side. Throws "configuration" if they contradict each other, or if they ask to keep callers out and do
+ * not. Other flags that etcd ignores in this combination are ignored too, each with a warning.
  */
 export function readTlsSettings(
   flags: MemberFlags,
   side: "client" | "peer",
+  program: Program,
   warnings: string[],
 ): TlsSettings {
   const urls = Object.fromEntries(LISTEN_FLAGS[side].map((name) => [name, flags[name]]));
@@ -98,8 +100,20 @@ export function readTlsSettings(
     protocol: readProtocol(flags, side === "client" ? warnings : []),
   };
   rejectContradictions(settings, urls);
-  warnOfWeakProtection(flags, settings, urls, warnings);
+  warnOfPlaintext(settings, urls, warnings);
+  const gap = findMissingCheck(flags, settings, urls);
+  if (gap === null) return settings;
+  // etcd starts with such flags, and its deployments must start after their image was replaced. A single member often has the
+  // peer flags of a template, which do no harm while only this machine can reach its peer port.
+  const isTolerated =
+    program === "etcd" || (side === "peer" && allUrls(urls).every(isLocalPlaintext));
+  if (!isTolerated) throwConfigError(gap);
+  warnings.push(gap);
   return settings;
+}
+
+function isLocalPlaintext(url: HostUrl): boolean {
+  return !isSecure(url) && /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
 }
 
 function allUrls(urls: UrlsByFlag): HostUrl[] {
@@ -162,19 +176,37 @@ function readClientChecks(
       allowedHosts: flags[hostsFlag],
     };
   }
-  // From here on, no certificate is checked. Each flag that asks for a check gets a warning.
-  if (asksForCertificates) {
-    warnings.push(
-      `--${prefix}auto-tls turns off --${prefix}client-cert-auth and --${prefix}trusted-ca-file, so no certificate is checked: replace it with --${prefix}cert-file`,
-    );
-  }
-  for (const flag of [crlFlag, namesFlag, hostsFlag].filter((each) => flags[each].length > 0)) {
-    warnings.push(
-      `--${flag} has no effect without client certificates: add --${prefix}trusted-ca-file`,
-    );
-  }
+  if (flags[crlFlag] !== "") warnings.push(describeNeedOfCa(crlFlag, prefix));
   const none = { trusted: null, revocations: null, allowedNames: [], allowedHosts: [] };
   return { ...none, clientsMustProve: false };
+}
+
+function describeNeedOfCa(flag: string, prefix: string): string {
+  return `--${flag} has no effect without client certificates: add --${prefix}trusted-ca-file`;
+}
+
+/** Returns why anyone can connect although a flag asks to admit only certain certificates, or null if that is not so. */
+function findMissingCheck(
+  flags: MemberFlags,
+  { side, selfSigned, trusted, clientsMustProve }: TlsSettings,
+  urls: UrlsByFlag,
+): string | null {
+  const prefix = side === "peer" ? "peer-" : "";
+  const [authFlag, caFlag] = [`${prefix}client-cert-auth`, `${prefix}trusted-ca-file`] as const;
+  const namesFlag = ([`${side}-cert-allowed-cn`, `${side}-cert-allowed-hostname`] as const).find(
+    (flag) => flags[flag].length > 0,
+  );
+  if (selfSigned !== null && (flags[authFlag] || flags[caFlag] !== ""))
+    return `--${prefix}auto-tls turns off --${authFlag} and --${caFlag}, so no certificate is checked: replace it with --${prefix}cert-file`;
+  if (!clientsMustProve)
+    return namesFlag === undefined ? null : describeNeedOfCa(namesFlag, prefix);
+  if (!flags[authFlag]) return null;
+  if (!allUrls(urls).some(isSecure))
+    return `--${authFlag} has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://, or remove the flag`;
+  // A public CA issues a certificate for a name only to the owner of that name.
+  if (trusted === null && namesFlag === undefined)
+    return `--${authFlag} alone accepts a certificate from every public CA: add --${caFlag}`;
+  return null;
 }
 
 function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
@@ -199,13 +231,8 @@ function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
     );
 }
 
-/** Warns of settings that are valid, but protect less than they seem to. */
-function warnOfWeakProtection(
-  flags: MemberFlags,
-  settings: TlsSettings,
-  urls: UrlsByFlag,
-  warnings: string[],
-): void {
+/** Warns of URLs that are served without TLS, although there is a certificate. */
+function warnOfPlaintext(settings: TlsSettings, urls: UrlsByFlag, warnings: string[]): void {
   const prefix = settings.side === "peer" ? "peer-" : "";
   const plain = allUrls(urls).filter((url) => !isSecure(url));
   if (settings.pair !== null && plain.length > 0) {
@@ -220,16 +247,6 @@ function warnOfWeakProtection(
       : "";
     warnings.push(
       `--${settings.side}-allow-plaintext: ${secure.join(", ")} served without TLS as well${withoutCertificate}`,
-    );
-  }
-  if (!flags[`${prefix}client-cert-auth`] || !settings.clientsMustProve) return;
-  if (!allUrls(urls).some(isSecure)) {
-    warnings.push(
-      `--${prefix}client-cert-auth has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://`,
-    );
-  } else if (settings.trusted === null) {
-    warnings.push(
-      `--${prefix}client-cert-auth without --${prefix}trusted-ca-file trusts every public certificate authority`,
     );
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Finds security settings that the member does not read, so that a user does not rely on protection that is missing. For example,
  * the scripts in Bitnami's image read several such variables, which remain in a deployment after its image was replaced.
- * `sources.ts` calls this at each start. `quorate` then warns of such settings, and `etcd` fails.
+ * `sources.ts` calls this at each start, which fails if there is such a setting.
  */
 import { editDistance } from "../../src/base/nearest.ts";
 import { currentName } from "../../src/process/flag-parser.ts";

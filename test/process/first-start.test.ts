@@ -52,7 +52,7 @@ describe("a first start", () => {
 
   it("ignores TLS files that no URL uses, creates the directory of a rotated log, and can do without tokens", async () => {
     const log = join(home, "new", "member.log");
-    const tls = ["--cert-file=absent.pem", "--key-file=absent.key", "--client-cert-auth"];
+    const tls = ["--cert-file=absent.pem", "--key-file=absent.key"];
     const flags = [...tls, "--enable-log-rotation", `--log-outputs=${log}`, "--auth-token="];
     const cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     const root = new MemberClient(cluster.member(0).endpoint);

@@ -59,7 +59,7 @@ describe("a setting at zero, empty or negative", () => {
     assert.ok(served.length > 700, `only ${served.length} were recorded`);
     const rejected = served.flatMap(({ title, args, environment, file }) => {
       try {
-        buildConfig(readSettings({ args, environment, readFile: () => file }));
+        buildConfig(readSettings({ args, environment, readFile: () => file }), null, "etcd");
         return [];
       } catch (error) {
         return [`${title}: ${String(error)}`];

@@ -95,16 +95,13 @@ peer-transport-security:
     assert.equal(peerTls.checkAddress, false);
   });
 
-  it("warn about URLs without TLS despite a certificate, and about trust in every public CA", () => {
+  it("warn about URLs without TLS despite a certificate", () => {
     const mixed = [
       "--listen-client-urls=https://h:1,http://h:2",
       "--advertise-client-urls=https://h:1",
     ];
     assert.deepEqual(config(...mixed, ...PAIR).warnings, [
       "http://h:2: served without TLS, although --cert-file is given",
-    ]);
-    assert.deepEqual(config(...LISTEN, ...PAIR, "--client-cert-auth").warnings, [
-      "--client-cert-auth without --trusted-ca-file trusts every public certificate authority",
     ]);
     assert.deepEqual(config(...LISTEN, ...PAIR, "--auto-tls").warnings, [
       "--auto-tls is ignored: --cert-file is given",
@@ -159,12 +156,8 @@ peer-transport-security:${side}`;
   const ignored: readonly [readonly string[], RegExp][] = [
     [["--cert-file=c"], /^--cert-file is ignored without --key-file$/],
     [["--peer-client-key-file=k"], /is ignored without --peer-client-cert-file$/],
-    [["--client-cert-auth"], /has no effect, since no URL of --listen-client-urls uses TLS/],
     [["--peer-client-cert-auth"], /has no effect, since no URL of --listen-peer-urls uses TLS/],
     [[...PEER, ...PEER_PAIR, "--peer-crl-file=l"], /no effect .*: add --peer-trusted-ca-file$/],
-    [[...PEER, ...PEER_PAIR, "--peer-cert-allowed-cn=x"], /add --peer-trusted-ca-file$/],
-    [[...PEER, "--peer-auto-tls", "--peer-trusted-ca-file=a"], /so no certificate is checked/],
-    [[...LISTEN, "--auto-tls", "--client-cert-auth"], /so no certificate is checked/],
     [["--cipher-suites=TLS_RSA_WITH_RC4_128_SHA"], /is no longer supported, and is left out$/],
   ];
   for (const [args, expected] of ignored) {
@@ -178,6 +171,29 @@ peer-transport-security:${side}`;
       }
     });
   }
+
+  const open: readonly [readonly string[], RegExp][] = [
+    [["--client-cert-auth"], /has no effect, since no URL of --listen-client-urls uses TLS/],
+    [[...PAIR, "--trusted-ca-file=a", "--client-cert-auth"], /has no effect, since no URL/],
+    [["--listen-peer-urls=http://0.0.0.0:2", "--peer-client-cert-auth"], /of --listen-peer-urls/],
+    [[...LISTEN, ...PAIR, "--client-cert-auth"], /every public CA: add --trusted-ca-file$/],
+    [[...PEER, ...PEER_PAIR, "--peer-client-cert-auth"], /public CA: add --peer-trusted-ca-file$/],
+    [[...PEER, ...PEER_PAIR, "--peer-cert-allowed-cn=x"], /add --peer-trusted-ca-file$/],
+    [[...PEER, "--peer-auto-tls", "--peer-trusted-ca-file=a"], /so no certificate is checked/],
+    [[...LISTEN, "--auto-tls", "--client-cert-auth"], /so no certificate is checked/],
+  ];
+  for (const [args, expected] of open) {
+    it(`that leave a member open stop it, except under etcd's name: ${args.join(" ")}`, () => {
+      assert.throws(() => config(...args), expected);
+      const settings = readSettings({ args, environment: {}, readFile: () => "" });
+      assert.match(buildConfig(settings, null, "etcd").warnings.at(-1) ?? "", expected);
+    });
+  }
+
+  it("may trust the public CAs for certain names", () => {
+    for (const names of ["cn", "hostname"].map((kind) => `--client-cert-allowed-${kind}=a.example`))
+      assert.deepEqual(config(...LISTEN, ...PAIR, "--client-cert-auth", names).warnings, []);
+  });
 
   const wrong: readonly [readonly string[], RegExp][] = [
     [[...LISTEN, "--cert-file=c"], /--cert-file needs --key-file: add it/],

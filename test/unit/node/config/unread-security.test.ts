@@ -7,13 +7,13 @@ import type { Program } from "../../../../node/runtime/program.ts";
 /** Variables and flags as in a shell, and the text of a configuration file. */
 type Case = readonly [line: string, file?: string];
 
-function read(program: Program, [line, file]: Case): Settings {
+function read([line, file]: Case): Settings {
   const words = line.split(" ").filter((word) => word !== "");
   const args = words.filter((word) => word.startsWith("-"));
   const variables = words.filter((word) => !args.includes(word));
   const environment = Object.fromEntries(variables.map((word) => word.split("=")));
   if (file !== undefined) args.push("--config-file=f");
-  return readSettings({ args, environment, readFile: () => file ?? "", program });
+  return readSettings({ args, environment, readFile: () => file ?? "" });
 }
 
 const UNPROTECTED: readonly (readonly [Case, RegExp])[] = [
@@ -57,21 +57,23 @@ const HARMLESS: readonly Case[] = [
   ["ETCD_CERT_FILE=c ETCD_CERT=other ETCD_ENABLE_TLS=true"],
   ["ETCD_CA_FILE=c ETCD_CFG_CLIENT_CERT_AUTH=true --trusted-ca-file=c"],
   ["ETCD_CLIENT_CERT_AUTH=false ETCD_CORS=* --name=b --auto-tls=false", "name: a"],
+  ["ETCD_CORS=https://app.example", "name: a"],
   ["ETCD_CERT_FILE=c", "client-transport-security:\n  cert-file: c\n  ca-file:"],
 ];
 
 describe("a setting that asks for security and is not read", () => {
-  it("stops the start under etcd's name, and is a warning under Quorate's", () => {
+  it("stops the start, with an error that shows no password", () => {
     for (const [given, message] of UNPROTECTED) {
-      assert.throws(() => read("etcd", given), message, given[0]);
-      const warnings = read("quorate", given).warnings.join("\n");
-      assert.match(warnings, message);
-      assert.doesNotMatch(warnings, /secret/);
+      assert.throws(() => read(given), message, given[0]);
+      assert.throws(
+        () => read(given),
+        (error) => !String(error).includes("secret"),
+      );
     }
   });
 
   it("is not seen in harmless values, in variables of Services and clients, or in what is set otherwise", () => {
-    for (const given of HARMLESS) assert.doesNotThrow(() => read("etcd", given), given[0]);
+    for (const given of HARMLESS) assert.doesNotThrow(() => read(given), given[0]);
   });
 });
 
