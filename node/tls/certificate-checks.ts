@@ -5,9 +5,9 @@ import { WRONG_SOURCE_ADDRESS } from "../../src/api/event-kinds.ts";
 import { withoutZone } from "../../src/base/urls.ts";
 import { plainAddress } from "../../src/grpc/peer.ts";
 import { descendsFrom } from "../../src/x509/ancestry.ts";
-import { isFor } from "../../src/x509/hosts.ts";
+import { alternativeNames, isFor } from "../../src/x509/hosts.ts";
 import { chainOf } from "../../src/x509/shown.ts";
-import { toSerial } from "../../src/x509/revocation.ts";
+import { issuerOf, type RevocationList, toSerial } from "../../src/x509/revocation.ts";
 import type { TlsSettings } from "../config/tls.ts";
 import type { Material } from "./material.ts";
 import { addressesOf, namesOf } from "../../src/client/lookups.ts";
@@ -26,7 +26,7 @@ export function isAboutCertificate(reason: string): boolean {
 /** Returns why the other end's certificate is rejected, or null if it is accepted or there is none. */
 export function findCertificateError(
   settings: TlsSettings,
-  revoked: ReadonlySet<string>,
+  revoked: RevocationList | null,
   leaf: PeerCertificate,
 ): string | null {
   if (!("raw" in leaf) || leaf.raw === undefined) return null;
@@ -65,12 +65,19 @@ export function findLostTrust(
   return descendsFrom(chain, trusted) ? null : CA_REMOVED;
 }
 
-/** Names the first revoked serial in a chain, or returns null. As in etcd, the list applies to every certificate of the chain. */
-function findRevocation(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
-  if (revoked.size === 0) return null;
-  const serials = chainOf(leaf).map(({ serialNumber }) => toSerial(serialNumber));
-  const serial = serials.find((each) => revoked.has(each));
-  return serial === undefined ? null : `its certificate with serial ${serial} is revoked`;
+/**
+ * Names the first revoked serial in a chain, or returns null. As in etcd, every list applies to the certificates that the other end
+ * has shown. For a CA that it has not shown, only the list of that CA's issuer counts, since two issuers may use the same serial.
+ */
+function findRevocation(leaf: PeerCertificate, revoked: RevocationList | null): string | null {
+  if (revoked === null || revoked.serials.size === 0) return null;
+  for (const { raw, serialNumber, isAdded } of chainOf(leaf)) {
+    const serial = toSerial(serialNumber);
+    if (!revoked.serials.has(serial)) continue;
+    if (isAdded !== true || revoked.serialsByIssuer.get(issuerOf(raw))?.has(serial) === true)
+      return `its certificate with serial ${serial} is revoked`;
+  }
+  return null;
 }
 
 /** Checks a client after its handshake. Returns null to accept it, or the reason against it. */
@@ -102,14 +109,6 @@ async function findAddressError(
   if (certificate.checkIP(sourceIp) !== undefined) return null;
   if (names.hosts.length > 0 && (await comesFrom(sourceIp, names.hosts))) return null;
   return `${WRONG_SOURCE_ADDRESS} ${sourceIp}`;
-}
-
-function alternativeNames(certificate: X509Certificate): { hosts: string[]; addressCount: number } {
-  const parts = (certificate.subjectAltName ?? "").split(", ");
-  return {
-    hosts: parts.filter((part) => part.startsWith("DNS:")).map((part) => part.slice(4)),
-    addressCount: parts.filter((part) => part.startsWith("IP Address:")).length,
-  };
 }
 
 /**

@@ -16,6 +16,7 @@ import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type SecureSocket, SENT_NOTHING, type TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
 import { findNameError } from "../../src/x509/hosts.ts";
+import { findReasonToKeep } from "./advertised-hosts.ts";
 import { checkClient, findCertificateError, findLostTrust } from "./certificate-checks.ts";
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
@@ -78,6 +79,8 @@ export class Credentials {
   failures = 0;
   /** Returns the member's host names. The certificate must be valid for one of them, unless the list is empty. */
   hosts: () => readonly string[] = () => [];
+  /** The hosts of the advertised client URLs. Clients may use others, so only a reload checks them (`advertised-hosts.ts`). */
+  advertisedHosts: readonly string[] = [];
 
   /** Reads all files and begins to watch them. Rejects with a "configuration" error that names the file and the reason. */
   static async open(settings: TlsSettings, logger: Logger): Promise<Credentials> {
@@ -248,18 +251,39 @@ export class Credentials {
     this.#expiry.check(this.#material.loaded, now);
     try {
       const files = await readFiles(this.settings);
-      if (!areFilesEqual(files, this.#files)) {
-        const material = buildMaterial(this.settings, files, now);
-        rejectUnfinished(this.settings, files, this.#files);
-        const trialFlaws = await findFlaws(this.settings, material);
-        this.#rejectIfWorse(material, trialFlaws);
-        this.#adopt(withRemovedCas(material, this.#material), trialFlaws);
-        this.#files = files;
-      }
+      if (!areFilesEqual(files, this.#files)) await this.#load(files, now);
       this.#invalid = null;
     } catch (error) {
       this.#onInvalid(QuorateError.from(error).message, performance.now());
     }
+  }
+
+  /** Switches to `files`. Throws if it keeps some or all of the current ones. */
+  async #load(files: FileSet, now: Date): Promise<void> {
+    const { settings } = this;
+    const material = buildMaterial(settings, files, now);
+    rejectUnfinished(settings, files, this.#files);
+    const reasonToKeep =
+      this.#trialFlaws.length === 0
+        ? await findReasonToKeep(this.advertisedHosts, this.#material, material)
+        : null;
+    if (reasonToKeep !== null && settings.pair !== null) {
+      // A revocation, or a change of the trusted CAs, must not wait for the right certificate.
+      const { certificate, key } = settings.pair;
+      const pairFiles = [...this.#files].filter(([path]) =>
+        [certificate.path, key.path].includes(path),
+      );
+      const withOldPair = new Map([...files, ...pairFiles]);
+      if (!areFilesEqual(withOldPair, this.#files)) await this.#load(withOldPair, now);
+      throw new QuorateError(
+        "configuration",
+        `--${certificate.flag}=${certificate.path}: ${reasonToKeep}`,
+      );
+    }
+    const trialFlaws = await findFlaws(settings, material);
+    this.#rejectIfWorse(material, trialFlaws);
+    this.#adopt(withRemovedCas(material, this.#material), trialFlaws);
+    this.#files = files;
   }
 
   /**

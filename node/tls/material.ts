@@ -13,7 +13,7 @@ import { rereadUserBytes } from "../../src/base/user-file.ts";
 import { descendsFrom } from "../../src/x509/ancestry.ts";
 import { openSslReason } from "../../src/x509/chain.ts";
 import { decodePem } from "../../src/x509/pem.ts";
-import { readRevocationList } from "../../src/x509/revocation.ts";
+import { readRevocationList, type RevocationList } from "../../src/x509/revocation.ts";
 import type { NamedFile, NamedPair, TlsSettings } from "../config/tls.ts";
 import { machineAuthorities } from "./machine-authorities.ts";
 
@@ -36,14 +36,16 @@ export interface Material {
   readonly client: SecureContext | null;
   /** The certificate of the listeners. */
   readonly leaf: X509Certificate | null;
+  /** All certificates in the file of `leaf`. */
+  readonly chain: readonly X509Certificate[];
   /** The CAs of the trusted file; empty without one. */
   readonly trusted: readonly X509Certificate[];
   /** The CAs that reloads have taken out of the trusted file. */
   readonly removed: readonly X509Certificate[];
   /** Whether `trusted` has the CAs of all the member's own certificates, whatever their dates. */
   readonly trustsItself: boolean;
-  /** Serials as `toSerial` writes them. */
-  readonly revoked: ReadonlySet<string>;
+  /** Null without a revocation list. */
+  readonly revoked: RevocationList | null;
   readonly loaded: readonly LoadedCertificate[];
   /** The fingerprints of the listeners' certificate and CAs; null without a certificate. */
   readonly inUse: TlsInUse | null;
@@ -112,8 +114,7 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
   const server = listenerOptions(settings, authorities, presented);
   const client =
     settings.side === "peer" ? outgoingContext(settings, authorities, presentedToPeers) : null;
-  const revoked =
-    revocations === null ? new Set<string>() : readRevocations(revocations, files, now, warnings);
+  const revoked = revocations === null ? null : readRevocations(revocations, files, now, warnings);
 
   const trustedCertificates = (authorities ?? []).map((text) => new X509Certificate(text));
   const inUse = presented === null ? null : toInUse(presented.leaf, trustedCertificates);
@@ -125,6 +126,7 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     server,
     client,
     leaf,
+    chain: presented?.chain ?? [],
     trusted: trustedCertificates,
     removed: [],
     trustsItself,
@@ -279,16 +281,17 @@ function readRevocations(
   files: FileSet,
   now: Date,
   warnings: string[],
-): ReadonlySet<string> {
+): RevocationList {
   const bytes = files.get(file.path) ?? Buffer.alloc(0);
   try {
-    const { serials, nextUpdate } = readRevocationList(bytes);
+    const list = readRevocationList(bytes);
+    const { nextUpdate } = list;
     if (nextUpdate !== null && nextUpdate < now) {
       warnings.push(
         `--${file.flag}=${file.path}: a newer list was due at ${nextUpdate.toISOString()}`,
       );
     }
-    return serials;
+    return list;
   } catch (error) {
     throw fileError(file, "holds no revocation list (PEM or DER)", error);
   }

@@ -8,7 +8,7 @@
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { hostUrl } from "../../src/base/urls.ts";
+import { hostUrl, parseHostUrl } from "../../src/base/urls.ts";
 import type { Members } from "../../src/state-machine/members.ts";
 import { TooEarlyError } from "../storage/too-early.ts";
 import type { Config } from "../config/config.ts";
@@ -56,6 +56,10 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
     client.close();
     throw new QuorateError("configuration", `no client could connect: ${flaw.message}`);
   }
+  client.advertisedHosts = config.advertiseClientUrls
+    .flatMap((url) => parseHostUrl(url) ?? [])
+    .filter((url) => url.protocol === "https:")
+    .map(({ hostname }) => hostname);
   const peer = await open(config.peerTls);
   return {
     client,

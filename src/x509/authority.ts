@@ -10,10 +10,8 @@ import {
   type KeyObject,
   X509Certificate,
 } from "node:crypto";
-import { assertDefined } from "../base/assert.ts";
 import { type CertificateFields, issueCertificate, type KeyUse } from "./certificate.ts";
-import { contextTag, readAll, readOne } from "./der.ts";
-import { encodeName } from "./names.ts";
+import { encodeName, namesOf } from "./names.ts";
 import { encodePem } from "./pem.ts";
 
 export interface Validity {
@@ -118,9 +116,5 @@ export class CertificateAuthority {
 
 /** The encoded subject of a certificate. An issuer's name must match it byte for byte. */
 export function subjectOf(der: Uint8Array): Uint8Array {
-  const [body] = readAll(readOne(der).content);
-  const fields = readAll(assertDefined(body, "a certificate has a body").content);
-  // The body begins with: version (optional, with the tag [0]), serial, algorithm, issuer, validity, subject.
-  const hasVersion = fields[0]?.tag === contextTag(0, true);
-  return assertDefined(fields[hasVersion ? 5 : 4], "a certificate has a subject").whole;
+  return namesOf(der).subject;
 }

@@ -121,7 +121,12 @@ function verifyShown(
     leakedBytes -= chainLeakBytes;
     for (const each of path.slice(1, -1)) knownIntermediates.set(each.fingerprint256, each);
     // From now on, the socket's `getPeerCertificate` returns this chain.
-    overridePeerCertificate(socket, leaf, [...path.slice(1), ...shownCas]);
+    overridePeerCertificate(
+      socket,
+      leaf,
+      shownCas,
+      path.slice(1).filter((each) => !shownCas.includes(each)),
+    );
     return null;
   }
   if (firstRejection !== null) return firstRejection;
@@ -148,7 +153,7 @@ export function keepAccepted(
   trusted: readonly X509Certificate[],
 ): string | null {
   const chain = takeShownCertificates(socket);
-  const [leaf] = chain;
+  const [leaf, ...shownCas] = chain;
   if (leaf === undefined) return "no certificate was shown";
   for (const each of chain) {
     if (hasUnknownCurve(each))
@@ -160,7 +165,7 @@ export function keepAccepted(
     );
     if (issuer !== undefined && !chain.includes(issuer)) chain.push(issuer);
   }
-  overridePeerCertificate(socket, leaf, chain.slice(1));
+  overridePeerCertificate(socket, leaf, shownCas, chain.slice(1 + shownCas.length));
   return null;
 }
 

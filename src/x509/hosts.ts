@@ -23,6 +23,17 @@ export function isFor(certificate: X509Certificate, host: string): boolean {
   return found !== undefined;
 }
 
+export function alternativeNames(certificate: X509Certificate): {
+  hosts: string[];
+  addressCount: number;
+} {
+  const parts = (certificate.subjectAltName ?? "").split(", ");
+  return {
+    hosts: parts.filter((part) => part.startsWith("DNS:")).map((part) => part.slice(4)),
+    addressCount: parts.filter((part) => part.startsWith("IP Address:")).length,
+  };
+}
+
 /** Why a server with this certificate is not `host`; null if it is. */
 export function findNameError(certificate: X509Certificate, host: string): string | null {
   if (isFor(certificate, host)) return null;

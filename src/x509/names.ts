@@ -1,5 +1,6 @@
 /** Names in certificates: the subject, and the host names and addresses for which they are valid. */
-import { contextTag, element, oid, sequence, setOfOne, utf8 } from "./der.ts";
+import { assertDefined } from "../base/assert.ts";
+import { contextTag, element, oid, readAll, readOne, sequence, setOfOne, utf8 } from "./der.ts";
 
 const COMMON_NAME = "2.5.4.3";
 const ORGANIZATION = "2.5.4.10";
@@ -18,6 +19,19 @@ export function encodeName({ commonName, organizations }: Subject): Uint8Array {
   const parts = organizations.map((name) => attribute(ORGANIZATION, name));
   if (commonName !== null) parts.push(attribute(COMMON_NAME, commonName));
   return sequence(...parts);
+}
+
+/** Returns the encoded names in a certificate (DER). */
+export function namesOf(der: Uint8Array): Readonly<Record<"issuer" | "subject", Uint8Array>> {
+  const [body] = readAll(readOne(der).content);
+  const fields = readAll(assertDefined(body, "a certificate has a body").content);
+  // The body begins with: version (optional, with the tag [0]), serial, algorithm, issuer, validity, subject.
+  const hasVersion = fields[0]?.tag === contextTag(0, true);
+  const [, , issuer, , subject] = fields.slice(hasVersion ? 1 : 0);
+  return {
+    issuer: assertDefined(issuer, "a certificate has an issuer").whole,
+    subject: assertDefined(subject, "a certificate has a subject").whole,
+  };
 }
 
 function attribute(type: string, value: string): Uint8Array {

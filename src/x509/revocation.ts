@@ -1,10 +1,13 @@
 /** Reads certificate revocation lists (RFC 5280 section 5). */
+import { namesOf } from "./names.ts";
 import { type DerElement, malformed, readAll, readOne, readTime, Tag } from "./der.ts";
 import { decodePem } from "./pem.ts";
 
 export interface RevocationList {
   /** In the form of `toSerial`. */
   readonly serials: ReadonlySet<string>;
+  /** The same serials by the issuer of their list, in the form of `issuerOf`. */
+  readonly serialsByIssuer: ReadonlyMap<string, ReadonlySet<string>>;
   /** When the issuer will publish a newer list; null if it does not say. With several lists, the earliest of their times. */
   readonly nextUpdate: Date | null;
 }
@@ -15,17 +18,18 @@ export interface RevocationList {
  */
 export function readRevocationList(bytes: Uint8Array): RevocationList {
   const blocks = decodePem("X509 CRL", Buffer.from(bytes).toString("latin1"));
-  const serials = new Set<string>();
+  const serialsByIssuer = new Map<string, Set<string>>();
   let nextUpdate: Date | null = null;
   for (const der of blocks.length > 0 ? blocks : [bytes]) {
-    const next = readOneList(der, serials);
+    const next = readOneList(der, serialsByIssuer);
     if (next !== null && (nextUpdate === null || next < nextUpdate)) nextUpdate = next;
   }
-  return { serials, nextUpdate };
+  const serials = new Set(serialsByIssuer.values().flatMap((each) => each));
+  return { serials, serialsByIssuer, nextUpdate };
 }
 
-/** Adds the serial numbers of one list to `serials`. Returns its nextUpdate. */
-function readOneList(der: Uint8Array, serials: Set<string>): Date | null {
+/** Adds the serial numbers of one list to `serialsByIssuer`. Returns its nextUpdate. */
+function readOneList(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): Date | null {
   const list = readOne(der);
   const [body, , signature] = readAll(list.content);
   if (list.tag !== Tag.sequence || body === undefined || signature?.tag !== Tag.bitString) {
@@ -40,12 +44,20 @@ function readOneList(der: Uint8Array, serials: Set<string>): Date | null {
   }
   const nextUpdate = isTime(optionalFields[0]) ? optionalFields[0] : undefined;
   const revoked = optionalFields[nextUpdate === undefined ? 0 : 1];
+  const issuerName = Buffer.from(issuer.whole).toString("hex");
+  const serials = serialsByIssuer.get(issuerName) ?? new Set();
+  serialsByIssuer.set(issuerName, serials);
   for (const entry of revoked?.tag === Tag.sequence ? readAll(revoked.content) : []) {
     const [serial] = readAll(entry.content);
     if (serial?.tag !== Tag.integer) throw malformed("a revoked certificate has no serial");
     serials.add(toSerial(Buffer.from(serial.content).toString("hex")));
   }
   return nextUpdate === undefined ? null : readTime(nextUpdate);
+}
+
+/** Returns the name of the issuer of a certificate (DER), as hexadecimal DER. */
+export function issuerOf(certificate: Uint8Array): string {
+  return Buffer.from(namesOf(certificate).issuer).toString("hex");
 }
 
 function isTime(field: DerElement | undefined): boolean {

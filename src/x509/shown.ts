@@ -15,6 +15,12 @@ import { contextTag, readAll, readOne } from "./der.ts";
 const descriptions = new Map<string, PeerCertificate>();
 const DESCRIPTIONS_MAX = 64;
 
+/** A certificate of the other end's chain. */
+export interface ChainLink extends DetailedPeerCertificate {
+  /** Set if the other end has not shown this CA, which this end has added to complete the chain. */
+  readonly isAdded?: boolean;
+}
+
 /** A private field of node:tls's sockets. */
 interface SocketHandle {
   readonly ssl?: { getSession?(): Buffer | undefined } | null;
@@ -42,19 +48,20 @@ export function takeShownCertificates(socket: TLSSocket): X509Certificate[] {
 }
 
 /**
- * Replaces the socket's `getPeerCertificate` with a function that cannot crash, and that returns `leaf` with `others` as its
+ * Replaces the socket's `getPeerCertificate` with a function that cannot crash, and that returns `leaf` with the CAs as its
  * chain of issuers. The caller must have checked the curve of the leaf's key, because the leaf goes through `toLegacyObject`. The
- * others do not: they get only their raw bytes and their serial numbers, which the check for revoked certificates needs.
+ * CAs do not: they get only their raw bytes and their serial numbers, which the check for revoked certificates needs.
  */
 export function overridePeerCertificate(
   socket: TLSSocket,
   leaf: X509Certificate,
-  others: readonly X509Certificate[],
+  shownCas: readonly X509Certificate[],
+  addedCas: readonly X509Certificate[],
 ): void {
   const first = { ...describe(leaf) } as DetailedPeerCertificate;
   let last = first;
-  for (const { raw, serialNumber } of others) {
-    const issuer = { raw, serialNumber } as DetailedPeerCertificate;
+  for (const [at, { raw, serialNumber }] of [...shownCas, ...addedCas].entries()) {
+    const issuer = { raw, serialNumber, isAdded: at >= shownCas.length } as ChainLink;
     last.issuerCertificate = issuer;
     last = issuer;
   }
@@ -70,7 +77,7 @@ function describe(leaf: X509Certificate): PeerCertificate {
 }
 
 /** Lists a result of `getPeerCertificate` and its issuers, the leaf first. Empty if the other end has shown no certificate. */
-export function chainOf(leaf: Partial<DetailedPeerCertificate>): DetailedPeerCertificate[] {
+export function chainOf(leaf: Partial<DetailedPeerCertificate>): ChainLink[] {
   const chain: DetailedPeerCertificate[] = [];
   let at = leaf as DetailedPeerCertificate | undefined;
   // A root certificate is its own issuer.

@@ -21,11 +21,13 @@ import type { Members } from "../../../../src/state-machine/members.ts";
 import {
   ACCEPTED,
   type Files,
+  type Made,
   REJECTED,
   rsaKey,
   TO_REISSUE,
   Workshop,
 } from "../../../support/certificate-recipes.ts";
+import type { CertificateAuthority } from "../../../../src/x509/authority.ts";
 import { issueRevocationList } from "../../../../src/x509/revocation-list.ts";
 import { until } from "../../../support/tools.ts";
 import { HOUR_MS, Scene, URLS } from "./fixture.ts";
@@ -53,6 +55,16 @@ function userAt(url: string, { cert, key }: Files): Promise<string | null> {
     const options = { ...ANYTHING, cert, key, agent: false };
     get(url, options, (response) => resolve(text(response))).on("error", () => resolve(null));
   });
+}
+
+/** Starts a server that trusts the root and the CA of `files`, and has a list in which `issuer` revokes the serial 4711. */
+async function servedWithList(issuer: Made, files: Files): Promise<string> {
+  const [now, later] = [new Date(), new Date(Date.now() + HOUR_MS)];
+  const authority = { certificate: issuer.cert, key: issuer.key } as CertificateAuthority;
+  scene.pki.replace("crl", issueRevocationList(authority, [4711n], 1n, now, later));
+  scene.pki.writeTrusted(shop.root.cert + files.ca);
+  const settings = scene.clientSettings(`--client-crl-file=${scene.pki.path("crl")}`);
+  return await scene.served(await scene.opened(settings));
 }
 
 /** Why the client library does not connect; null if it does. */
@@ -274,13 +286,19 @@ describe("a client that OpenSSL accepts", () => {
     const files = shop.member([], {
       by: shop.authority({ subject: "issuer", by: shop.root, serial: 4711 }),
     });
-    const [now, later] = [new Date(), new Date(Date.now() + HOUR_MS)];
-    scene.pki.replace("crl", issueRevocationList(scene.pki.authority, [4711n], 1n, now, later));
-    scene.pki.writeTrusted(shop.root.cert + files.ca);
-    const settings = scene.clientSettings(`--client-crl-file=${scene.pki.path("crl")}`);
-    assert.equal(await userAt(await scene.served(await scene.opened(settings)), files), null);
+    assert.equal(await userAt(await servedWithList(shop.root, files), files), null);
     assert.ok(scene.logged(/serial 1267 is revoked/));
   });
+
+  // With `nsCertType=email`, OpenSSL rejects the chain, and Quorate's own rules accept it.
+  for (const more of [[], ["nsCertType=email"]]) {
+    it(`is served if a trusted CA above it has the serial of a revoked client (${more.join()})`, async () => {
+      const by = shop.authority({ subject: "issuer", by: shop.root, serial: 4711 });
+      const [revoked, other] = [shop.member(more, { by, serial: 4711 }), shop.member(more, { by })];
+      const url = await servedWithList(by, other);
+      assert.deepEqual([await userAt(url, revoked), await userAt(url, other)], [null, "member"]);
+    });
+  }
 });
 
 // Last, since the limit holds for the whole thread.

@@ -51,7 +51,7 @@ describe("a file in any form", () => {
     const list = issueRevocationList(pki.authority, [10n], 1n, ...times);
     const settings = scene.clientSettings(`--client-crl-file=${fileWith("crl", list)}`);
     const { material } = await scene.opened(settings);
-    assert.equal(material.revoked.size, 1);
+    assert.equal(material.revoked?.serials.size, 1);
     const texts = {
       "server.pem": pki.server.certificate,
       "server.key": pki.server.key,
