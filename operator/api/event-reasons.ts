@@ -19,6 +19,10 @@ export const EVENT_REASONS = {
   BackupCreated: info("A schedule created a backup."),
   BackupExpired: info("A schedule deleted a backup that its retention does not keep."),
   BackupReplaced: info("A schedule deleted an unfinished backup, because the next one is due."),
+  DataKept: info(
+    "A backup with deletionPolicy: Delete was deleted, but its file or VolumeSnapshot stays.",
+    "The message says why. Delete it yourself if you do not need it.",
+  ),
   BackupMissing: info(
     "A schedule found that the snapshot of a kept backup no longer exists.",
     "See the condition BackupHealthy of the cluster.",

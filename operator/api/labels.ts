@@ -73,6 +73,12 @@ export const KEY_DOCS: readonly KeyDoc[] = [
       '"true" lets the task run every time that it is created from its manifest, even by a GitOps tool.',
   },
   {
+    name: "quorate.io/give-up-data",
+    kind: "annotation",
+    on: "QuorateBackup",
+    means: '"true" lets deletionPolicy: Delete apply although no newer backup has the data.',
+  },
+  {
     name: "quorate.io/abandon-stored-file",
     kind: "annotation",
     on: "QuorateBackup",
@@ -224,7 +230,8 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     name: "quorate.io/stored-file",
     kind: "finalizer",
     on: "QuorateBackup",
-    means: "Keeps the backup until its stored file is deleted, with deletionPolicy: Delete.",
+    means:
+      "Keeps the backup until its file or VolumeSnapshot is deleted, with deletionPolicy: Delete.",
   },
   {
     name: "quorate.io/credential",

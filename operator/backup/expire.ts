@@ -29,19 +29,35 @@ export async function reviewRetention(
   backups: readonly QuorateBackup[],
 ): Promise<Review> {
   if (retention === undefined) return { expired: [], held: undefined };
+  const isDeleted = (name: string): boolean =>
+    backups.some(
+      ({ metadata }) => metadata.name === name && metadata.deletionTimestamp !== undefined,
+    );
+  const ended = (await describeEnded(kube, cluster, backups)).filter(
+    ({ name }) => !isDeleted(name),
+  );
+  const { expired, held } = planRetention(ended, retention, timeZone);
+  return { expired, held: describeHeld(held, backups) };
+}
+
+/** Describes the backups that have ended or are being deleted. */
+export async function describeEnded(
+  kube: KubeApi,
+  cluster: QuorateCluster | null,
+  backups: readonly QuorateBackup[],
+): Promise<EndedBackup[]> {
   const dismissed = cluster === null ? [] : dismissedBy(cluster);
   const ended: EndedBackup[] = [];
   for (const backup of backups) {
     const { metadata } = backup;
-    if (metadata.deletionTimestamp !== undefined || isActive(backup)) continue;
+    if (isActive(backup)) continue;
     const outcome = await outcomeOf(kube, backup);
     if (outcome === null) continue;
     const data = dataOf(backup, backups);
     const waiver = data === null ? null : waiverOf(backup, data.clusterId, dismissed);
     ended.push({ name: metadata.name, at: plausibleScheduledAt(backup), outcome, data, waiver });
   }
-  const { expired, held } = planRetention(ended, retention, timeZone);
-  return { expired, held: describeHeld(held, backups) };
+  return ended;
 }
 
 /**

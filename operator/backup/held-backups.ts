@@ -6,6 +6,7 @@ import { HELD_LISTED_MAX } from "../api/schema/backup.ts";
 import { REMEDIES } from "../cluster/model/remedies.ts";
 import { fileFlags } from "../cluster/model/stored-states.ts";
 import { storedKey } from "./find-snapshot.ts";
+import { GIVE_UP_ANNOTATION } from "./names.ts";
 import type { RetentionPlan } from "./retention.ts";
 
 /** Undefined if the schedule keeps only what its retention asks for. */
@@ -34,14 +35,14 @@ export function heldMessage(held: Held): string {
 }
 
 function entryOf(backup: QuorateBackup, reason: ReasonToKeep): HeldBackup {
-  const { name, namespace = "" } = backup.metadata;
+  const { name } = backup.metadata;
   const { storedBytes } = backup.status ?? {};
   return {
     name,
     message: explain(reason),
     ...(storedBytes === undefined ? {} : { storedSize: roundedQuantity(storedBytes, 3) }),
     restore: restoreCommandOf(backup),
-    delete: `kubectl delete quoratebackup ${name} -n ${namespace}`,
+    delete: deleteCommandOf(backup),
   };
 }
 
@@ -51,6 +52,13 @@ function explain(reason: ReasonToKeep): string {
   return reason === "unconfirmed"
     ? "no newer backup was confirmed by a second member"
     : "no newer backup was verified";
+}
+
+function deleteCommandOf({ metadata, spec }: QuorateBackup): string {
+  const backup = `quoratebackup ${metadata.name} -n ${metadata.namespace ?? ""}`;
+  return spec.deletionPolicy === "Delete"
+    ? `kubectl annotate ${backup} --overwrite ${GIVE_UP_ANNOTATION}=true && kubectl delete ${backup}`
+    : `kubectl delete ${backup}`;
 }
 
 function restoreCommandOf(backup: QuorateBackup): string {

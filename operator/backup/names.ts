@@ -12,10 +12,12 @@ export const SCHEDULE_LABEL = "quorate.io/schedule";
 export const SCHEDULED_AT_ANNOTATION = "quorate.io/scheduled-at";
 /** Annotation of the VolumeSnapshot of a backup. Its value is the UID of the QuorateBackup. */
 export const BACKUP_UID_ANNOTATION = "quorate.io/backup-uid";
-/** Finalizer of a backup with `deletionPolicy: Delete`, removed after its stored file was deleted. */
+/** Finalizer of a backup with `deletionPolicy: Delete`, removed after its file or VolumeSnapshot was deleted or left behind. */
 export const FILE_FINALIZER = "quorate.io/stored-file";
 /** Annotation that users set to "true" to delete a backup whose store cannot be reached. The stored file is left behind. */
 export const ABANDON_FILE_ANNOTATION = "quorate.io/abandon-stored-file";
+/** Annotation that users set to "true" so that `deletionPolicy: Delete` applies although no newer backup has the data. */
+export const GIVE_UP_ANNOTATION = "quorate.io/give-up-data";
 
 /**
  * Returns the name of a backup's Job. It is deterministic, so that an operator that was killed after creating the Job finds it

@@ -22,6 +22,7 @@ import { TRANSFER_CONTAINER } from "../cluster/model/transfer-pod.ts";
 import type { Scheme } from "../cluster/model/transport.ts";
 import type { HeldPod } from "./outcome.ts";
 import type { BackupIdentity, TransferImage } from "./jobs/job.ts";
+import type { DataFate } from "./last-copy.ts";
 import type { Job, JobPod } from "./objects.ts";
 
 export interface ObservedBackup {
@@ -39,6 +40,8 @@ export interface ObservedBackup {
   readonly job: ObservedJob | null;
   /** The Job that deletes the stored file. Null unless the backup is being deleted. */
   readonly deleteJob: ObservedJob | null;
+  /** Null unless the backup is being deleted, and has no `deleteJob` yet. */
+  readonly dataFate: DataFate | null;
   readonly image: TransferImage;
   /** Kubernetes assigns the user and group ids of Jobs. */
   readonly assignsIds: boolean;
@@ -71,8 +74,8 @@ export type BackupAction =
   | { readonly kind: "deleteJob"; readonly job: Job; readonly leavesPods?: true }
   /** Deletes a pod whose attempt has failed but which a sidecar keeps running, so that the Job tries again. */
   | { readonly kind: "deletePod"; readonly pod: HeldPod }
-  /** Removes the finalizer if the namespace is terminating, otherwise does nothing. */
-  | { readonly kind: "releaseIfTerminating" };
+  /** Removes the finalizer although the stored file exists. An event says why. */
+  | { readonly kind: "keepData"; readonly why: string };
 
 export interface BackupDecision {
   /** Written before the action is taken, because it announces the action. Null: unchanged. */

@@ -6,7 +6,6 @@
  * object without its status, the record makes the copy refer to the same snapshot.
  */
 import {
-  CONFIG_MAP,
   JOB,
   PERSISTENT_VOLUME_CLAIM,
   POD,
@@ -47,6 +46,7 @@ import {
   refOf,
   reportStatus,
 } from "./context.ts";
+import { keepData, readDataFate } from "./last-copy.ts";
 import { FILE_FINALIZER, jobNameOf } from "./names.ts";
 import type { Job, JobPod } from "./objects.ts";
 import { reconcileRecord } from "./reconcile-record.ts";
@@ -83,11 +83,10 @@ async function reconcileFileBackup(
   context: BackupContext,
   backup: QuorateBackup,
 ): Promise<ReconcileResult> {
-  const { kube } = context;
   const decision = planBackup(await observe(context, backup));
   if (decision.status !== null) await reportStatus(context, backup, decision.status);
   try {
-    await act(kube, backup, decision.action);
+    await act(context, backup, decision.action);
   } catch (thrown) {
     const { action, status } = decision;
     if (action.kind !== "createJob" || status === null || !isRefusal(thrown)) throw thrown;
@@ -109,6 +108,8 @@ async function observe(context: BackupContext, backup: QuorateBackup): Promise<O
   const { storeRef, pvc } = destination;
   const claim =
     pvc === undefined ? null : await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, refTo(pvc.claimName));
+  const isDeleted = backup.metadata.deletionTimestamp !== undefined;
+  const deleteJob = isDeleted ? await readJob(kube, refTo(jobNameOf(name, "delete"))) : null;
   return {
     now: context.wall(),
     backup,
@@ -120,10 +121,9 @@ async function observe(context: BackupContext, backup: QuorateBackup): Promise<O
         : await kube.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, refTo(storeRef.name)),
     claim,
     job: await readJob(kube, refTo(jobNameOf(name, "backup"))),
-    deleteJob:
-      backup.metadata.deletionTimestamp === undefined
-        ? null
-        : await readJob(kube, refTo(jobNameOf(name, "delete"))),
+    deleteJob,
+    dataFate:
+      isDeleted && deleteJob === null ? await readDataFate(kube, backup, context.wall()) : null,
     image: context.image,
     assignsIds: await assignsJobIds(
       kube,
@@ -174,7 +174,12 @@ export async function readJob(kube: KubeApi, ref: ObjectRef): Promise<ObservedJo
   return { job, pods };
 }
 
-async function act(kube: KubeApi, backup: QuorateBackup, action: BackupAction): Promise<void> {
+async function act(
+  context: BackupContext,
+  backup: QuorateBackup,
+  action: BackupAction,
+): Promise<void> {
+  const { kube } = context;
   switch (action.kind) {
     case "finalizer":
       await setFinalizer(
@@ -202,8 +207,8 @@ async function act(kube: KubeApi, backup: QuorateBackup, action: BackupAction): 
       await kube.delete(POD, { namespace, name }, { preconditions: { uid } });
       return;
     }
-    case "releaseIfTerminating":
-      await releaseIfTerminating(kube, backup);
+    case "keepData":
+      await keepData(context, backup, action.why);
       return;
     default:
   }
@@ -231,24 +236,6 @@ async function createJob(
  */
 function isNamespaceTerminating({ code, message }: KubeError): boolean {
   return code === "forbidden" && /being terminated/.test(message);
-}
-
-/**
- * Removes the finalizer if the namespace is terminating. A dry run of creating a ConfigMap shows that, even without the right to
- * read the namespace.
- */
-async function releaseIfTerminating(kube: KubeApi, backup: QuorateBackup): Promise<void> {
-  const { namespace = "" } = backup.metadata;
-  const metadata = { name: jobNameOf(backup.metadata.name, "delete"), namespace };
-  const probe = { apiVersion: "v1", kind: "ConfigMap", metadata };
-  try {
-    await kube.create(CONFIG_MAP, probe, { dryRun: true });
-  } catch (thrown) {
-    if (!(thrown instanceof KubeError)) throw thrown;
-    if (thrown.code === "alreadyExists") return;
-    if (!isNamespaceTerminating(thrown)) throw thrown;
-    await removeFileFinalizer(kube, backup);
-  }
 }
 
 /** Removes the finalizer, so that the QuorateBackup can be deleted. Its stored file is left behind. */

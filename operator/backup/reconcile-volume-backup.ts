@@ -7,7 +7,13 @@ import type { QuorateBackup, QuorateCluster } from "../api/gen/types.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
 import { connectAsRoot } from "../cluster/observe/connect.ts";
 import { type KubeApi, KubeError, type ObjectRef, isRefusal } from "../kube/api.ts";
-import { PERSISTENT_VOLUME_CLAIM, QUORATE_CLUSTER, VOLUME_SNAPSHOT } from "../kube/resources.ts";
+import { setFinalizer } from "../kube/finalizer.ts";
+import {
+  PERSISTENT_VOLUME_CLAIM,
+  QUORATE_BACKUP,
+  QUORATE_CLUSTER,
+  VOLUME_SNAPSHOT,
+} from "../kube/resources.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import type { Admin } from "../members/port.ts";
 import { type MemberBackupContext, NOTHING_MORE, refOf, reportStatus } from "./context.ts";
@@ -23,13 +29,24 @@ import {
   failed,
   planVolumeBackup,
 } from "./volume-backup-plan.ts";
-import type { VolumeSnapshot } from "./volume-snapshot.ts";
+import { LAST_COPY_MESSAGE, keepData, readDataFate } from "./last-copy.ts";
+import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "./names.ts";
+import { isCopy } from "./record.ts";
+import { RECHECK_MS } from "./removal-plan.ts";
+import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
 
 export async function reconcileVolumeBackup(
   context: MemberBackupContext,
   backup: QuorateBackup,
 ): Promise<ReconcileResult> {
   const { phase } = backup.status ?? {};
+  const { deletionTimestamp, finalizers = [] } = backup.metadata;
+  const hasFinalizer = finalizers.includes(FILE_FINALIZER);
+  if (deletionTimestamp !== undefined)
+    return hasFinalizer ? await removeSnapshot(context, backup) : NOTHING_MORE;
+  // The original of a copy may still need the snapshot.
+  if (backup.spec.deletionPolicy === "Delete" && !hasFinalizer && !isCopy(backup))
+    return await addFinalizer(context.kube, backup);
   if (phase === "Complete" || phase === "Failed") return NOTHING_MORE;
   const { status, action, afterMs } = planVolumeBackup(await observe(context, backup));
   // The status announces the action, so it is written first. Null means that it has not changed.
@@ -47,6 +64,44 @@ export async function reconcileVolumeBackup(
     return NOTHING_MORE;
   }
   return { afterMs };
+}
+
+/** Before 0.6.0, a complete backup stayed the owner of its snapshot, which Kubernetes would delete even if it is the last one. */
+async function addFinalizer(kube: KubeApi, backup: QuorateBackup): Promise<ReconcileResult> {
+  const snapshot = backup.status?.phase === "Complete" ? await readOwnSnapshot(kube, backup) : null;
+  if (snapshot !== null) await act(kube, { kind: "release", snapshot });
+  await setFinalizer(kube, QUORATE_BACKUP, backup, FILE_FINALIZER, "add");
+  return { afterMs: 0 };
+}
+
+/** Deletes the snapshot of a deleted backup, unless it has to stay, and lets the backup go. */
+async function removeSnapshot(
+  context: MemberBackupContext,
+  backup: QuorateBackup,
+): Promise<ReconcileResult> {
+  const { kube, wall } = context;
+  const isAbandoned = backup.metadata.annotations?.[ABANDON_FILE_ANNOTATION] === "true";
+  const snapshot = isAbandoned || isCopy(backup) ? null : await readOwnSnapshot(kube, backup);
+  if (snapshot !== null) {
+    const fate = await readDataFate(kube, backup, wall());
+    if (fate === "keepAndWait") return { afterMs: RECHECK_MS };
+    if (fate === "keep") {
+      await keepData(context, backup, LAST_COPY_MESSAGE);
+      return NOTHING_MORE;
+    }
+    const { uid = "" } = snapshot.metadata;
+    await kube.delete(VOLUME_SNAPSHOT, refOf(snapshot), { preconditions: { uid } });
+  }
+  await setFinalizer(kube, QUORATE_BACKUP, backup, FILE_FINALIZER, "remove");
+  return NOTHING_MORE;
+}
+
+async function readOwnSnapshot(
+  kube: KubeApi,
+  backup: QuorateBackup,
+): Promise<VolumeSnapshot | null> {
+  const snapshot = await kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, refOf(backup));
+  return isGone(snapshot, backup) ? null : snapshot;
 }
 
 async function observe(

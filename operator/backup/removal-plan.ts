@@ -1,6 +1,6 @@
 /**
  * Decides the next action for a QuorateBackup that is being deleted. A finalizer keeps the QuorateBackup until a Job has deleted
- * its stored file. Pure.
+ * its stored file, unless that file has to stay. Pure.
  */
 import type { DefaultedBackupSpec, JobTemplateSpec } from "../api/gen/types.ts";
 import { jobTemplateOf } from "../cluster/objects/job-template.ts";
@@ -14,11 +14,12 @@ import {
   statusOf,
 } from "./observed-backup.ts";
 import { buildDeleteJob } from "./jobs/job.ts";
+import { LAST_COPY_MESSAGE } from "./last-copy.ts";
 import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "./names.ts";
 import { failedAt, jobOutcome, strandedPod } from "./outcome.ts";
 import { isCopy } from "./record.ts";
 
-const RECHECK_MS = 5_000;
+export const RECHECK_MS = 5_000;
 /** Delay between two Jobs that try to delete the file. */
 export const DELETE_JOB_RETRY_MS = 60_000;
 
@@ -40,15 +41,18 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
       job: job.job,
     });
   const place = storageOf(facts, spec);
+  // The store may have been deleted with its CRD or its namespace, and then never comes back.
   if (place === null)
-    // The QuorateBackupStore is missing. If its namespace is being deleted, it cannot be created again, so the action then
-    // removes the finalizer. Otherwise the action does nothing.
-    return deleting(
-      facts,
-      `the stored file cannot be deleted, since the QuorateBackupStore ${spec.destination.storeRef?.name ?? ""} does not exist: create it again, or set the annotation ${ABANDON_FILE_ANNOTATION}=true to leave the file behind`,
-      { kind: "releaseIfTerminating" },
+    return keepData(
+      `the QuorateBackupStore ${spec.destination.storeRef?.name ?? ""} does not exist`,
     );
   if (deleteJob !== null) return planDeleteJob(facts, deleteJob);
+  if (facts.dataFate === "keepAndWait")
+    return deleting(
+      facts,
+      "the stored file stays, and the files of older backups are being deleted",
+    );
+  if (facts.dataFate !== "delete") return keepData(LAST_COPY_MESSAGE);
   const image = withClusterPullSettings(facts.image, facts.cluster);
   const template = backupJobTemplateOf(facts);
   const { assignsIds } = facts;
@@ -102,6 +106,10 @@ const NONE: BackupDecision["action"] = { kind: "none" };
 
 function removeFinalizer(): BackupDecision {
   return { status: null, action: { kind: "finalizer", present: false }, afterMs: null };
+}
+
+function keepData(why: string): BackupDecision {
+  return { status: null, action: { kind: "keepData", why }, afterMs: null };
 }
 
 /** Returns a decision that reports the phase Deleting with this message, takes the action, and checks again soon. */

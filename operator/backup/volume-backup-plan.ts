@@ -158,8 +158,7 @@ function planCompletion(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): 
       "SourceReplaced",
       `the volume of ${member} was replaced while the VolumeSnapshot was taken`,
     );
-  const isRetained = withBackupDefaults(backup.spec).deletionPolicy === "Retain";
-  if (isRetained && (snapshot.metadata.ownerReferences ?? []).length > 0)
+  if ((snapshot.metadata.ownerReferences ?? []).length > 0)
     return { status: null, action: { kind: "release", snapshot }, afterMs: 0 };
   const bytes = restoreBytes(snapshot);
   const { creationTime } = snapshot.status ?? {};

@@ -31,8 +31,8 @@ export const VOLUME_SNAPSHOTS_NOT_SERVED =
   "this Kubernetes cluster does not support VolumeSnapshots: install the snapshot controller and its CustomResourceDefinitions (snapshot.storage.k8s.io/v1), or use a file in a store";
 
 /**
- * Returns the VolumeSnapshot for a backup. The QuorateBackup is its owner, so Kubernetes deletes both together. With the deletion
- * policy Retain, the operator removes the owner reference just before it marks the backup as complete.
+ * Returns the VolumeSnapshot for a backup. The QuorateBackup is its owner until just before it is complete, so Kubernetes deletes
+ * an unfinished snapshot with its backup.
  */
 export function buildVolumeSnapshot(
   { metadata }: QuorateBackup,

@@ -1899,8 +1899,9 @@ export interface QuorateBackupSpec {
   /** Whether to read the snapshot file back and verify it before the backup completes. Defaults to true. */
   readonly verify?: boolean;
   /**
-   * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and
-   * Delete deletes it. Defaults to "Retain".
+   * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete
+   * deletes it if a newer, verified backup in the same place has its data, or if the backup has the annotation
+   * quorate.io/give-up-data: "true". Defaults to "Retain".
    */
   readonly deletionPolicy?: "Retain" | "Delete";
   /** How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy. */
@@ -1923,8 +1924,9 @@ export interface DefaultedBackupSpec {
   /** Whether to read the snapshot file back and verify it before the backup completes. Defaults to true. */
   readonly verify: boolean;
   /**
-   * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and
-   * Delete deletes it. Defaults to "Retain".
+   * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete
+   * deletes it if a newer, verified backup in the same place has its data, or if the backup has the annotation
+   * quorate.io/give-up-data: "true". Defaults to "Retain".
    */
   readonly deletionPolicy: "Retain" | "Delete";
   /** How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy. */

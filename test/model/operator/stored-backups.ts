@@ -5,6 +5,7 @@
 import { QUORATE_BACKUP } from "../../../operator/kube/resources.ts";
 import type { QuorateBackup } from "../../../operator/api/gen/types.ts";
 import type { BackupResult, TransferResult } from "../../../src/backup/transfer/result.ts";
+import { GIVE_UP_ANNOTATION } from "../../../operator/backup/names.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import type { Lineage } from "./consensus.ts";
 import { dueJobs, endJob, flagOf } from "./jobs.ts";
@@ -33,6 +34,9 @@ export class StoredBackups {
   readonly #unexpired = new Map<string, Stored & { readonly removedMs?: number }>();
   /** UIDs of the backups whose data a person has dismissed. */
   readonly #givenUp = new Set<string>();
+  readonly #removedOnPurpose: Pick<Snapshot, "writes">[] = [];
+  /** UIDs of the backups whose files may stay, because a person has deleted them or a backup that had their data. */
+  readonly mayStay: Set<string> = new Set();
   /** Probabilities that a Job is killed after its work, and that it fails before. */
   killing = 0;
   failing = 0;
@@ -76,6 +80,22 @@ export class StoredBackups {
   giveUp(clusterId: string): void {
     for (const [uid, { result }] of this.#stored)
       if (result.clusterId === clusterId) this.#givenUp.add(uid);
+  }
+
+  /** Deletes backups as a person does, who may give up their data first. */
+  delete(names: readonly string[], givesUp: boolean): void {
+    const { store } = this.#sandbox.api;
+    for (const { metadata } of store.all(QUORATE_BACKUP)) {
+      const { name, namespace = "", uid = "" } = metadata;
+      this.mayStay.add(uid);
+      if (!names.includes(name)) continue;
+      if (givesUp) {
+        const patch = { metadata: { annotations: { [GIVE_UP_ANNOTATION]: "true" } } };
+        store.mergePatch(QUORATE_BACKUP, { namespace, name }, patch, "person");
+        this.#givenUp.add(uid);
+      }
+      store.delete(QUORATE_BACKUP, { namespace, name });
+    }
   }
 
   /** Called when the operator deletes a backup. Returns what is lost with it, or null if another backup has all of that. */
@@ -157,13 +177,21 @@ export class StoredBackups {
     });
   }
 
-  /** A file may be deleted only if its QuorateBackup is deleted. */
+  /** A file may be deleted only if its QuorateBackup is deleted, and another file has its writes or a person has given them up. */
   #remove(uid: string): TransferResult {
     const backups = this.#sandbox.api.store.all(QUORATE_BACKUP) as unknown as QuorateBackup[];
     const kept = backups.find(({ metadata }) => metadata.uid === uid);
     if (kept !== undefined && kept.metadata.deletionTimestamp === undefined)
       this.onBreach(`the file of ${kept.metadata.name} was removed, which nobody deletes`);
+    const writes = this.#stored.get(uid)?.writes ?? [];
     const deleted = this.#stored.delete(uid) ? 1 : 0;
+    const wasComplete = kept?.status?.revision !== undefined;
+    const isContained = [...this.#stored.values(), ...this.#removedOnPurpose].some((other) =>
+      new Set(writes).isSubsetOf(new Set(other.writes)),
+    );
+    if (this.#givenUp.has(uid)) this.#removedOnPurpose.push({ writes });
+    else if (deleted === 1 && wasComplete && !isContained)
+      this.onBreach(`acknowledged writes went with the file of ${kept.metadata.name}`);
     const unexpired = this.#unexpired.get(uid);
     if (unexpired !== undefined)
       this.#unexpired.set(uid, { ...unexpired, removedMs: this.#sandbox.time.now() });

@@ -49,16 +49,13 @@ export const backups: Theme = {
     watchOver(scene);
   },
   strokes: [
-    ({ sandbox, chaos, random }) => {
+    (scene) => {
+      const { sandbox, chaos, random } = scene;
       const whole = all(sandbox).filter(({ status }) => status?.phase === "Complete");
       const backup = whole[random.between(0, Math.max(1, whole.length))];
       if (backup === undefined) return;
       const { name } = backup.metadata;
-      if (random.chance(0.5)) {
-        chaos.note(`a person deletes the backup ${name}`);
-        sandbox.api.store.delete(QUORATE_BACKUP, { namespace: NAMESPACE, name });
-        return;
-      }
+      if (random.chance(0.5)) return deleteBackups(scene, name);
       chaos.note(`restore from ${name}`);
       const restore = { from: { backupRef: { name } }, acknowledgeDataLoss: true };
       sandbox.task(`from-backup-${chaos.log.length}`, { restore });
@@ -74,6 +71,14 @@ export const backups: Theme = {
   },
   missing: ({ sandbox }) => tasksLeft(sandbox) ?? filesLeft(sandbox),
 };
+
+/** A person deletes this backup, with or without giving up its data, or a tool prunes all backups. */
+export function deleteBackups({ sandbox, chaos, random }: Scene, name: string): void {
+  const how = ["deletes", "gives up", "prunes"][random.between(0, 3)];
+  const names = how === "prunes" ? all(sandbox).map(({ metadata }) => metadata.name) : [name];
+  chaos.note(`a person ${how} ${names.join(", ")}`);
+  sandbox.backups.delete(names, how === "gives up");
+}
 
 /** Asks for a rollout while the next backup is reading. A backup takes only seconds, so other rollouts rarely meet one. */
 function rollDuringBackup({ sandbox, chaos }: Scene): void {
@@ -96,7 +101,7 @@ function all(sandbox: Sandbox): QuorateBackup[] {
 }
 
 /**
- * At the end each stored file belongs to a QuorateBackup. Beyond the retention, only the last backup and the last confirmed one
+ * At the end the retention has left no file behind. Beyond the retention, only the last backup and the last confirmed one
  * of each history exist, and the schedule's status counts them.
  */
 export function filesLeft(sandbox: Sandbox): string | null {
@@ -123,7 +128,7 @@ export function filesLeft(sandbox: Sandbox): string | null {
     return `the status shows ${shown} of ${surplus.length} backups beyond the retention`;
   const { uids } = sandbox.backups;
   const owned = new Set(found.map(({ metadata }) => metadata.uid));
-  const stray = uids.filter((uid) => !owned.has(uid));
+  const stray = uids.filter((uid) => !owned.has(uid) && !sandbox.backups.mayStay.has(uid));
   if (stray.length > 0) return `${stray.length} files belong to nobody`;
   const empty = whole.find(({ metadata }) => !uids.includes(metadata.uid ?? ""));
   return empty === undefined ? null : `${empty.metadata.name} is complete and has no file`;

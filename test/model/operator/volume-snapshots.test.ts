@@ -11,6 +11,8 @@ import {
   VOLUME_SNAPSHOT,
 } from "../../../operator/kube/resources.ts";
 import type { QuorateBackup, QuorateBackupSpec } from "../../../operator/api/gen/types.ts";
+import type { Resource } from "../../../operator/kube/api.ts";
+import { GIVE_UP_ANNOTATION } from "../../../operator/backup/names.ts";
 import { reconcileBackup } from "../../../operator/backup/reconcile-backup.ts";
 import type { VolumeSnapshot } from "../../../operator/backup/volume-snapshot.ts";
 import type { Claim } from "../../../operator/cluster/model/kube-types.ts";
@@ -38,18 +40,11 @@ function snapshotOf({ api }: Sandbox, name: string): VolumeSnapshot | null {
   return api.store.get(VOLUME_SNAPSHOT, at(name)) as VolumeSnapshot | null;
 }
 
-/** Creates a backup, and reconciles it every second until it has ended. Returns all messages in its status. */
-async function backUp(
-  sandbox: Sandbox,
-  name: string,
-  more: Partial<QuorateBackupSpec> = {},
-  wall = (): number => sandbox.time.wall(),
-): Promise<readonly string[]> {
-  const { api, time, gauges, world, events } = sandbox;
-  const spec = { clusterRef: { name: CLUSTER }, destination: { volumeSnapshot: {} }, ...more };
-  const backup = { apiVersion: "quorate.io/v1alpha1", kind: "QuorateBackup", metadata: at(name) };
-  api.store.create(QUORATE_BACKUP, { ...backup, spec } as QuorateBackup, "person");
-  const context = {
+function contextOf(
+  { api, time, gauges, world, events }: Sandbox,
+  wall = (): number => time.wall(),
+) {
+  return {
     kube: api.operator,
     admins: new ModelAdmins(world, async () => {}),
     recorder: {
@@ -60,9 +55,37 @@ async function backUp(
     wall,
     image: { image: "example.org/quorate:1", pullPolicy: "IfNotPresent", pullSecrets: [] },
   } as const;
+}
+
+/** Deletes these backups at once, and reconciles them until they are gone. Returns those whose VolumeSnapshots stay. */
+async function deleteBackups(sandbox: Sandbox, ...names: readonly string[]): Promise<string[]> {
+  for (const name of names)
+    sandbox.api.store.delete(QUORATE_BACKUP, at(name), { propagation: "Foreground" });
+  for (let round = 0; round < 3; round++) {
+    await sandbox.time.run(1_000);
+    for (const name of names) await reconcileBackup(contextOf(sandbox), at(name));
+  }
+  assert.ok(
+    names.every((name) => backupOf(sandbox, name) === null),
+    "the deletion ends",
+  );
+  return names.filter((name) => snapshotOf(sandbox, name) !== null);
+}
+
+/** Creates a backup, and reconciles it every second until it has ended. Returns all messages in its status. */
+async function backUp(
+  sandbox: Sandbox,
+  name: string,
+  more: Partial<QuorateBackupSpec> = {},
+  wall = (): number => sandbox.time.wall(),
+): Promise<readonly string[]> {
+  const { api, time } = sandbox;
+  const spec = { clusterRef: { name: CLUSTER }, destination: { volumeSnapshot: {} }, ...more };
+  const backup = { apiVersion: "quorate.io/v1alpha1", kind: "QuorateBackup", metadata: at(name) };
+  api.store.create(QUORATE_BACKUP, { ...backup, spec } as QuorateBackup, "person");
   const messages: string[] = [];
   for (;;) {
-    await reconcileBackup(context, at(name));
+    await reconcileBackup(contextOf(sandbox, wall), at(name));
     const { phase, message = "" } = backupOf(sandbox, name).status ?? {};
     if (message !== messages.at(-1)) messages.push(message);
     if (phase === "Complete" || phase === "Failed") return messages;
@@ -117,11 +140,25 @@ describe("a backup to a VolumeSnapshot", () => {
       sandbox.api.store.delete(QUORATE_BACKUP, at("first"));
       await sandbox.time.run(1_000);
       assert.notEqual(snapshotOf(sandbox, "first"), null);
+    });
+  });
 
-      await backUp(sandbox, "second", { deletionPolicy: "Delete" });
-      sandbox.api.store.delete(QUORATE_BACKUP, at("second"));
-      await sandbox.time.run(1_000);
-      assert.equal(snapshotOf(sandbox, "second"), null);
+  it("with deletionPolicy Delete stays if it is the newest, unless it is given up", async () => {
+    await settled(308, async (sandbox) => {
+      const patch = (resource: Resource, name: string, metadata: object): void =>
+        void sandbox.api.store.mergePatch(resource, at(name), { metadata }, "person");
+      for (const name of ["a", "b", "c", "d"])
+        await backUp(sandbox, name, { deletionPolicy: "Delete" });
+      // Operators before 0.6.0 left the deletion to the garbage collector.
+      const { apiVersion, kind, metadata } = backupOf(sandbox, "c");
+      patch(QUORATE_BACKUP, "c", { finalizers: [] });
+      patch(VOLUME_SNAPSHOT, "c", {
+        ownerReferences: [{ apiVersion, kind, name: "c", uid: metadata.uid }],
+      });
+      await reconcileBackup(contextOf(sandbox), at("c"));
+      patch(QUORATE_BACKUP, "d", { annotations: { [GIVE_UP_ANNOTATION]: "true" } });
+      assert.deepEqual(await deleteBackups(sandbox, "a"), []);
+      assert.deepEqual(await deleteBackups(sandbox, "d", "c", "b"), ["c"]);
     });
   });
 

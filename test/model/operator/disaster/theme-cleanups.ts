@@ -6,10 +6,9 @@ import type { QuorateBackup } from "../../../../operator/api/gen/types.ts";
 import { QUORATE_BACKUP } from "../../../../operator/kube/resources.ts";
 import { sleep } from "../../../../src/process/time.ts";
 import { MINUTE } from "../settled.ts";
-import { backups, filesLeft } from "../theme-backups.ts";
+import { backups, deleteBackups, filesLeft } from "../theme-backups.ts";
 import { tasksLeft } from "../themes-of-care.ts";
 import type { Scene, Theme } from "../themes.ts";
-import { NAMESPACE } from "../world.ts";
 import { Bucket } from "./bucket.ts";
 import { applySchedule, applyStore, cleanUpCarelessly, dismissAsTold } from "./manifests.ts";
 
@@ -61,9 +60,7 @@ async function scale(scene: Scene): Promise<void> {
 
 function deleteBackup(scene: Scene): void {
   const name = someBackup(scene);
-  if (name === undefined) return;
-  scene.chaos.note(`a person deletes the backup ${name}`);
-  scene.sandbox.api.store.delete(QUORATE_BACKUP, { namespace: NAMESPACE, name });
+  if (name !== undefined) deleteBackups(scene, name);
 }
 
 function dismiss({ sandbox, chaos }: Scene): void {
@@ -74,8 +71,9 @@ function dismiss({ sandbox, chaos }: Scene): void {
 
 export const cleanups: Theme = {
   name: "cleanups",
-  prepare: ({ sandbox, random }) => {
+  prepare: ({ sandbox, random, judges }) => {
     new Bucket(sandbox);
+    sandbox.backups.onBreach = (what) => judges.breach("backups", what);
     applyStore(sandbox);
     applySchedule(sandbox, "Delete");
     sandbox.backups.killing = random.chance(0.5) ? 0.2 : 0;

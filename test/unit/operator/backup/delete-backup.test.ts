@@ -9,17 +9,108 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../../../../operator/kube/resources.ts";
-import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "../../../../operator/backup/names.ts";
+import {
+  ABANDON_FILE_ANNOTATION,
+  FILE_FINALIZER,
+  GIVE_UP_ANNOTATION,
+} from "../../../../operator/backup/names.ts";
+import { describeHeld } from "../../../../operator/backup/held-backups.ts";
 import { reconcileBackup } from "../../../../operator/backup/reconcile-backup.ts";
 import {
   BackupSandbox,
   GARBAGE_MS,
   NAMESPACE,
+  RESULT,
   at,
   begun,
 } from "../../../model/operator/backup-sandbox.ts";
 
 const MINUTE = 60_000;
+
+async function giveUp({ person }: BackupSandbox, name: string): Promise<void> {
+  const annotations = { [GIVE_UP_ANNOTATION]: "true" };
+  await person.mergePatch(QUORATE_BACKUP, at(name), { metadata: { annotations } });
+}
+
+describe("the files of backups with deletionPolicy Delete", () => {
+  /** Takes the backups b0, b1, and so on. Each argument has changes to the result, and may have another path. */
+  async function taken(...backups: readonly object[]): Promise<BackupSandbox> {
+    const sandbox = new BackupSandbox();
+    await sandbox.furnish();
+    for (const [index, { path = "kv/", ...result }] of backups.entries()) {
+      const destination = { storeRef: { name: "s3" }, path };
+      await sandbox.makeBackup(`b${index}`, { deletionPolicy: "Delete", destination });
+      await sandbox.settle(at(`b${index}`));
+      await sandbox.succeed(`b${index}-backup`, { ...RESULT, revision: 42 + index, ...result });
+      await sandbox.settle(at(`b${index}`));
+    }
+    return sandbox;
+  }
+
+  /** Deletes these backups at once, and reconciles them in this order until all are gone. Resolves to those whose files stay. */
+  async function keptOf(sandbox: BackupSandbox, names: readonly string[]): Promise<string[]> {
+    const erased = new Set<string>();
+    const exists = (name: string): boolean =>
+      sandbox.api.store.get(QUORATE_BACKUP, at(name)) !== null;
+    for (const name of names) await sandbox.person.delete(QUORATE_BACKUP, at(name));
+    for (let round = 0; names.some(exists); round++) {
+      assert.ok(round < 5, "the deletion ends");
+      for (const name of names) {
+        await sandbox.settle(at(name));
+        if (erased.has(name) || (await sandbox.job(`${name}-delete`)) === null) continue;
+        await sandbox.succeed(`${name}-delete`, { kind: "delete", deleted: 2 });
+        erased.add(name);
+      }
+    }
+    return names.filter((name) => !erased.has(name)).toSorted();
+  }
+
+  const OTHER = { clusterId: "abc" };
+  for (const names of [
+    ["b0", "b1", "b2", "b3"],
+    ["b3", "b2", "b1", "b0"],
+  ])
+    it(`stay for the newest of each lineage if ${names.join(", ")} are deleted`, async () => {
+      const sandbox = await taken({}, {}, OTHER, OTHER);
+      assert.deepEqual(await keptOf(sandbox, names), ["b1", "b3"]);
+      assert.ok(sandbox.events.includes("b3 Warning DataKept"));
+    });
+
+  for (const [what, newer] of Object.entries({
+    "is not verified": { verified: false },
+    "is in another folder": { path: "other/" },
+    "has a lower revision": { revision: 7 },
+  }))
+    it(`stay if the newer backup ${what}`, async () => {
+      assert.deepEqual(await keptOf(await taken({}, newer), ["b0"]), ["b0"]);
+    });
+
+  it("stay for the newest one that is not given up", async () => {
+    const sandbox = await taken({}, {}, {});
+    await giveUp(sandbox, "b2");
+    assert.deepEqual(await keptOf(sandbox, ["b0", "b1", "b2"]), ["b1"]);
+  });
+
+  it("go with the command that a schedule prints for a backup beyond its retention", async () => {
+    const sandbox = await taken({}, OTHER);
+    const held = describeHeld(
+      [{ name: "b0", reason: "otherHistory" }],
+      [await sandbox.backup("b0")],
+    );
+    const command = `kubectl annotate quoratebackup b0 -n data --overwrite ${GIVE_UP_ANNOTATION}=true && kubectl delete quoratebackup b0 -n data`;
+    assert.equal(held?.backups[0]?.delete, command);
+    await giveUp(sandbox, "b0");
+    assert.deepEqual(await keptOf(sandbox, ["b0"]), []);
+  });
+
+  it("do not hold the newest backup for long if an older file cannot be deleted", async () => {
+    const sandbox = await taken({}, {});
+    for (const name of ["b0", "b1"]) await sandbox.person.delete(QUORATE_BACKUP, at(name));
+    await sandbox.settle(at("b0"));
+    await sandbox.time.run(MINUTE);
+    assert.deepEqual(await keptOf(sandbox, ["b1"]), ["b1"]);
+  });
+});
 
 describe("the deletion of a QuorateBackup", () => {
   async function deleted(
@@ -36,6 +127,7 @@ describe("the deletion of a QuorateBackup", () => {
     const sandbox = await begun({ deletionPolicy: "Delete" });
     await sandbox.succeed("kv-1-backup");
     await sandbox.settle(at("kv-1"));
+    await giveUp(sandbox, "kv-1");
     return sandbox;
   }
 
@@ -52,6 +144,7 @@ describe("the deletion of a QuorateBackup", () => {
     assert.equal(sandbox.mutations[0], "patch quoratebackups kv-1");
     await sandbox.succeed("kv-1-backup");
     await sandbox.settle(at("kv-1"));
+    await giveUp(sandbox, "kv-1");
     await sandbox.person.delete(QUORATE_BACKUP, at("kv-1"));
     assert.match((await deleted(sandbox)).message, /being deleted/);
     const args = (await sandbox.job("kv-1-delete"))?.spec.template.spec.containers[0]?.args;
@@ -73,6 +166,7 @@ describe("the deletion of a QuorateBackup", () => {
     await sandbox.settle(at("kv-1"));
     await sandbox.succeed("kv-1-backup");
     await sandbox.settle(at("kv-1"));
+    await giveUp(sandbox, "kv-1");
     await sandbox.person.delete(QUORATE_CLUSTER, at("kv"));
     await sandbox.person.delete(QUORATE_BACKUP, at("kv-1"));
     await deleted(sandbox);
@@ -110,11 +204,12 @@ describe("the deletion of a QuorateBackup", () => {
     assert.equal((await deleted(sandbox)).gone, true);
   });
 
-  it("waits if its store is missing, but not if its volume claim is", async () => {
+  it("does not wait if its store or its volume claim is missing", async () => {
     const sandbox = await complete();
     await sandbox.person.delete(QUORATE_BACKUP_STORE, at("s3"));
     await sandbox.person.delete(QUORATE_BACKUP, at("kv-1"));
-    assert.match((await deleted(sandbox)).message, /QuorateBackupStore s3 does not exist/);
+    assert.equal((await deleted(sandbox)).gone, true);
+    assert.ok(sandbox.events.includes("kv-1 Warning DataKept"));
     const claimed = new BackupSandbox();
     await claimed.furnish();
     await claimed.make(PERSISTENT_VOLUME_CLAIM, "backups", {});
