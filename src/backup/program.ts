@@ -4,6 +4,7 @@
  */
 import type { Writable } from "node:stream";
 import { columnsOf, fitText } from "../base/terminal-text.ts";
+import { timeText } from "../base/time-text.ts";
 import { timeoutSignal } from "../base/timer.ts";
 import {
   type Command,
@@ -28,6 +29,7 @@ import {
   toFailure,
   TransferError,
   type TransferFailure,
+  type WithDifference,
 } from "./transfer/result.ts";
 
 /** What a program needs from its process. */
@@ -49,6 +51,8 @@ export interface TransferIo extends Pick<ProcessIo, "ownCommand"> {
   readonly signal: AbortSignal;
   /** Milliseconds since 1970. */
   readonly now: () => number;
+  /** Adds members whose data differs to the command's result. */
+  readonly onDifference?: ((members: readonly string[]) => void) | undefined;
 }
 
 /** The flags on the command line: the unparsed value of each, by its name. */
@@ -116,6 +120,10 @@ export async function runOnce<Result>(
   const { command: found, word = "", rest } = findCommand(program, args);
   let resultFile: string | null = null;
   let signal: AbortSignal | null = null;
+  let seen: WithDifference = {};
+  const onDifference = (members: readonly string[]): void => {
+    seen = { difference: { time: timeText(io.now()), members } };
+  };
   try {
     const given = scanOptions(rest);
     // --result is read first, because errors in the other flags are reported in that file too.
@@ -129,13 +137,14 @@ export async function runOnce<Result>(
     if (unused !== undefined) misconfigured(`${words} has no --${unused}`);
     const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
     signal = AbortSignal.any([io.signal, deadline]);
-    return { outcome: await run(given, { ...io, signal }), resultFile };
+    const result = await run(given, { ...io, signal, onDifference });
+    return { outcome: { ...result, ...seen }, resultFile };
   } catch (thrown) {
-    if (signal?.aborted !== true) return { outcome: toFailure(thrown), resultFile };
+    if (signal?.aborted !== true) return { outcome: { ...toFailure(thrown), ...seen }, resultFile };
     // After an abort the operation may fail with any error; the reason of the abort is what matters.
     const reason = io.signal.aborted ? "Interrupted" : "DeadlineExceeded";
     const message = program.abortMessages[reason];
-    return { outcome: { kind: "failure", reason, message }, resultFile };
+    return { outcome: { kind: "failure", reason, message, ...seen }, resultFile };
   }
 }
 

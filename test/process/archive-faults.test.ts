@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseHistoryName } from "../../src/backup/archiver/layout.ts";
 import { QUIET_MS } from "../../src/backup/archiver/place.ts";
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
-import { openSource } from "../../src/backup/transfer/source.ts";
+import { copySource } from "../../src/backup/transfer/source.ts";
 import { type Time, systemTime } from "../../src/process/time.ts";
 import { freezeId } from "../../src/api/freeze-alarm.ts";
 import { AlarmAction, type AlarmRequest, AlarmType } from "../../src/api/gen/maintenance.ts";
@@ -90,15 +90,20 @@ describe("an archiver", { concurrency: 3 }, () => {
   it("says that a freeze is why it has no member for a snapshot", async () => {
     await withArchiver([], async (_, client, cluster) => {
       await setFreeze(client, AlarmAction.activate, 1);
-      const opening = openSource({
+      const options = {
         endpoints: [cluster.member(0).clientUrl],
         tlsDir: null,
         serverNames: [],
         passwordsFile: null,
         policy: "Any",
         signal: AbortSignal.timeout(WITHIN_MS),
-      });
-      await assert.rejects(opening, /frozen/);
+      } as const;
+      const copying = copySource(
+        options,
+        () => {},
+        () => assert.fail("a member was chosen"),
+      );
+      await assert.rejects(copying, /frozen/);
     });
   });
 

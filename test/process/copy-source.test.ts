@@ -1,7 +1,7 @@
 /** From which member backups, an archive's snapshots, and seeds are taken if the data of one member differs. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdirSync, readFileSync, readdirSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -11,11 +11,12 @@ import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../src/api/gen/methods.ts";
 import { decodeManifest } from "../../src/backup/layout.ts";
 import { collectHashes } from "../../src/backup/transfer/comparison.ts";
+import { WITNESSES_VARIABLE } from "../../src/backup/transfer/recorded-witnesses.ts";
 import { runTransfer } from "../../src/backup/transfer/transfer.ts";
 import type { Client } from "../../src/client/client.ts";
 import { Archiver } from "../support/archiver.ts";
 import { type Cluster, type Member, commandOf } from "../support/cluster.ts";
-import { divert } from "../support/damage.ts";
+import { divert, storeOf } from "../support/damage.ts";
 import { clientOf } from "../support/following.ts";
 import { run, until } from "../support/tools.ts";
 import { captured } from "../support/transfer-commands.ts";
@@ -39,7 +40,7 @@ async function backUp(cluster: Cluster, members: readonly Member[], ...flags: re
   const file = fileURLToPath(String(result["uri"]));
   const { confirmed } = decodeManifest(readFileSync(join(dirname(file), "manifest.json")));
   assert.equal(result["confirmed"], confirmed);
-  return { confirmed, isWrong: gunzipSync(readFileSync(file)).includes(WRONG), log };
+  return { confirmed, isWrong: gunzipSync(readFileSync(file)).includes(WRONG), log, result };
 }
 
 async function seed(cluster: Cluster, members: readonly Member[]) {
@@ -91,9 +92,11 @@ describe("a copy of a cluster", { timeout: 300_000 }, () => {
         assert.equal((await backUp(cluster, members)).confirmed, true);
         await makeFirstOdd(cluster, client);
 
-        const { confirmed, isWrong, log } = await backUp(cluster, members);
+        const { confirmed, isWrong, log, result } = await backUp(cluster, members);
         assert.deepEqual([confirmed, isWrong], [true, false]);
         assert.match(log, /the data of m0 DIFFERS/);
+        const difference = { difference: { members: ["m0"] } };
+        assert.partialDeepStrictEqual(result, difference);
         assert.match((await seed(cluster, members)).log, /confirms the data of m1;/);
         // Two endpoints of one member are not two members.
         const odd = cluster.member(0);
@@ -102,8 +105,20 @@ describe("a copy of a cluster", { timeout: 300_000 }, () => {
         for (const from of [[odd], [odd, cluster.member(2)]])
           assert.match(String((await prove(from))["message"]), /unknown whether the archive/);
         assert.deepEqual(proofs(), []);
-        assert.equal((await prove(members))["kind"], "archiveProve");
+        assert.partialDeepStrictEqual(await prove(members), {
+          kind: "archiveProve",
+          ...difference,
+        });
         assert.equal(proofs().length, 1);
+
+        const other = new Archiver(cluster, join(cluster.folder, "other-archive"));
+        try {
+          const { status } = await other.open();
+          await other.untilRestorable();
+          assert.partialDeepStrictEqual(status(), difference);
+        } finally {
+          await other.stop();
+        }
 
         await client.maintenance.moveLeader(await idOf(client, odd));
         const fromLeader = await backUp(cluster, members, "--source=Leader");
@@ -111,6 +126,30 @@ describe("a copy of a cluster", { timeout: 300_000 }, () => {
       } finally {
         await archiver.stop();
       }
+    });
+  });
+
+  it("is confirmed by members that have copied each other only if the operator has seen them agree", async (test) => {
+    await withMembers(2, [], async (cluster) => {
+      await using client = clientOf(cluster);
+      const { members } = cluster;
+      const copy = cluster.member(1);
+      await copy.stop("SIGTERM");
+      // A store that a peer has sent has no such file.
+      rmSync(join(storeOf(copy.dataDir), "ORIGIN"));
+      cluster.restart(copy);
+      await cluster.awaitHealthy();
+      const { copyId } = await client.maintenance.hashKv({ endpoint: copy.clientUrl });
+      const id = (await idOf(client, copy)).toString(16);
+      const record = join(cluster.folder, "witnesses");
+      process.env[WITNESSES_VARIABLE] = record;
+      test.after(() => delete process.env[WITNESSES_VARIABLE]);
+
+      assert.equal((await backUp(cluster, members)).confirmed, false);
+      writeFileSync(record, JSON.stringify({ [id]: (copyId + 1n).toString(16) }));
+      assert.equal((await backUp(cluster, members)).confirmed, false);
+      writeFileSync(record, JSON.stringify({ [id]: copyId.toString(16) }));
+      assert.equal((await backUp(cluster, members)).confirmed, true);
     });
   });
 

@@ -12,7 +12,7 @@ import { coldErrorOf, lookUp } from "../store.ts";
 import type { Lineage } from "../succession.ts";
 import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
 import { TransferError } from "../transfer/result.ts";
-import { type SourceOptions, openSource } from "../transfer/source.ts";
+import { type SourceOptions, copySource } from "../transfer/source.ts";
 import { hex16 } from "../../archive/segment-names.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { cleanArchive } from "./cleanup.ts";
@@ -124,8 +124,8 @@ export class Bases {
     const store = archive.objects;
     const createdUnixMs = now();
     const requestsAtStart = this.#snapshotRequests;
-    const source = await openSource({ ...this.#options.source, signal });
-    try {
+    const options = { ...this.#options.source, signal };
+    const { index, folder, manifest } = await copySource(options, log, async (source) => {
       if (source.clusterId !== clusterId.toString(16))
         throw new TransferError("ClusterUnavailable", "the cluster was replaced by another one");
       const { index } = await source.position();
@@ -146,17 +146,15 @@ export class Bases {
         now,
         log,
       });
-      const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
-      await verifyUpload(store, `${folder}/${manifest.file}`, expected, signal, log);
-      await archive.create(manifestKey(folder), encodeManifest(manifest), signal);
-      const isAnotherDue = this.#snapshotRequests !== requestsAtStart;
-      const keys = keysOf(folder, manifest);
-      if (!isAnotherDue)
-        this.#last = { keys, index, createdUnixMs, createdMonotonicMs: monotonicMs };
-      return index;
-    } finally {
-      source.close();
-    }
+      return { index, folder, manifest };
+    });
+    const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
+    await verifyUpload(store, `${folder}/${manifest.file}`, expected, signal, log);
+    await archive.create(manifestKey(folder), encodeManifest(manifest), signal);
+    const isAnotherDue = this.#snapshotRequests !== requestsAtStart;
+    const keys = keysOf(folder, manifest);
+    if (!isAnotherDue) this.#last = { keys, index, createdUnixMs, createdMonotonicMs: monotonicMs };
+    return index;
   }
 
   /** Deletes the objects that are not needed to restore this cluster to any time in the window. Returns how many it deleted. */

@@ -233,7 +233,7 @@ const prove = command(
   async (options, io) => {
     using store = await openStore(options);
     const archive = archiveIn(store, options);
-    const source = { ...sourceOf(options), signal: io.signal };
+    const source = { ...sourceOf(options), signal: io.signal, onDifference: io.onDifference };
     const [quorate, folder] = [quorateOf(options, io), options.dir ?? tmpdir()];
     return await timed(io, () =>
       proveArchive({ archive, source, quorate, folder, time: systemTime, log: io.log }),

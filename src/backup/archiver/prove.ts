@@ -40,7 +40,7 @@ const CATCH_UP_MS = 120_000;
 const FETCH_RETRY_MS = 2_000;
 
 /** A member's answer to HashKV, and the ID of its cluster, and what the other members say to it. */
-interface HashedState extends Omit<Choice, "member" | "hashed"> {
+interface HashedState extends Omit<Choice, "sources" | "hashed"> {
   readonly clusterId: bigint;
   readonly revision: number;
   readonly compactRevision: number;
@@ -77,8 +77,8 @@ export async function proveArchive(
       throw thrown;
     });
     const isEqual = hash === expected.hash;
-    // A single member has no peer to contradict it, and its data is what the clients get.
-    const isConclusive = isEqual ? !expected.isSplit : expected.isConfirmed || expected.isAlone;
+    // If no member contradicts the others, their data is what the clients get.
+    const isConclusive = isEqual ? !expected.isSplit : expected.isConfirmed || expected.isUnanimous;
     if (!isConclusive)
       throw new TransferError(
         "Failed",
@@ -98,7 +98,8 @@ export async function proveArchive(
 async function hashOfMember(source: SourceOptions): Promise<HashedState> {
   const client = await openClient(source);
   try {
-    const { member, hashed, ...choice } = await chooseSource(client, { ...source, kind: "proof" });
+    const { sources, hashed, ...choice } = await chooseSource(client, { ...source, kind: "proof" });
+    const [member] = sources;
     const { hash, revision, compactRevision } =
       hashed ?? (await hashOf(client, member, NEWEST_REVISION, source.signal));
     return { ...choice, clusterId: member.clusterId, revision, compactRevision, hash };

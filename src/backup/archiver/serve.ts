@@ -57,7 +57,7 @@ export async function openAgent(
   const bases = new Bases({
     archive,
     cluster,
-    source,
+    source: { ...source, onDifference: (members) => state.onDifference(members) },
     everyMs: options["base-every"],
     windowMs: options.window,
     lineage,

@@ -13,7 +13,7 @@ import type { Mark } from "../../archive/segment.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Time } from "../../process/time.ts";
 import type { LeftBehind } from "../succession.ts";
-import { type TransferFailure, toFailure } from "../transfer/result.ts";
+import { type Difference, type TransferFailure, toFailure } from "../transfer/result.ts";
 import type { KeptHistory, KeptSnapshot } from "./kept.ts";
 import { Progress } from "./progress.ts";
 import type { Span } from "./restorable.ts";
@@ -38,6 +38,8 @@ export interface ArchiveStatus {
   readonly kept?: readonly KeptHistory[];
   /** The newest snapshot that a second member has confirmed, if it has outlasted its log. Only in `archive status`. */
   readonly keptSnapshot?: KeptSnapshot;
+  /** The last time that this archiver has seen members with different data. Absent if it has not. */
+  readonly difference?: Difference;
   /** Why the archive does not proceed; null if it does. */
   readonly problem: Pick<TransferFailure, "reason" | "message"> | null;
 }
@@ -94,6 +96,7 @@ export class ArchiveState {
   #lastMarkUnixMs = 0;
   /** Whether the entries being stored now continue the last timed span. False while the archive waits for a new snapshot. */
   #isLastSpanCurrent = true;
+  #difference: Difference | null = null;
   readonly progress: Progress;
   /** The last log entry that is stored. */
   index = 0;
@@ -121,6 +124,10 @@ export class ArchiveState {
     this.#problems.set(work, failure);
     this.failures++;
     return failure;
+  }
+
+  onDifference(members: readonly string[]): void {
+    this.#difference = { time: timeText(this.#time.wall()), members };
   }
 
   onSuccess(work: Work): void {
@@ -210,6 +217,7 @@ export class ArchiveState {
       provedAt: provedAtMs === null ? null : timeText(provedAtMs),
       ...(this.leftBehind.length === 0 ? {} : { leftBehind: this.leftBehind }),
       ...(this.kept.length === 0 ? {} : { kept: this.kept }),
+      ...(this.#difference === null ? {} : { difference: this.#difference }),
       problem: problem === null ? null : { reason: problem.reason, message: problem.message },
     };
   }

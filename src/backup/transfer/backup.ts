@@ -16,7 +16,7 @@ import {
 } from "../layout.ts";
 import { type ObjectStore, StoreError, getSmall } from "../store.ts";
 import { type BackupResult, TransferError } from "./result.ts";
-import { type Source, type SourceOptions, openSource } from "./source.ts";
+import { type Source, type SourceOptions, copySource } from "./source.ts";
 import { Meter, checkedSnapshot, compressed } from "./streams.ts";
 import { type ExpectedHashes, verifySnapshot } from "./verify.ts";
 
@@ -136,12 +136,10 @@ export async function readManifest(
 }
 
 async function upload(options: BackupOptions, folder: string): Promise<Manifest> {
-  const source = await openSource({ ...options.source, signal: options.signal });
-  try {
-    return await storeSnapshot(source, folder, options);
-  } finally {
-    source.close();
-  }
+  const { source, signal, log } = options;
+  return await copySource({ ...source, signal }, log, (each) =>
+    storeSnapshot(each, folder, options),
+  );
 }
 
 /** Stores the snapshot in this folder, and returns the manifest that belongs to it. The caller verifies the file. */
@@ -153,7 +151,6 @@ export async function storeSnapshot(
   const { store, backup, compression, log } = options;
   const created = new Date(options.now()).toISOString();
   const { member } = source;
-  log(source.finding);
   log(
     `reading ${member.name} (${member.isLeader ? "the leader" : "a follower"}) at revision ${source.revision}`,
   );

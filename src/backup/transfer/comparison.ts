@@ -17,12 +17,14 @@ export interface Voter {
 export interface MemberHash<Id> extends Testimony<Id> {
   readonly revision: number;
   readonly compactRevision: number;
+  /** Identifies the store that the member has hashed. */
+  readonly copyId: bigint;
 }
 
 export interface Vote<Id> {
-  /** The member to copy. */
-  readonly chosen: Id;
-  /** Whether the chosen member has the same hash as all other members, or as two witnesses. False for a single member. */
+  /** The largest group of members with equal hashes, in the order of preference. Only they may be copied. */
+  readonly agreeing: readonly Id[];
+  /** Whether two of them are witnesses. Members that have copied each other prove nothing, even if all members agree. */
   readonly isConfirmed: boolean;
   /** The members outside the largest group of equal hashes. */
   readonly differing: readonly Id[];
@@ -36,15 +38,8 @@ export const NEWEST_REVISION = 0;
 const ROUNDS_MAX = 3;
 const RETRY_MS = 250;
 
-/**
- * Decides which member to copy. That is `preferred`, unless it is in a smaller group of equal hashes, or gave no hash while
- * others confirmed each other. `hashes` are in the order of preference, and `voters` is the size of the cluster. Pure.
- */
-export function vote<Id>(
-  preferred: Id,
-  hashes: readonly Testimony<Id>[],
-  voters: number,
-): Vote<Id> {
+/** Decides which members may be copied. `hashes` are in the order of preference, and `voters` is the size of the cluster. Pure. */
+export function vote<Id>(hashes: readonly Testimony<Id>[], voters: number): Vote<Id> {
   const verdict = compareHashes(hashes, voters);
   const witnessesIn = (group: readonly Testimony<Id>[]): number =>
     group.filter(({ isWitness }) => isWitness).length;
@@ -53,13 +48,12 @@ export function vote<Id>(
     (a, b) => b.length - a.length || witnessesIn(b) - witnessesIn(a),
   );
   const isSplit = verdict.kind === "split";
-  const isUnanimous = verdict.kind === "equal" && verdict.isUnanimous;
-  const isConfirmed = !isSplit && (isUnanimous ? best.length : witnessesIn(best)) >= 2;
-  const isSilent = !hashes.some(({ id }) => id === preferred);
-  const stays = isSilent ? !isConfirmed : best.some(({ id }) => id === preferred);
-  const differing = hashes.filter((each) => !best.includes(each)).map(({ id }) => id);
-  const chosen = stays ? preferred : (best[0]?.id ?? preferred);
-  return { chosen, isConfirmed, differing, isSplit };
+  return {
+    agreeing: best.map(({ id }) => id),
+    isConfirmed: !isSplit && witnessesIn(best) >= 2,
+    differing: hashes.filter((each) => !best.includes(each)).map(({ id }) => id),
+    isSplit,
+  };
 }
 
 /**
@@ -115,10 +109,10 @@ export async function hashOf<T extends Voter>(
   const found = await client.maintenance.hashKv({ endpoint, revision, signal });
   if (found.header?.memberId !== voter.id)
     throw new ClientError("unavailable", `${endpoint} now leads to another member`);
-  const { hash, compactRevision, witness: isWitness } = found;
+  const { hash, compactRevision, copyId, witness: isWitness } = found;
   // Before 3.6, etcd has the newest revision only in the header.
   const hashed = revision || found.hashRevision || found.header.revision;
-  return { id: voter, hash, isWitness, revision: hashed, compactRevision };
+  return { id: voter, hash, isWitness, revision: hashed, compactRevision, copyId };
 }
 
 /** Whether the member has compacted the revision, or has not reached it. */

@@ -29,6 +29,17 @@ export type FailureReason =
   | "Misconfigured"
   | "Failed";
 
+/** Members whose data was not the most common when a member was chosen for a copy. `time` is RFC 3339. */
+export interface Difference {
+  readonly time: string;
+  readonly members: readonly string[];
+}
+
+/** Any result has this field if the transfer has seen a difference, even if it has failed afterward. */
+export interface WithDifference {
+  readonly difference?: Difference;
+}
+
 export interface BackupResult {
   readonly kind: "backup";
   readonly uri: string;
@@ -165,18 +176,20 @@ export interface TransferFailure {
   readonly message: string;
 }
 
-export type TransferResult =
-  | BackupResult
-  | RestoreResult
-  | VerifyResult
-  | NewestResult
-  | DeleteResult
-  | ExistsResult
-  | ArchiveVerifyResult
-  | ArchiveFetchResult
-  | ArchiveProveResult
-  | ListResult
-  | TransferFailure;
+export type TransferResult = WithDifference &
+  (
+    | BackupResult
+    | RestoreResult
+    | VerifyResult
+    | NewestResult
+    | DeleteResult
+    | ExistsResult
+    | ArchiveVerifyResult
+    | ArchiveFetchResult
+    | ArchiveProveResult
+    | ListResult
+    | TransferFailure
+  );
 
 /** Kubernetes truncates termination messages after 4096 bytes, which would break the JSON. */
 const TERMINATION_BYTES_MAX = 4_000;

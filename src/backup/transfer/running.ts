@@ -27,6 +27,10 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
   readonly #log: (line: string) => void;
   /** The member that `size` has chosen. Only the next `get` uses it, so a second attempt chooses again. */
   #chosen: DetailedCandidate | null = null;
+  /** The IDs of the members that have failed to send their snapshot. */
+  readonly #failed = new Set<bigint>();
+  /** The members that the last comparison allows to copy. */
+  #sources: readonly DetailedCandidate[] = [];
 
   static async open(
     options: FollowOptions,
@@ -72,8 +76,26 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
         yield piece.bytes;
       }
     } catch (thrown) {
+      if (!signal.aborted) this.#failed.add(member.id);
       throw toTransferError(thrown);
     }
+  }
+
+  /** Runs `restore` again whenever a member fails to send its snapshot, as long as another one has the same data. */
+  async tryMembers<Result>(restore: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      const failedBefore = this.#failed.size;
+      try {
+        return await restore();
+      } catch (thrown) {
+        if (this.#failed.size === failedBefore || this.#untried() === undefined) throw thrown;
+        this.#log(`${toTransferError(thrown).message}; trying another member`);
+      }
+    }
+  }
+
+  #untried(): DetailedCandidate | undefined {
+    return this.#sources.find(({ id }) => !this.#failed.has(id));
   }
 
   /** Has the cluster keep the log after the snapshot until the standby can have started. */
@@ -88,9 +110,13 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
 
   async #chooseMember(signal: AbortSignal): Promise<DetailedCandidate> {
     const wanted = { endpoints: this.#endpoints, clusterId: this.#clusterId, signal };
-    const { member, finding } = await chooseSource(this.#client, { kind: "seed", ...wanted });
+    // A second comparison could leave only a member that differs, because the others have failed since.
+    const next = this.#failed.size === 0 ? undefined : this.#untried();
+    if (next !== undefined) return next;
+    const { sources, finding } = await chooseSource(this.#client, { kind: "seed", ...wanted });
     this.#log(finding);
-    return member;
+    this.#sources = sources;
+    return sources[0];
   }
 }
 

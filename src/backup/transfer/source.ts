@@ -12,6 +12,7 @@ import {
 } from "../../client/client.ts";
 import { systemTime } from "../../process/time.ts";
 import { type MemberHash, collectHashes, vote } from "./comparison.ts";
+import { readRecordedWitnesses } from "./recorded-witnesses.ts";
 import { TransferError } from "./result.ts";
 import { readRootPasswords } from "./root-passwords.ts";
 
@@ -27,6 +28,8 @@ export interface SourceOptions {
   readonly passwordsFile: string | null;
   readonly policy: SourcePolicy;
   readonly signal: AbortSignal;
+  /** Called with the names of the members whose data is not the most common, if there are any. */
+  readonly onDifference?: ((members: readonly string[]) => void) | undefined;
 }
 
 /** A member and the status that it reported. */
@@ -51,7 +54,7 @@ export interface DetailedCandidate extends Candidate {
 }
 
 /** What a copy is for, which decides from which members it may be taken. */
-export type Purpose = { readonly endpoints: readonly string[]; readonly signal: AbortSignal } &
+export type Purpose = Pick<SourceOptions, "endpoints" | "signal" | "onDifference"> &
   /** A backup, an archive's snapshot, or a test restore's reference must have every write that was acknowledged. */
   (
     | { readonly kind: "backup" | "proof"; readonly policy: SourcePolicy }
@@ -60,14 +63,15 @@ export type Purpose = { readonly endpoints: readonly string[]; readonly signal: 
   );
 
 export interface Choice {
-  readonly member: DetailedCandidate;
-  /** Whether all members have the same hash as this one, or two witnesses do. */
+  /** The member to copy, and then those that may take its place. */
+  readonly sources: readonly [DetailedCandidate, ...DetailedCandidate[]];
+  /** Whether two witnesses have their hash. */
   readonly isConfirmed: boolean;
   /** Whether hashes differ, and it is unknown which members are right. */
   readonly isSplit: boolean;
-  /** Whether the cluster has no other voting member to compare with. */
-  readonly isAlone: boolean;
-  /** The member's hash; null if it gave none. */
+  /** Whether all voting members agree, as a single one always does. */
+  readonly isUnanimous: boolean;
+  /** Their hash; null if no member gave one. */
   readonly hashed: MemberHash<DetailedCandidate> | null;
   /** What the comparison has found, for the log. */
   readonly finding: string;
@@ -86,7 +90,7 @@ export interface SnapshotPosition {
   readonly term: number;
 }
 
-export interface Source extends Pick<Choice, "isConfirmed" | "finding"> {
+export interface Source extends Pick<Choice, "isConfirmed"> {
   readonly member: Candidate;
   readonly clusterId: string;
   readonly authEnabled: boolean;
@@ -96,7 +100,6 @@ export interface Source extends Pick<Choice, "isConfirmed" | "finding"> {
   position(): Promise<SnapshotPosition>;
   /** The snapshot as a stream. */
   readonly bytes: AsyncGenerator<Uint8Array, void, undefined>;
-  close(): void;
 }
 
 /** How long a member may take to report its status. */
@@ -118,33 +121,49 @@ const COMPARE_MS_MAX = 60_000;
 const PROOF_COMPARE_MS = 600_000;
 
 /**
- * Connects to the cluster and chooses a member that has every write acknowledged so far: a partitioned member would give an old
- * snapshot. Rejects with "ClusterUnavailable" without a quorum. The source must be closed.
+ * Connects to the cluster, and calls `copy` with a member that has every write acknowledged so far: a partitioned member would
+ * give an old snapshot. If that member fails to send its snapshot, calls `copy` again with the next one that has the same data.
+ * Rejects with "ClusterUnavailable" without a quorum.
  */
-export async function openSource(options: SourceOptions): Promise<Source> {
+export async function copySource<Result>(
+  options: SourceOptions,
+  log: (line: string) => void,
+  copy: (source: Source) => Promise<Result>,
+): Promise<Result> {
   const { signal } = options;
   const client = await openClient(options);
   try {
-    const choice = await chooseSource(client, { ...options, kind: "backup" });
-    const { member, isConfirmed, finding } = choice;
-    const { enabled } = await client.auth.status({ signal });
-    const { clusterId } = member;
-    const snapshot = new SnapshotReader(snapshotPieces(client, member, signal), member);
-    return {
-      member,
-      isConfirmed,
-      finding,
-      clusterId: clusterId.toString(16),
-      authEnabled: enabled,
-      revision: member.revision,
-      position: () => snapshot.position(),
-      bytes: snapshot.bytes(),
-      close: () => client.close(),
-    };
-  } catch (thrown) {
+    const { sources, isConfirmed, finding } = await chooseSource(client, {
+      ...options,
+      kind: "backup",
+    }).catch(rethrow);
+    log(finding);
+    const { enabled } = await client.auth.status({ signal }).catch(rethrow);
+    for (let at = 0; ; at++) {
+      const member = assertDefined(sources[at], "the loop ends with the last source");
+      const snapshot = new SnapshotReader(snapshotPieces(client, member, signal), member);
+      try {
+        return await copy({
+          member,
+          isConfirmed,
+          clusterId: member.clusterId.toString(16),
+          authEnabled: enabled,
+          revision: member.revision,
+          position: () => snapshot.position(),
+          bytes: snapshot.bytes(),
+        });
+      } catch (thrown) {
+        if (snapshot.failure === null || signal.aborted || at === sources.length - 1) throw thrown;
+        log(`${snapshot.failure.message}; trying another member`);
+      }
+    }
+  } finally {
     client.close();
-    throw toTransferError(thrown);
   }
+}
+
+function rethrow(thrown: unknown): never {
+  throw toTransferError(thrown);
 }
 
 /**
@@ -171,16 +190,29 @@ export async function chooseSource(client: Client, purpose: Purpose): Promise<Ch
   const limits = { revisionMin: preferred.revision, msMax };
   const hashes =
     voters.length < 2 ? [] : await collectHashes(client, voters, limits, purpose.signal);
-  const { chosen, isConfirmed, isSplit, differing } = vote(preferred, hashes, voterIds.size);
-  const hashed = hashes.find(({ id }) => id === chosen) ?? null;
-  const member = { ...chosen, revision: Math.max(chosen.revision, hashed?.revision ?? 0) };
-  const names = differing.map(({ name }) => name).join(", ");
+  const recorded = readRecordedWitnesses();
+  const testimonies = hashes.map((each) => ({
+    ...each,
+    isWitness: each.isWitness || recorded[each.id.id.toString(16)] === each.copyId.toString(16),
+  }));
+  const { agreeing, isConfirmed, isSplit, differing } = vote(testimonies, voterIds.size);
+  const hashed = hashes.find(({ id }) => id === agreeing[0]) ?? null;
+  // Without any hash, nothing speaks against a member that is up to date.
+  const [first = preferred, ...others] =
+    hashed === null
+      ? voters.filter(({ revision }) => revision >= preferred.revision)
+      : agreeing.map((each) => ({ ...each, revision: Math.max(each.revision, hashed.revision) }));
+  const names = differing.map(({ name }) => name);
+  if (names.length > 0) purpose.onDifference?.(names);
   const finding = [
-    `${isConfirmed ? "a" : "no"} second member confirms the data of ${member.name}`,
+    `${isConfirmed ? "a" : "no"} second member confirms the data of ${first.name}`,
     `${hashes.length} of ${voterIds.size} members were compared`,
-    ...(names === "" ? [] : [`the data of ${names} DIFFERS at revision ${hashes[0]?.revision}`]),
+    ...(names.length === 0
+      ? []
+      : [`the data of ${names.join(", ")} DIFFERS at revision ${hashed?.revision}`]),
   ].join("; ");
-  return { member, isConfirmed, isSplit, isAlone: voterIds.size === 1, hashed, finding };
+  const isUnanimous = voterIds.size === 1 || agreeing.length === voterIds.size;
+  return { sources: [first, ...others], isConfirmed, isSplit, isUnanimous, hashed, finding };
 }
 
 /** Prefers a member that has every write acknowledged so far. By itself, this is enough for a reader of the log. */
@@ -299,6 +331,8 @@ class SnapshotReader {
   readonly #pieces: AsyncIterator<SnapshotPiece, void>;
   readonly #member: Candidate;
   #first: Promise<IteratorResult<SnapshotPiece, void>> | null = null;
+  /** Why the member has not sent the whole snapshot. The consumer of `bytes` may throw another error for that. */
+  failure: TransferError | null = null;
 
   constructor(pieces: AsyncIterable<SnapshotPiece, void>, member: Candidate) {
     this.#pieces = pieces[Symbol.asyncIterator]();
@@ -329,10 +363,11 @@ class SnapshotReader {
       return await this.#pieces.next();
     } catch (thrown) {
       const error = toTransferError(thrown);
-      throw new TransferError(
+      this.failure = new TransferError(
         error.reason,
         `the snapshot from ${this.#member.endpoint} ended early: ${error.message}`,
       );
+      throw this.failure;
     }
   }
 }

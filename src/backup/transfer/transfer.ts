@@ -87,7 +87,7 @@ const backup = command(
     help: "stores a snapshot of a running cluster",
     flags: { ...BACKUP, ...PLACE, ...SOURCE, ...ONE_TIME, ...STORE },
   },
-  async (options, { signal, now, log }) => {
+  async (options, { signal, now, log, onDifference }) => {
     using store = await openStore(options);
     const result = await runBackup({
       store,
@@ -101,7 +101,7 @@ const backup = command(
       serverVersion: options["server-version"],
       compression: options.compression,
       verify: options.verify,
-      source: sourceOf(options),
+      source: { ...sourceOf(options), onDifference },
       signal,
       now,
       log,
@@ -364,12 +364,14 @@ async function copyRunning(
   };
   const destination = destinationOf(options, io);
   try {
-    const result = await runRestore({
-      ...destination,
-      // `running` poses as an object store whose only object is a fresh snapshot, so it needs no key.
-      snapshot: { store: running, key: "", describe },
-      member: { ...destination.member, follow },
-    });
+    const result = await running.tryMembers(() =>
+      runRestore({
+        ...destination,
+        // `running` poses as an object store whose only object is a fresh snapshot, so it needs no key.
+        snapshot: { store: running, key: "", describe },
+        member: { ...destination.member, follow },
+      }),
+    );
     await running.handOver();
     return result;
   } finally {

@@ -17,26 +17,26 @@ function hashesOf(letters: string): Testimony<number>[] {
     .filter(({ id }) => letters[id] !== "-");
 }
 
-describe("the vote on the member to copy, which prefers member 0", () => {
-  const table: readonly [string, string, number, boolean][] = [
-    ["confirms it if all members agree, although none is a witness", "aaa", 0, true],
-    ["confirms it if two witnesses agree", "AA-", 0, true],
-    ["confirms a copy with which two witnesses agree", "aAA--", 0, true],
-    ["does not let a copy confirm its source", "Aa-", 0, false],
-    ["takes the last survivor, unconfirmed", "A--", 0, false],
-    ["takes a single member, unconfirmed", "A", 0, false],
-    ["takes it if no member gives a hash", "---", 0, false],
-    ["passes it over if it is outvoted", "BAA", 1, true],
-    ["passes it over if it is silent, and the others confirm each other", "-AA", 1, true],
-    ["keeps it if it is silent, and the others do not confirm each other", "-Aa", 0, false],
-    ["takes the larger group, unconfirmed, if the origins are unknown", "baa", 1, false],
-    ["confirms nothing if a member and its copy differ from a witness", "BbA", 0, false],
-    ["confirms nothing if two witnesses contradict two others", "AABB-", 0, false],
+describe("the vote on the members to copy", () => {
+  const table: readonly [string, string, number[], boolean][] = [
+    ["confirms nothing if all members agree, but none is a witness", "aaa", [0, 1, 2], false],
+    ["confirms nothing if all others have copied one witness", "Bbb", [0, 1, 2], false],
+    ["confirms the data if two witnesses agree", "AA-", [0, 1], true],
+    ["confirms a copy with which two witnesses agree", "aAA--", [0, 1, 2], true],
+    ["does not let a copy confirm its source", "Aa-", [0, 1], false],
+    ["takes the last survivor, unconfirmed", "A--", [0], false],
+    ["takes a single member, unconfirmed", "A", [0], false],
+    ["names none if no member gives a hash", "---", [], false],
+    ["passes over a member that is outvoted", "BAA", [1, 2], true],
+    ["passes over a silent member, even if the others are no witnesses", "-Aa", [1, 2], false],
+    ["takes the larger group, unconfirmed, if the origins are unknown", "baa", [1, 2], false],
+    ["confirms nothing if a member and its copy differ from a witness", "BbA", [0, 1], false],
+    ["confirms nothing if two witnesses contradict two others", "AABB-", [0, 1], false],
   ];
-  for (const [claim, letters, chosen, isConfirmed] of table)
+  for (const [claim, letters, agreeing, isConfirmed] of table)
     it(claim, () => {
-      const found = vote(0, hashesOf(letters), letters.length);
-      assert.deepEqual([found.chosen, found.isConfirmed], [chosen, isConfirmed]);
+      const found = vote(hashesOf(letters), letters.length);
+      assert.deepEqual([found.agreeing, found.isConfirmed], [agreeing, isConfirmed]);
     });
 
   const clusters = fc.array(fc.constantFrom(..."AaBbCc-".split("")), {
@@ -49,13 +49,15 @@ describe("the vote on the member to copy, which prefers member 0", () => {
       fc.property(clusters, (letters) => {
         const hashes = hashesOf(letters.join(""));
         const verdict = compareHashes(hashes, letters.length);
-        const { chosen } = vote(0, hashes, letters.length);
-        return verdict.kind !== "minority" || !verdict.divergent.includes(chosen);
+        const { agreeing } = vote(hashes, letters.length);
+        return (
+          verdict.kind !== "minority" || !verdict.divergent.some((id) => agreeing.includes(id))
+        );
       }),
     );
   });
 
-  it("confirms the data of one odd member only once every member has copied it", async () => {
+  it("never confirms the data of one odd member, even if every member has copied it", async () => {
     const steps = fc.array(fc.tuple(fc.nat(4), fc.nat(4)), { maxLength: 8 });
     const silent = fc.subarray([0, 1, 2, 3, 4]);
     await fc.assert(
@@ -64,9 +66,9 @@ describe("the vote on the member to copy, which prefers member 0", () => {
         for (const [from, to] of copies)
           if (from < size && to < size) letters[to] = letters[from]?.toLowerCase() ?? "";
         const answers = letters.map((letter, at) => (down.includes(at) ? "-" : letter));
-        const { chosen, isConfirmed } = vote(0, hashesOf(answers.join("")), size);
+        const { agreeing, isConfirmed } = vote(hashesOf(answers.join("")), size);
         const isRight = (letter = ""): boolean => letter.toLowerCase() === "a";
-        return !isConfirmed || isRight(letters[chosen]) || !letters.some(isRight);
+        return !isConfirmed || agreeing.every((at) => isRight(letters[at]));
       }),
       { numRuns: 2_000 },
     );
