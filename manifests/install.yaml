@@ -293,8 +293,28 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 confirmed:
-                  description: Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot.
+                  description: Whether two members had the same data when the snapshot was taken, neither of which was a fresh copy of another member. Not set for a VolumeSnapshot.
                   type: boolean
+                difference:
+                  description: Set if the members had different data when one of them was chosen for a snapshot. The operator then compares them at once.
+                  properties:
+                    members:
+                      description: The members whose data was not the most common.
+                      items:
+                        description: Name of a member.
+                        maxLength: 253
+                        type: string
+                      maxItems: 32
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    time:
+                      description: When the difference was seen.
+                      format: date-time
+                      type: string
+                  required:
+                    - time
+                    - members
+                  type: object
                 jobName:
                   description: Name of the Job that takes the backup.
                   maxLength: 253
@@ -2306,7 +2326,7 @@ spec:
                   description: Controls which failures the operator repairs automatically.
                   properties:
                     compareMembers:
-                      description: "How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and adds no member until you decide."
+                      description: "How often the operator compares the hashes of the members' data as a routine: Daily or Never. Defaults to Daily. Each member reads its whole database for that. With either value, the operator also compares them after a member has joined, before a healthy member leaves, and when a backup has seen a difference."
                       enum:
                         - Daily
                         - Never
@@ -3068,6 +3088,26 @@ spec:
                 archive:
                   description: The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl quorate archive for current values.
                   properties:
+                    difference:
+                      description: Set if the members had different data when one of them was chosen for a snapshot. The operator then compares them at once.
+                      properties:
+                        members:
+                          description: The members whose data was not the most common.
+                          items:
+                            description: Name of a member.
+                            maxLength: 253
+                            type: string
+                          maxItems: 32
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        time:
+                          description: When the difference was seen.
+                          format: date-time
+                          type: string
+                      required:
+                        - time
+                        - members
+                      type: object
                     gaps:
                       description: Time ranges that the cluster cannot be restored to, because their changes are missing from the archive. Lists the latest 16.
                       items:

@@ -277,7 +277,27 @@ spec:
                   description: Whether the stored file was read back and verified.
                 confirmed:
                   type: boolean
-                  description: Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot.
+                  description: Whether two members had the same data when the snapshot was taken, neither of which was a fresh copy of another member. Not set for a VolumeSnapshot.
+                difference:
+                  type: object
+                  required:
+                    - time
+                    - members
+                  properties:
+                    time:
+                      type: string
+                      format: date-time
+                      description: When the difference was seen.
+                    members:
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      items:
+                        type: string
+                        maxLength: 253
+                        description: Name of a member.
+                      description: The members whose data was not the most common.
+                  description: Set if the members had different data when one of them was chosen for a snapshot. The operator then compares them at once.
                 leftBehind:
                   type: array
                   x-kubernetes-list-type: atomic

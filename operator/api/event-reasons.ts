@@ -16,6 +16,10 @@ export const EVENT_REASONS = {
     "A member that you have fenced has stopped serving. Its pod and volume are kept.",
   ),
   MemberUnfenced: info("A member that was fenced may serve again."),
+  DifferenceReported: info(
+    "A backup or the archive has seen members with different data. The operator compares them at once.",
+    "See the condition Stalled, which reports MembersDiffer if the difference lasts.",
+  ),
   BackupCreated: info("A schedule created a backup."),
   BackupExpired: info("A schedule deleted a backup that its retention does not keep."),
   BackupReplaced: info("A schedule deleted an unfinished backup, because the next one is due."),

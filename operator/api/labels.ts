@@ -63,7 +63,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "annotation",
     on: "QuorateCluster",
     means:
-      "The ID of one mismatch between members, from the status. The operator deletes volumes and adds members despite it.",
+      "The ID of one mismatch between members, or of one comparison that cannot finish, from the status. The operator deletes volumes and adds members despite it.",
   },
   {
     name: "quorate.io/allow-repeat",

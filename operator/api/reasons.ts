@@ -241,6 +241,10 @@ export const STALLED_REASONS = {
     "The members have different data. The operator keeps their volumes.",
     "Replace the members that have wrong data. The message has the commands.",
   ),
+  ComparisonFailed: info(
+    "The members' data must be compared, and that has failed for ten minutes. Moves, scale-ins, and replacements of healthy members wait.",
+    "Repair or replace the member that the message names, or release the hold with the command in the message.",
+  ),
   SeedLost: info(
     "The first member lost its disk before the cluster had a second one.",
     "Delete the cluster and create it again.",

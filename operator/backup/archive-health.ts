@@ -6,7 +6,7 @@
  */
 import { timeText } from "../../src/base/time-text.ts";
 import { durationMs } from "../../src/process/duration.ts";
-import type { ArchiveStatus, DefaultedArchiveSpec } from "../api/gen/types.ts";
+import type { ArchiveStatus, DefaultedArchiveSpec, SeenDifference } from "../api/gen/types.ts";
 import type { ArchiveState } from "../cluster/model/backup-port.ts";
 import type { Read } from "../cluster/model/observed-state.ts";
 import type { ArchiveReport } from "./archive-report.ts";
@@ -28,6 +28,8 @@ export interface ArchiveFacts {
   readonly report: Read<ArchiveReport>;
   /** Why the last proof failed; null if it did not. */
   readonly proofFailure: string | null;
+  /** A difference between members that the last proof has seen. */
+  readonly difference?: SeenDifference;
   /** When the archiver's Deployment was created, in milliseconds since 1970. */
   readonly deployedUnixMs: number;
   /** The previous status. */
@@ -60,7 +62,12 @@ export function archiveState(facts: ArchiveFacts): ArchiveState {
   const lastKnown = facts.report.known ? statusOf(facts.report.value) : facts.previousStatus;
   // The previous message is dropped. The status has a message only while the condition is not True.
   const { message: _, ...fields } = lastKnown ?? {};
-  const next: ArchiveStatus = { ...fields, ...(conditionStatus === "True" ? {} : { message }) };
+  const isProofNewer = (facts.difference?.time ?? "") > (fields.difference?.time ?? "");
+  const next: ArchiveStatus = {
+    ...fields,
+    ...(isProofNewer ? { difference: facts.difference } : {}),
+    ...(conditionStatus === "True" ? {} : { message }),
+  };
   return {
     condition: { type: "ArchiveReady", status: conditionStatus, reason, message },
     // Keeps the previous status if the archive has only advanced by less than a minute.
@@ -184,6 +191,7 @@ export function statusOf(report: ArchiveReport): ArchiveStatus {
     gaps,
     provedAt,
     leftBehind = [],
+    difference,
   } = report;
   return {
     ...(restorableFrom === null ? {} : { restorableFrom }),
@@ -192,5 +200,8 @@ export function statusOf(report: ArchiveReport): ArchiveStatus {
     ...(gaps.length === 0 ? {} : { gaps: gaps.slice(-GAPS_MAX) }),
     ...(provedAt === null ? {} : { provedAt }),
     ...(leftBehind.length === 0 ? {} : { leftBehind: [...leftBehind] }),
+    ...(difference === undefined
+      ? {}
+      : { difference: { ...difference, members: [...difference.members] } }),
   };
 }

@@ -1,6 +1,7 @@
 /** The report that the archiver's pod serves at `/status`, and that `quorate archive status` prints. */
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import type { LeftBehind } from "../../src/backup/succession.ts";
+import type { Difference } from "../../src/backup/transfer/result.ts";
 import {
   BOOLEAN,
   type Rule,
@@ -32,6 +33,7 @@ const REPORT: Rule<Partial<ArchiveReport>> = object<Partial<ArchiveReport>>({
   gaps: nullable(arrayOf(object<ArchiveReport["gaps"][number]>({ from: STRING, to: STRING }))),
   provedAt: nullable(STRING),
   leftBehind: nullable(arrayOf(LEFT_BEHIND)),
+  difference: optional(object<Difference>({ time: STRING, members: arrayOf(STRING) })),
   problem: nullable(
     object<NonNullable<ArchiveReport["problem"]>>({ reason: STRING, message: STRING }),
   ),
@@ -48,6 +50,7 @@ export function parseReport(text: string): ArchiveReport {
     gaps: given.gaps ?? [],
     provedAt: given.provedAt ?? null,
     leftBehind: given.leftBehind ?? [],
+    ...(given.difference === undefined ? {} : { difference: given.difference }),
     problem: given.problem ?? null,
   };
 }

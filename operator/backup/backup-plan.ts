@@ -27,7 +27,7 @@ import { type SourceMember, buildBackupJob } from "./jobs/job.ts";
 import { attachLineage } from "./jobs/lineage.ts";
 import { CLAIM_ROOT } from "./jobs/storage.ts";
 import { FILE_FINALIZER } from "./names.ts";
-import { type JobOutcome, isFinished, jobOutcome } from "./outcome.ts";
+import { type JobOutcome, differenceSeenBy, isFinished, jobOutcome } from "./outcome.ts";
 import { planRemoval } from "./removal-plan.ts";
 import type { BackupResult } from "../../src/backup/transfer/result.ts";
 import { hasTrait } from "../api/operations.ts";
@@ -50,7 +50,9 @@ export function planBackup(observed: ObservedBackup): BackupDecision {
       "JobExists",
       `the Job ${job.job.metadata.name} exists and does not belong to this backup: delete it, or choose another name for the backup`,
     );
-  return planWithJob(observed, spec, job, jobOutcome(job.job, job.pods, observed.now));
+  const decision = planWithJob(observed, spec, job, jobOutcome(job.job, job.pods, observed.now));
+  const { status } = decision;
+  return { ...decision, status: status && { ...status, ...differenceSeenBy(job.pods) } };
 }
 
 /**

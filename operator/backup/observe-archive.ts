@@ -22,7 +22,13 @@ import { type ArchiveReport, parseReport } from "./archive-report.ts";
 import { ARCHIVE_PORT, archiveSelector } from "./jobs/archive.ts";
 import { ARCHIVE_LABEL, archiveName, proofName } from "./names.ts";
 import { type ObservedJob, bucketOf, storageOfClaim } from "./observed-backup.ts";
-import { type JobOutcome, failedAt, jobOutcome, whyNotStarted } from "./outcome.ts";
+import {
+  type JobOutcome,
+  differenceSeenBy,
+  failedAt,
+  jobOutcome,
+  whyNotStarted,
+} from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
 
 /** Asks the pod with this IP address for its report. */
@@ -75,6 +81,7 @@ export async function observeArchive(
     deployment,
     proof,
     proofFailure: proof === null ? null : proofFailureOf(proof, now),
+    ...differenceSeenBy(proof?.pods ?? []),
     deployedUnixMs: Number.isNaN(deployedAt) ? now : deployedAt,
     previousStatus: cluster.status?.archive,
   };

@@ -18,6 +18,7 @@ import {
   type TransferResult,
   decodeResult,
 } from "../../src/backup/transfer/result.ts";
+import type { SeenDifference } from "../api/gen/types.ts";
 import type { TransferReason, KubernetesReason } from "../api/conditions.ts";
 
 export type JobOutcome =
@@ -188,6 +189,13 @@ function conditionOf({ status }: JobPod, type: string): Condition | undefined {
 /** What keeps the Job's pod from starting; null if nothing does. */
 export function whyNotStarted(job: Job, pods: readonly JobPod[]): string | null {
   return pods.flatMap((pod) => waitingReasonOf(pod) ?? [])[0] ?? missingPodHint(job, pods) ?? null;
+}
+
+/** Returns the field of a status that reports the first difference between members that an attempt has seen, if any has. */
+export function differenceSeenBy(pods: readonly JobPod[]): { difference?: SeenDifference } {
+  const seen = pods.flatMap((pod) => attemptEndOf(pod)?.result?.difference ?? []);
+  const [first] = seen.toSorted((a, b) => a.time.localeCompare(b.time));
+  return first === undefined ? {} : { difference: { ...first, members: [...first.members] } };
 }
 
 /** When the Job failed, in milliseconds since 1970; 0 if it is unknown. */

@@ -97,7 +97,7 @@ export async function reconcileCluster(
 function withHashes({ observed, admin }: Observation, hashing: Hashing): ObservedState {
   const { journal, now } = observed;
   const order = journal === null ? null : hashOrderOf(buildView(observed, journal.document));
-  return order === null ? observed : { ...observed, hashes: hashing.read(admin, order, now) };
+  return order === null ? observed : { ...observed, ...hashing.read(admin, order, now) };
 }
 
 interface Choice {

@@ -1,7 +1,7 @@
 /** Fires the guards against wrong disks, wrong snapshots, and outdated reads, and follows each one's advice. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { chownSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -21,11 +21,9 @@ import {
   apiVersion,
 } from "../../operator/kube/resources.ts";
 import { MemberAdminPool } from "../../operator/members/client.ts";
-import type { BootReport } from "../../src/api/boot.ts";
-import { divert } from "../support/damage.ts";
 import { installKind, removeKind } from "../support/kinds.ts";
 import { until } from "../support/tools.ts";
-import { api, askPod, eventually } from "./support/api.ts";
+import { api, eventually } from "./support/api.ts";
 import { completed, makeBackup } from "./support/backups.ts";
 import { ClusterUnderTest } from "./support/cluster.ts";
 import { copyDirectory, dataDirOf, loseDisk } from "./support/disks.ts";
@@ -34,54 +32,11 @@ import { kubectl } from "./support/kubectl.ts";
 import { NO_NODES } from "./support/nodes.ts";
 import { OPERATOR_NAMESPACE, installOperator } from "./support/operator.ts";
 import { createClaim } from "./support/toolbox.ts";
+import { claimsOf, ctl, reaches, spoil, stopped, whileHibernating } from "./support/wrong-data.ts";
 
 const STEP_MS_MAX = 300_000;
 const ONE_BY_ONE = { concurrency: 1 };
-const ORDINALS = [0, 1, 2];
 const THREE = { replicas: 3, unsafe: { plaintext: true } };
-
-/** Runs `quorate ctl` against one member, in its pod. */
-async function ctl({ namespace, name }: ObjectRef, ...words: string[]): Promise<string> {
-  const program = ["quorate", "ctl", "--endpoints=http://127.0.0.1:2379", "--command-timeout=60s"];
-  const output = await kubectl([
-    "exec",
-    `--namespace=${namespace}`,
-    name,
-    "--",
-    ...program,
-    ...words,
-  ]);
-  return output.trim().replaceAll("\n", " ");
-}
-
-async function reaches(pod: ObjectRef, phase: BootReport["phase"]): Promise<void> {
-  const isReached = async (): Promise<boolean> =>
-    ((await askPod(pod, 2381, "/boot").catch(() => null)) as BootReport | null)?.phase === phase;
-  await until(`${pod.name} is ${phase}`, STEP_MS_MAX, isReached, 500);
-}
-
-async function stopped(cluster: ClusterUnderTest): Promise<void> {
-  for (const at of ORDINALS)
-    await eventually("the pod is gone", POD, cluster.pod(at), (pod) => pod === null, STEP_MS_MAX);
-}
-
-async function whileHibernating(
-  cluster: ClusterUnderTest,
-  change: () => Promise<void>,
-): Promise<void> {
-  await cluster.patch({ replicas: 0 });
-  await stopped(cluster);
-  await change();
-  await cluster.patch({ replicas: 3 });
-}
-
-/** Changes if a member's claim is deleted or replaced. */
-async function claimsOf(cluster: ClusterUnderTest): Promise<unknown> {
-  const claims = await Promise.all(
-    ORDINALS.map((at) => api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(at))),
-  );
-  return claims.map((claim) => [claim?.metadata.uid, claim?.metadata.deletionTimestamp]);
-}
 
 describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
   let copies: string;
@@ -253,18 +208,9 @@ describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
       assert.equal(await ctl(cluster.pod(2), "get", "k", "--prefix"), "k1 right k2 right");
     }
 
-    /** Gives a member that is stopped a wrong value. */
-    async function spoil(ordinal: number): Promise<void> {
-      const path = await dataDirOf(cluster, ordinal);
-      await divert(path, `k${ordinal}`);
-      const { uid, gid } = statSync(path);
-      for (const name of readdirSync(path, { recursive: true, encoding: "utf8" }))
-        chownSync(join(path, name), uid, gid);
-    }
-
     it("fences an outvoted member, and keeps its claim until a task replaces it", async () => {
       const claims = await claimsOf(cluster);
-      await whileHibernating(cluster, () => spoil(2));
+      await whileHibernating(cluster, () => spoil(cluster, 2));
       await cluster.says(/^MembersDiffer: .*data-kv-2 .* is kept.*quorate replace kv kv-2/);
       await reaches(cluster.pod(2), "Fenced");
       const takesWrites = async (): Promise<boolean> =>
@@ -280,7 +226,7 @@ describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
       const claims = await claimsOf(cluster);
       await whileHibernating(cluster, async () => {
         await copyDirectory(await dataDirOf(cluster, 2), join(copies, "former"));
-        for (const ordinal of [1, 2]) await spoil(ordinal);
+        for (const ordinal of [1, 2]) await spoil(cluster, ordinal);
       });
       await cluster.says(/^MembersDiffer: .*kv-0 against kv-1 against kv-2.*restore a backup/);
       assert.deepEqual(await claimsOf(cluster), claims);

@@ -410,9 +410,9 @@ export interface RepairSpec {
    */
   readonly onDataLoss?: "Replace" | "Manual";
   /**
-   * How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each
-   * member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and
-   * adds no member until you decide.
+   * How often the operator compares the hashes of the members' data as a routine: Daily or Never. Defaults to
+   * Daily. Each member reads its whole database for that. With either value, the operator also compares them after
+   * a member has joined, before a healthy member leaves, and when a backup has seen a difference.
    */
   readonly compareMembers?: "Daily" | "Never";
   /**
@@ -1204,9 +1204,9 @@ export interface DefaultedRepairSpec {
    */
   readonly onDataLoss: "Replace" | "Manual";
   /**
-   * How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each
-   * member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and
-   * adds no member until you decide.
+   * How often the operator compares the hashes of the members' data as a routine: Daily or Never. Defaults to
+   * Daily. Each member reads its whole database for that. With either value, the operator also compares them after
+   * a member has joined, before a healthy member leaves, and when a backup has seen a difference.
    */
   readonly compareMembers?: "Daily" | "Never";
   /**
@@ -1655,6 +1655,17 @@ export interface LeftBehind {
 }
 
 /**
+ * Set if the members had different data when one of them was chosen for a snapshot. The operator then compares
+ * them at once.
+ */
+export interface SeenDifference {
+  /** When the difference was seen. */
+  readonly time: string;
+  /** The members whose data was not the most common. */
+  readonly members: readonly string[];
+}
+
+/**
  * The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl
  * quorate archive for current values.
  */
@@ -1679,6 +1690,11 @@ export interface ArchiveStatus {
    * condition of the QuorateCluster.
    */
   readonly leftBehind?: readonly LeftBehind[] | undefined;
+  /**
+   * Set if the members had different data when one of them was chosen for a snapshot. The operator then compares
+   * them at once.
+   */
+  readonly difference?: SeenDifference | undefined;
   /** A description of the archive's current problem, if it has one. */
   readonly message?: string | undefined;
 }
@@ -1985,8 +2001,16 @@ export interface QuorateBackupStatus {
   readonly authEnabled?: boolean | undefined;
   /** Whether the stored file was read back and verified. */
   readonly verified?: boolean | undefined;
-  /** Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot. */
+  /**
+   * Whether two members had the same data when the snapshot was taken, neither of which was a fresh copy of
+   * another member. Not set for a VolumeSnapshot.
+   */
   readonly confirmed?: boolean | undefined;
+  /**
+   * Set if the members had different data when one of them was chosen for a snapshot. The operator then compares
+   * them at once.
+   */
+  readonly difference?: SeenDifference | undefined;
   /**
    * Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind
    * condition of the QuorateCluster.

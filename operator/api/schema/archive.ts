@@ -1,5 +1,6 @@
 /** Declares the fields for the archive of a cluster's log, in the cluster's spec and status. */
 import { LEFT_BEHIND } from "./bootstrap.ts";
+import { SEEN_DIFFERENCE } from "./difference.ts";
 import { choice, int64, list, object, string, time } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
 import { ARCHIVE_PLACE, archivePlaceRule, duration, isDuration } from "./shared.ts";
@@ -93,6 +94,7 @@ export const ARCHIVE_STATUS: ObjectNode = object(
       "When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests.",
     ),
     leftBehind: LEFT_BEHIND,
+    difference: SEEN_DIFFERENCE,
     message: string("A description of the archive's current problem, if it has one.", {
       maxLength: 32768,
     }),

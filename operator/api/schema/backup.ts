@@ -3,6 +3,7 @@
  * `value` is the default.
  */
 import { LEFT_BEHIND } from "./bootstrap.ts";
+import { SEEN_DIFFERENCE } from "./difference.ts";
 import { boolean, choice, int32, int64, list, object, opaque, string, time } from "./node.ts";
 import type { ObjectNode, Pattern } from "./node.ts";
 import { CRON, CRON_RULES } from "./cron.ts";
@@ -162,8 +163,9 @@ export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The stat
   ),
   verified: boolean("Whether the stored file was read back and verified."),
   confirmed: boolean(
-    "Whether a second member had the same data when the snapshot was taken. Not set for a VolumeSnapshot.",
+    "Whether two members had the same data when the snapshot was taken, neither of which was a fresh copy of another member. Not set for a VolumeSnapshot.",
   ),
+  difference: SEEN_DIFFERENCE,
   leftBehind: LEFT_BEHIND,
   lastCheck: object(
     "BackupCheck",

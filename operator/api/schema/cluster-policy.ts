@@ -140,7 +140,7 @@ export const repair: ObjectNode = object(
       { value: "Replace" },
     ),
     compareMembers: choice(
-      "How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and adds no member until you decide.",
+      "How often the operator compares the hashes of the members' data as a routine: Daily or Never. Defaults to Daily. Each member reads its whole database for that. With either value, the operator also compares them after a member has joined, before a healthy member leaves, and when a backup has seen a difference.",
       ["Daily", "Never"],
     ),
     onQuorumLoss: choice(

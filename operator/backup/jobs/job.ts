@@ -14,6 +14,8 @@ import type { OwnerReference } from "../../kube/api.ts";
 import { BACKUP_LABEL, CLAIM_LABEL, jobNameOf } from "../names.ts";
 import type { Job, PodSpec } from "../objects.ts";
 import { EXIT_PERMANENT } from "../../../src/backup/transfer/result.ts";
+import { WITNESSES_VARIABLE } from "../../../src/backup/transfer/recorded-witnesses.ts";
+import { WITNESSES_KEY } from "../../cluster/model/findings.ts";
 import { PASSWORDS_KEY } from "../../cluster/model/passwords.ts";
 import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 import { attachStorage } from "./storage.ts";
@@ -28,6 +30,7 @@ export interface TransferImage {
 
 const AUTH_DIR = "/etc/quorate/auth";
 const TLS_DIR = "/etc/quorate/tls/operator";
+const WITNESSES_DIR = "/etc/quorate/witnesses";
 const TERMINATION_FILE = "/dev/termination-log";
 /** The Job controller retries after 10, 20 and 40 s. */
 const RETRIES = 3;
@@ -83,7 +86,7 @@ export interface SourceMember {
 
 export interface Connection {
   readonly args: readonly string[];
-  /** The client certificate, and root's passwords. */
+  /** The client certificate, root's passwords, and the record of witnesses. */
   readonly attached: readonly Attached[];
 }
 
@@ -91,7 +94,7 @@ export interface Connection {
 export function connectionTo(cluster: SourceCluster): Connection {
   const anyMemberServes = (wanted: Scheme): boolean =>
     cluster.members.some(({ scheme }) => scheme === wanted);
-  const { peerService, operatorTls, operatorAuth } = clusterNames(cluster.name);
+  const { peerService, operatorTls, operatorAuth, journal } = clusterNames(cluster.name);
   const endpoints = cluster.members.map(
     ({ pod, scheme }) =>
       `${scheme}://${pod}.${peerService}.${cluster.namespace}.svc:${CLIENT_PORT}`,
@@ -109,7 +112,7 @@ export function connectionTo(cluster: SourceCluster): Connection {
         ? []
         : [`--server-names=${cluster.serverNames.join(",")}`]),
     ],
-    attached: [tls, auth],
+    attached: [tls, auth, attachWitnesses(journal)],
   };
 }
 
@@ -202,6 +205,18 @@ function attachPasswords(secretName: string): Attached {
   const attached = attachSecret("operator-auth", secretName, AUTH_DIR, arg);
   const secret = { secretName, defaultMode: 0o440, optional: true };
   return { ...attached, volumes: [{ name: "operator-auth", secret }] };
+}
+
+/** Mounts the operator's record of witnesses. It is a volume, so that a running archiver sees its changes. */
+function attachWitnesses(journal: string): Attached {
+  const name = "quorate-witnesses";
+  const items = [{ key: WITNESSES_KEY, path: WITNESSES_KEY }];
+  return {
+    ...NOTHING,
+    volumes: [{ name, configMap: { name: journal, items, optional: true } }],
+    mounts: [{ name, mountPath: WITNESSES_DIR, readOnly: true }],
+    env: [{ name: WITNESSES_VARIABLE, value: `${WITNESSES_DIR}/${WITNESSES_KEY}` }],
+  };
 }
 
 export interface JobInput {

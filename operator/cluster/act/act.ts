@@ -38,6 +38,7 @@ import {
   renewedPeerCa,
   rotatedCa,
 } from "./issue-certificates.ts";
+import { WITNESSES_KEY } from "../model/findings.ts";
 import { JOURNAL_KEY, JOURNAL_REVISION, type Observer, readBootFiles } from "../observe/observe.ts";
 import { INITIAL_SIZE_ANNOTATION, claimName, clusterNames } from "../model/names.ts";
 import { resizePatch } from "../model/pod-resources.ts";
@@ -330,7 +331,10 @@ async function writeJournal({ kube, observed }: Actor, document: Journal): Promi
     apiVersion: "v1",
     kind: "ConfigMap",
     metadata: metadataOf(cluster, clusterNames(cluster.metadata.name).journal),
-    data: { [JOURNAL_KEY]: journalText(document) },
+    data: {
+      [JOURNAL_KEY]: journalText(document),
+      [WITNESSES_KEY]: JSON.stringify(document.comparison?.witnesses ?? {}),
+    },
   };
   if (journal === null) {
     await kube.create(CONFIG_MAP, object);

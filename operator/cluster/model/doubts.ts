@@ -4,11 +4,11 @@
  */
 import { digestOf } from "../../base/digest.ts";
 import { type ClusterView, type MemberSlot, containerOf } from "./cluster-view.ts";
-import type { CoveredState, Doubt, Mismatch } from "./findings.ts";
+import type { Comparison, CoveredState, Doubt, Mismatch } from "./findings.ts";
 import { type Journal, isDiskInDoubt } from "./journal.ts";
 import { isTerminating } from "./kube-types.ts";
 
-/** Annotation of the cluster: the ID of the one mismatch that no longer holds deletions and joins. */
+/** Annotation of the cluster: the ID of the one mismatch, or of the one comparison that cannot finish, that no longer holds anything. */
 export const RELEASE_ANNOTATION = "quorate.io/released-mismatch";
 
 /** The part of `OTHER_HISTORY` that all releases share. Earlier ones exit with it, instead of reporting it. */
@@ -120,15 +120,22 @@ export function isSetAside(view: ClusterView, slot: MemberSlot): boolean {
   return doubt !== null && (doubt.reason !== "differs" || doubt.isFenced === true);
 }
 
+/** Returns the last comparison, unless it was about the data before a restore or a recovery. */
+export function lastComparison({ journal }: ClusterView): Comparison | null {
+  const { comparison, clusterId } = journal;
+  return comparison !== undefined && comparison.clusterId === clusterId ? comparison : null;
+}
+
+/** Whether members that had different hashes in the last comparison still take part. */
+export function isDisputed(view: ClusterView): boolean {
+  const groups = lastComparison(view)?.mismatch?.groups ?? [];
+  return groups.filter((ids) => membersAmong(view, ids).length > 0).length > 1;
+}
+
 /** Returns the mismatch that was seen twice, as long as members with different hashes take part. Otherwise returns null. */
 export function mismatchOf(view: ClusterView): Mismatch | null {
-  const { comparison, clusterId } = view.journal;
-  const mismatch = comparison?.clusterId === clusterId ? comparison?.mismatch : undefined;
-  if (mismatch?.isConfirmed !== true) return null;
-  // Without daily comparisons, nothing would end a mismatch that one of them has found.
-  if (comparison?.repair === undefined && view.spec.repair.compareMembers === "Never") return null;
-  const sides = mismatch.groups.filter((ids) => membersAmong(view, ids).length > 0);
-  return sides.length > 1 ? mismatch : null;
+  const mismatch = lastComparison(view)?.mismatch;
+  return mismatch?.isConfirmed === true && isDisputed(view) ? mismatch : null;
 }
 
 /** Returns the members with these IDs that still take part. */
@@ -146,6 +153,9 @@ export function idOfMismatch({ groups }: Mismatch): string {
 /** Returns the mismatch that holds deletions and joins, or null if there is none or a person has released it. */
 export function holdOf(view: ClusterView): Mismatch | null {
   const mismatch = mismatchOf(view);
-  const released = view.observed.cluster.metadata.annotations?.[RELEASE_ANNOTATION];
-  return mismatch === null || idOfMismatch(mismatch) === released ? null : mismatch;
+  return mismatch === null || isReleased(view, idOfMismatch(mismatch)) ? null : mismatch;
+}
+
+export function isReleased({ observed }: ClusterView, id: string): boolean {
+  return observed.cluster.metadata.annotations?.[RELEASE_ANNOTATION] === id;
 }

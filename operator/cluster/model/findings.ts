@@ -5,6 +5,9 @@
 import type { Backoff } from "../../../src/base/backoff.ts";
 import type { HistoryHash } from "../../members/port.ts";
 
+/** The journal's ConfigMap repeats `Comparison.witnesses` under this key, which backup Jobs and the archiver mount. */
+export const WITNESSES_KEY = "witnesses";
+
 /** Why the other members may not contain the data on a claim. */
 export interface Doubt {
   /**
@@ -53,6 +56,10 @@ export interface Comparison {
   readonly count: number;
   readonly at: string;
   readonly clusterId: string | null;
+  /** The IDs of the members that were compared. Absent before 0.6.0. */
+  readonly members?: readonly string[];
+  /** Set if it began after `comparisonRequestedAt` was written. */
+  readonly wasRequested?: true;
   /** The `copyId` of each member, by member ID, when all members last agreed. */
   readonly witnesses: Readonly<Record<string, string>>;
   /** Absent if the hashes were equal. */
@@ -72,6 +79,15 @@ export interface HashOrder {
   readonly obstacle: string | null;
   /** The pauses after attempts that fail. */
   readonly retry: Backoff;
+}
+
+/** Why a comparison does not finish. */
+export interface HashTrouble {
+  readonly why: string;
+  /** The names of the members that gave no hash in the last attempt. */
+  readonly members: readonly string[];
+  /** The attempts that have failed in a row. */
+  readonly failures: number;
 }
 
 /** Hashes at one revision and one compact revision, by the name of the member. */

@@ -415,6 +415,10 @@ export interface Journal {
   readonly doubts?: Readonly<Record<string, Doubt>> | undefined;
   /** Absent before the members are first compared. */
   readonly comparison?: Comparison | undefined;
+  /** Set while a comparison is needed at once. */
+  readonly comparisonRequestedAt?: string | undefined;
+  /** The IDs of the reports of backups and the archive (`differences.ts`) for which a comparison was requested. */
+  readonly handledDifferences?: readonly string[];
   /** Number of operations so far. */
   readonly counter: number;
   /** For each member, how often its unready pod was recreated, and when that last happened. */

@@ -28,7 +28,7 @@ import type {
 import type { KubeObject } from "../../kube/api.ts";
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { OrphanedUsers } from "./deleted-users.ts";
-import type { Hashes } from "./findings.ts";
+import type { HashTrouble, Hashes } from "./findings.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Journal } from "./journal.ts";
 import type { ArchiveState, JobProgress, Search } from "./backup-port.ts";
@@ -164,6 +164,8 @@ export interface ObservedState {
   readonly authEnabled?: Read<boolean> | undefined;
   /** The hashes of the members' histories, which arrive in the background. Absent unless a comparison is due. */
   readonly hashes?: Read<Hashes>;
+  /** Absent unless the members cannot be asked for those hashes, or have failed to compute them. */
+  readonly hashTrouble?: HashTrouble;
   /** Null unless space is low and a member has reported its largest prefix. */
   readonly largestPrefix: LargestPrefix | null;
   /** The users that the operator made, and that have no QuorateUser. Null or absent if the members' users could not be read. */

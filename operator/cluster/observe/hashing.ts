@@ -6,51 +6,75 @@
  */
 import { backoffMs } from "../../../src/base/backoff.ts";
 import type { Admin, HistoryHash } from "../../members/port.ts";
-import type { HashOrder, Hashes } from "../model/findings.ts";
-import { type Read, known, unknown } from "../model/observed-state.ts";
+import type { HashOrder, HashTrouble, Hashes } from "../model/findings.ts";
+import { type ObservedState, known, unknown } from "../model/observed-state.ts";
 
-interface Attempt {
+type Failure = Omit<HashTrouble, "failures">;
+
+/** The attempts for one order. */
+interface Attempts {
   readonly key: string;
-  readonly failures: number;
-  /** Null while the members are hashing. */
-  result: Read<Hashes> | null;
+  isRunning: boolean;
+  hashes: Hashes | null;
+  /** The last failure. It stays while the next attempt runs. */
+  trouble: HashTrouble | null;
   /** When to ask again. Set by the first reconcile that finds a failure. */
   retryAt: number | null;
 }
 
 export class Hashing {
-  #attempt: Attempt | null = null;
+  #attempts: Attempts | null = null;
 
   /** Returns the hashes for this order, or why they are missing. Asks the members for them if that is due. */
-  read(admin: Admin, order: HashOrder, now: number): Read<Hashes> {
-    const attempt = this.#attempt?.key === order.key ? this.#attempt : null;
-    if (attempt?.result === null) return unknown("the members are computing their hashes");
-    if (attempt?.result.known === true) return attempt.result;
-    if (attempt !== null) attempt.retryAt ??= now + backoffMs(order.retry, attempt.failures + 1);
-    if (order.obstacle === null && now >= (attempt?.retryAt ?? now))
-      this.#start(admin, order, attempt === null ? 0 : attempt.failures + 1);
-    return attempt?.result ?? unknown(order.obstacle ?? "the members are computing their hashes");
-  }
-
-  #start(admin: Admin, order: HashOrder, failures: number): void {
-    const attempt: Attempt = { key: order.key, failures, result: null, retryAt: null };
-    this.#attempt = attempt;
-    void askHashes(admin, order).then((result) => (attempt.result = result));
+  read(admin: Admin, order: HashOrder, now: number): Pick<ObservedState, "hashes" | "hashTrouble"> {
+    const { key, obstacle, retry } = order;
+    if (this.#attempts?.key !== key)
+      this.#attempts = { key, isRunning: false, hashes: null, trouble: null, retryAt: null };
+    const attempts = this.#attempts;
+    if (attempts.hashes !== null) return { hashes: known(attempts.hashes) };
+    if (!attempts.isRunning) {
+      if (attempts.trouble !== null)
+        attempts.retryAt ??= now + backoffMs(retry, attempts.trouble.failures);
+      if (obstacle === null && now >= (attempts.retryAt ?? now))
+        void attempt(admin, order, attempts);
+    }
+    const trouble =
+      obstacle === null ? attempts.trouble : { why: obstacle, members: [], failures: 0 };
+    return trouble === null
+      ? { hashes: unknown("the members are computing their hashes") }
+      : { hashes: unknown(trouble.why), hashTrouble: trouble };
   }
 }
 
+async function attempt(admin: Admin, order: HashOrder, attempts: Attempts): Promise<void> {
+  attempts.isRunning = true;
+  attempts.retryAt = null;
+  const result = await askHashes(admin, order);
+  attempts.isRunning = false;
+  if ("why" in result)
+    attempts.trouble = { ...result, failures: (attempts.trouble?.failures ?? 0) + 1 };
+  else attempts.hashes = result;
+}
+
 /** Asks all members at once, since a compaction between two calls makes their hashes incomparable. Never rejects. */
-async function askHashes(admin: Admin, { members, revision }: HashOrder): Promise<Read<Hashes>> {
-  const answers = await Promise.allSettled(members.map((name) => admin.hashKv(name, revision)));
+async function askHashes(
+  admin: Admin,
+  { members, revision }: HashOrder,
+): Promise<Hashes | Failure> {
   const hashes = new Map<string, HistoryHash>();
-  for (const [at, answer] of answers.entries()) {
-    const name = members[at] ?? "";
-    if (answer.status === "fulfilled") hashes.set(name, answer.value);
-    else {
-      const thrown: unknown = answer.reason;
-      return unknown(`${name}: ${thrown instanceof Error ? thrown.message : String(thrown)}`);
-    }
-  }
+  const errors = new Map<string, string>();
+  await Promise.all(
+    members.map(async (name) => {
+      try {
+        hashes.set(name, await admin.hashKv(name, revision));
+      } catch (thrown) {
+        errors.set(name, thrown instanceof Error ? thrown.message : String(thrown));
+      }
+    }),
+  );
+  const failed = members.filter((name) => errors.has(name));
+  const [first] = failed;
+  if (first !== undefined) return { why: `${first}: ${errors.get(first)}`, members: failed };
   const compactRevisions = new Set([...hashes.values()].map((each) => each.compactRevision));
-  return compactRevisions.size > 1 ? unknown("the members were compacting") : known(hashes);
+  return compactRevisions.size > 1 ? { why: "the members were compacting", members: [] } : hashes;
 }

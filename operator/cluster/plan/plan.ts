@@ -43,8 +43,9 @@ import { planForcedDeletion } from "./repair/overdue-pods.ts";
 import { planInheritedMetadata } from "./lifecycle/inherited-metadata.ts";
 import { planCaRotationStart } from "./security/ca-rotation.ts";
 import { planComparisonRecord } from "./repair/comparison.ts";
+import { planReportedComparison } from "./repair/comparison-requests.ts";
 import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
-import { planFencing, planUnfencing } from "./membership/fencing.ts";
+import { planFencing, planFencingOfOutvoted, planUnfencing } from "./membership/fencing.ts";
 import { planFollowedCluster, planSeedAgain } from "./lifecycle/following.ts";
 import { keepingCopies, planDeletedClaims } from "./keep-copies.ts";
 import { planDoubtRecords } from "./kept-claims.ts";
@@ -173,6 +174,8 @@ const ALWAYS: readonly Upkeep[] = [
   },
   { decide: planDoubtRecords, holdsUp: "nothing" },
   { decide: planComparisonRecord, holdsUp: "nothing" },
+  { decide: planFencingOfOutvoted, holdsUp: "nothing" },
+  { decide: planReportedComparison, holdsUp: "nothing" },
   { decide: planDeletedUsers, holdsUp: "nothing" },
   { decide: planPodLabels, holdsUp: "nothing" },
   { decide: planHeldJob, holdsUp: "nothing" },

@@ -15,7 +15,7 @@ import { hasTrait } from "../../api/operations.ts";
 import type { Action, Wait } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { type Operation, finished } from "../model/journal.ts";
-import { isLate, stepMs } from "../model/step.ts";
+import { isLate, stepMs, write } from "../model/step.ts";
 import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
 import { planHibernationStart } from "./lifecycle/hibernation.ts";
 import { planMemberRepair, planReplacementStart } from "./repair/member-repair.ts";
@@ -106,8 +106,11 @@ export function planRepairPreemption(
     planCorruptionRepairStart(view) ??
     planSpaceRepairStart(view) ??
     planReplacementStart(view);
-  const urgentOperation = repair?.kind === "journal" ? repair.document.operation : null;
-  if (urgentOperation == null || subjectOf(urgentOperation) === subjectOf(operation)) return null;
+  if (repair?.kind !== "journal") return null;
+  // A comparison that the repair needs runs alongside this operation.
+  if (repair.document.comparisonRequestedAt !== view.journal.comparisonRequestedAt) return repair;
+  const urgentOperation = repair.document.operation;
+  if (urgentOperation === null || subjectOf(urgentOperation) === subjectOf(operation)) return null;
   const why = `${urgentOperation.type} is more urgent than this operation, which was waiting: ${message}`;
   return interrupt(view, operation, "otherWork", why);
 }
@@ -167,6 +170,10 @@ export function planTurnOfAnother(
   for (const decide of OTHER_WORK) {
     const action = decide(viewAfterEnd);
     if (action?.kind !== "journal") continue;
+    // This operation goes on until the comparison is over, or else it would begin again with a new deadline.
+    const { comparisonRequestedAt } = action.document;
+    if (comparisonRequestedAt !== view.journal.comparisonRequestedAt)
+      return write(view, { comparisonRequestedAt });
     const next = action.document.operation;
     // The write may begin another operation or none, but must not begin the interrupted one again.
     if (next === null || subjectOf(next) !== subjectOf(operation)) return action;

@@ -6,6 +6,7 @@ import type { Reason } from "../../api/conditions.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { findOperation } from "../../api/operations.ts";
 import type { FinishedOperation, Journal, Operation, VolumeMove } from "../model/journal.ts";
+import { reportedDifferences } from "../model/differences.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import type { StatusEvent } from "./new-state.ts";
@@ -28,7 +29,20 @@ export function operationEvents(observed: ObservedState, written: Journal): Stat
     ...ended.map((entry) => outcomeEvent(observed, entry)),
     ...(hasBegun ? [startEvent(observed, operation)] : []),
     ...(begunMove === undefined ? [] : [moveEvent(observed, begunMove)]),
+    ...differenceEvents(observed, written),
   ];
+}
+
+/** Returns a warning for each report of a difference that this write has handled. */
+function differenceEvents(observed: ObservedState, written: Journal): StatusEvent[] {
+  const before = observed.journal?.document.handledDifferences ?? [];
+  return reportedDifferences(observed)
+    .filter(({ id }) => written.handledDifferences?.includes(id) && !before.includes(id))
+    .map(({ message }) => ({
+      type: "Warning",
+      reason: "DifferenceReported",
+      message: `${message}, so the operator compares the members now`,
+    }));
 }
 
 /**

@@ -10,6 +10,7 @@ import { restoreAdvice } from "../model/stored-states.ts";
 import { fenceRefusal } from "../plan/membership/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { decisionWaits } from "../plan/kept-claims.ts";
+import { overdueComparisonWait } from "../plan/repair/comparison-requests.ts";
 import { overduePodsMessage, silentNodesMessage } from "../plan/repair/overdue-pods.ts";
 import { lacksMemory, lacksStorageClass } from "../plan/pod-diagnosis.ts";
 import { bestSurvivor, emptiedMajority, recoveryCommand } from "../plan/repair/quorum-recovery.ts";
@@ -66,7 +67,7 @@ export function problemsOf(
   if (view === null) return actionProblems;
   // Reports voters whose claims are being deleted. It is listed early if it is stalled, and last if it is not.
   const claimsWait = deletedClaimsWait(view);
-  const decisions = decisionWaits(view);
+  const decisions = [...decisionWaits(view), overdueComparisonWait(view) ?? []].flat();
   const seedWait = seedObstacle(view);
   const outOfMemorySlots = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [

@@ -31,6 +31,8 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "operator-14: the last copy": ["evictions", "a single member with a deleted claim"],
   "operator-15, MembersDiffer: an outvoted claim": ["wrong-data", "fences an outvoted member"],
   "operator-16, MembersDiffer: no majority": ["wrong-data", "no majority has the same data"],
+  "operator-17: a backup reports a difference": ["differences", "that a backup has seen"],
+  "operator-17: a comparison before a move": ["differences", "before a move"],
   AwaitEviction: ["guards", "while another one may be getting evicted"],
   AwaitWindow: ["guards", "outside the update window"],
   BackupUnusable: ["guards", "and do not restore it"],
@@ -87,6 +89,7 @@ export const GUARDS: Readonly<Record<string, Test>> = {
 export const REPORTS: readonly string[] = [
   "operator-10",
   "CertificateExpired",
+  "ComparisonFailed",
   "NodeCordoned",
   "NoEffect",
   "NoNodeForVolume",

@@ -57,6 +57,8 @@ export class Judges {
   acknowledged: readonly number[] = [];
   /** The user has deleted the cluster and its data. */
   isGivenUp = false;
+  /** If members do not compare themselves, nobody can know that one is wrong, so it counts for a quorum until it is fenced. */
+  doMembersCompare = true;
 
   readonly #holds: Holds;
   readonly #copies: Copies;
@@ -92,7 +94,7 @@ export class Judges {
         if (lineage.leader === null || disk.index + LAG_MAX < lineage.entries.length) continue;
         const id = idOf(disk);
         const isSound = !this.#world.odd.has(id);
-        if (isSound) this.#wellAt.set(id, now);
+        if (isSound || !this.doMembersCompare) this.#wellAt.set(id, now);
         if (isSound || !isCondemned(this.#world, id)) this.#seemedWellAt.set(id, now);
       }
     }
@@ -158,7 +160,7 @@ export class Judges {
     });
   }
 
-  /** Called when the operator writes its journal: fencing a member must leave a quorum. */
+  /** Called when the operator writes its journal: fencing a member that was not outvoted must leave a quorum. */
   onJournal(journal: Journal, since: number): void {
     const { boot } = journal;
     this.look();
@@ -172,6 +174,9 @@ export class Judges {
       const lineage = this.#world.lineageOf(pod);
       const seat = lineage?.seats.find(({ url }) => isAt(url, pod));
       if (lineage === null || seat === undefined) continue;
+      // Wrong data must not be served or copied, even if a member of the majority has failed since the vote.
+      const isOutvoted = journal.comparison?.mismatch?.outvoted.includes(seat.id) === true;
+      if (isOutvoted && this.#world.odd.has(seat.id)) continue;
       this.#mayLose("fence", { what: `the fence of ${pod}`, lineage, seat, gone: 0, since });
     }
   }

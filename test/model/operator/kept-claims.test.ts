@@ -190,6 +190,8 @@ describe("the daily comparison", () => {
       const { world, time } = sandbox;
       const [odd, damaged] = [claimUidOf(sandbox, "kv-1"), claimUidOf(sandbox, "kv-2")];
       world.odd.add(idOf(sandbox, "kv-1"));
+      // With a fresh copy on one side, nobody is outvoted.
+      diskOf(sandbox, "kv-2").snapshots = 7;
       sandbox.clockAheadMs = DAY_MS;
       await says(sandbox, /^MembersDiffer: .*kv-0 and kv-2 against kv-1.*release this hold/);
       sandbox.clockAheadMs = 0;

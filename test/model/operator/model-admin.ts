@@ -18,7 +18,7 @@ import type {
 import { sleep } from "../../../src/process/time.ts";
 import { ConsensusError, type Lineage, type Running, idOf } from "./consensus.ts";
 import { VERSION } from "./pod-status.ts";
-import { isMuted } from "./soundness.ts";
+import { isMuted, testimonyOf } from "./soundness.ts";
 import { schemeOfUrl } from "./spoken.ts";
 import type { Process, World } from "./world.ts";
 import { SET_ASIDE_BYTES } from "./hindrances.ts";
@@ -223,10 +223,7 @@ export class ModelAdmin implements Admin {
     return this.#call(`hash ${member}`, () => {
       const { disk } = this.#self(member);
       if (disk.isDamaged) throw new Error("a record has a wrong checksum");
-      const { snapshots = 0 } = disk;
-      const hash = this.#world.odd.has(idOf(disk)) ? 2 : 1;
-      const copyId = `${idOf(disk)}${snapshots}`;
-      return { hash, compactRevision: 0, revision, isWitness: snapshots === 0, copyId };
+      return { ...testimonyOf(this.#world, disk), compactRevision: 0, revision };
     });
   }
 

@@ -16,8 +16,7 @@ export async function settled(
   const afterwards = async (sandbox: Sandbox): Promise<void> => {
     await sandbox.time.until("the cluster settles", 10 * MINUTE, () => sandbox.isSettled(replicas));
     const isCompared = (): boolean => sandbox.journal?.comparison !== undefined;
-    if (replicas > 1 && spec.repair?.compareMembers !== "Never")
-      await sandbox.time.until("the members are compared", MINUTE, isCompared);
+    if (replicas > 1) await sandbox.time.until("the members are compared", MINUTE, isCompared);
     sandbox.actions.length = 0;
     await act(sandbox);
   };

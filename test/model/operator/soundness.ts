@@ -27,6 +27,16 @@ export function inherit({ odd }: World, disk: Disk, from: string): void {
   else odd.delete(idOf(disk));
 }
 
+/** What a member answers when it is asked for its hash. */
+export function testimonyOf(
+  { odd }: World,
+  disk: Disk,
+): { hash: number; isWitness: boolean; copyId: string } {
+  const { snapshots = 0 } = disk;
+  const id = idOf(disk);
+  return { hash: odd.has(id) ? 2 : 1, isWitness: snapshots === 0, copyId: `${id}${snapshots}` };
+}
+
 /** Any alarm stops writes. */
 export function refusesWrites({ alarms }: World): boolean {
   return alarms.size > 0;

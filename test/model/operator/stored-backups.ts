@@ -2,12 +2,17 @@
  * Runs the Jobs that create and delete backups, and models their store. Jobs can fail or be killed, and a retry completes the
  * work.
  */
-import { QUORATE_BACKUP } from "../../../operator/kube/resources.ts";
+import { CONFIG_MAP, QUORATE_BACKUP } from "../../../operator/kube/resources.ts";
 import type { QuorateBackup } from "../../../operator/api/gen/types.ts";
 import type { BackupResult, TransferResult } from "../../../src/backup/transfer/result.ts";
 import { GIVE_UP_ANNOTATION } from "../../../operator/backup/names.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
-import type { Lineage } from "./consensus.ts";
+import type { ConfigMap } from "../../../operator/cluster/model/kube-types.ts";
+import { type Vote, vote } from "../../../src/backup/transfer/comparison.ts";
+import type { RecordedWitnesses } from "../../../src/backup/transfer/recorded-witnesses.ts";
+import { timeText } from "../../../src/base/time-text.ts";
+import { type Lineage, type Running, idOf } from "./consensus.ts";
+import { testimonyOf } from "./soundness.ts";
 import { dueJobs, endJob, flagOf } from "./jobs.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { VERSION } from "./pod-status.ts";
@@ -145,6 +150,11 @@ export class StoredBackups {
       );
       return { kind: "failure", reason: "ClusterUnavailable", message: "no member answers" };
     }
+    const { agreeing, isConfirmed, differing } = this.#compare(job, lineage);
+    if (isConfirmed && agreeing.some(({ disk }) => world.odd.has(idOf(disk))))
+      this.onBreach(`the Job ${job.metadata.name} has confirmed wrong data`);
+    const time = timeText(this.#sandbox.time.wall());
+    const members = differing.map(({ pod }) => pod);
     const taken = {
       kind: "backup",
       uri: `s3://b/${uid}`,
@@ -157,7 +167,8 @@ export class StoredBackups {
       storedBytes: 1,
       sha256: "a".repeat(64),
       verified: true,
-      confirmed: world.running(lineage).length > 1,
+      confirmed: isConfirmed,
+      ...(members.length === 0 ? {} : { difference: { time, members } }),
       seconds: 1,
     } as const;
     const snapshot = { writes: lineage.writes, password: world.rootPassword };
@@ -165,6 +176,26 @@ export class StoredBackups {
     this.#stored.set(uid, { ...snapshot, result });
     this.#unexpired.set(uid, { ...snapshot, result });
     return result;
+  }
+
+  /** Votes as a Job does, with the record of witnesses that its pod mounts. */
+  #compare(job: Job, lineage: Lineage): Vote<Running> {
+    const { world, api } = this.#sandbox;
+    const mounted = job.spec.template.spec.volumes?.find((each) => each.configMap)?.configMap;
+    const ref = { namespace: job.metadata.namespace ?? "", name: mounted?.name ?? "" };
+    const { data } = (api.store.get(CONFIG_MAP, ref) as ConfigMap | null) ?? {};
+    const recorded = JSON.parse(
+      data?.[mounted?.items?.[0]?.key ?? ""] ?? "{}",
+    ) as RecordedWitnesses;
+    const voters = lineage.seats.filter(({ learner }) => !learner).map(({ id }) => id);
+    const testimonies = world
+      .running(lineage)
+      .filter(({ disk }) => voters.includes(idOf(disk)))
+      .map((member) => {
+        const { hash, isWitness, copyId } = testimonyOf(world, member.disk);
+        return { id: member, hash, isWitness: isWitness || recorded[idOf(member.disk)] === copyId };
+      });
+    return vote(testimonies, voters.length);
   }
 
   /** Whether a running member serves one of the Job's endpoints. */

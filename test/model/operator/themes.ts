@@ -7,6 +7,7 @@ import type { Sandbox } from "./sandbox.ts";
 import { backups } from "./theme-backups.ts";
 import { builds } from "./theme-builds.ts";
 import { corruption } from "./theme-corruption.ts";
+import { differences } from "./theme-differences.ts";
 import { drains } from "./theme-drains.ts";
 import { ENVIRONMENT_THEMES, PAIR_THEMES } from "./theme-environments.ts";
 import { logins, namedLogins, passwords } from "./theme-logins.ts";
@@ -127,6 +128,7 @@ export function themeNamed(name: string): Theme {
     trust,
     users,
     standby,
+    differences,
     history,
   ].find((theme) => theme.name === name);
   if (found === undefined) throw new Error(`there is no theme ${name}`);

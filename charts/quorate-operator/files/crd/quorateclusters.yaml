@@ -982,7 +982,7 @@ spec:
                       enum:
                         - Daily
                         - Never
-                      description: "How often the operator compares the hashes of the members' data: Daily or Never. Defaults to Daily. Each member reads its whole database for that. A mismatch stops no writes, but the operator deletes no volume and adds no member until you decide."
+                      description: "How often the operator compares the hashes of the members' data as a routine: Daily or Never. Defaults to Daily. Each member reads its whole database for that. With either value, the operator also compares them after a member has joined, before a healthy member leaves, and when a backup has seen a difference."
                     onQuorumLoss:
                       type: string
                       enum:
@@ -2252,6 +2252,26 @@ spec:
                             description: Whether an earlier state of that cluster was dismissed.
                         description: The last state of another cluster.
                       description: Other clusters that have data in the same directory, which this cluster did not get. See the HistoryLeftBehind condition of the QuorateCluster.
+                    difference:
+                      type: object
+                      required:
+                        - time
+                        - members
+                      properties:
+                        time:
+                          type: string
+                          format: date-time
+                          description: When the difference was seen.
+                        members:
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          maxItems: 32
+                          items:
+                            type: string
+                            maxLength: 253
+                            description: Name of a member.
+                          description: The members whose data was not the most common.
+                      description: Set if the members had different data when one of them was chosen for a snapshot. The operator then compares them at once.
                     message:
                       type: string
                       maxLength: 32768

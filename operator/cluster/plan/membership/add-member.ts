@@ -36,6 +36,7 @@ import { REMEDIES } from "../../model/remedies.ts";
 import type { Exit } from "../../model/exit.ts";
 import { isMoveWanted } from "../../model/proven-volumes.ts";
 import { holdOf, mismatchOf } from "../../model/doubts.ts";
+import { awaitFenceOfOutvoted } from "./fencing.ts";
 import { deleteEmptyClaim, deleteMemberClaim, isClaimKept } from "../claim-deletion.ts";
 import { awaitDecision, keptClaimWait, mismatchWait } from "../kept-claims.ts";
 import { corruptAlarms } from "../repair/comparison.ts";
@@ -216,7 +217,7 @@ function awaitAgreement(view: ClusterView): Action | null {
         "AwaitAlarms",
         "no member joins until the data of the members has been compared for the alarm CORRUPT",
       )
-    : null;
+    : awaitFenceOfOutvoted(view);
 }
 
 /** Returns the next step for the learner `id`: issue its ticket, wait until it has started and caught up, and promote it. */

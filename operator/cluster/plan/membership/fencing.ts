@@ -5,7 +5,8 @@
  * The operator does this by setting `fencedByUser` in the member's boot file. If the member is replaced, it gets a new boot file
  * without the field.
  */
-import type { Action } from "../../model/action.ts";
+import { hasTrait } from "../../../api/operations.ts";
+import { type Action, type Wait, wait } from "../../model/action.ts";
 import { doubtOf } from "../../model/doubts.ts";
 import { withBootFile } from "../../model/journal.ts";
 import { write } from "../../model/step.ts";
@@ -34,16 +35,31 @@ export function fencedMembers(annotations: Readonly<Record<string, string>> = {}
  */
 export function planFencing(view: ClusterView): Action | null {
   const name = membersToFence(view).find((each) => reasonNotToFence(view, each) === null);
-  return name === undefined ? planFencingOfOutvoted(view) : fenceMember(view, name);
+  return name === undefined ? null : fenceMember(view, name);
 }
 
 /**
- * Fences a member that was outvoted under the alarm CORRUPT. The majority that has outvoted it is a quorum. The fence does not
+ * Fences a member that was outvoted, also during an operation. The majority that has outvoted it is a quorum. The fence does not
  * wait if one of that majority has failed since, because the outvoted member may lead, and would send its data to that member.
  */
 export function planFencingOfOutvoted(view: ClusterView): Action | null {
+  // A recovery may continue with this member's data.
+  if (hasTrait(view.journal.operation, "discardsDisks")) return null;
   const name = outvotedMembers(view).find((each) => !isFencedByUser(view.journal, each));
   return name === undefined ? null : fenceMember(view, name);
+}
+
+/** Returns a wait while an outvoted member has yet to notice its fence. Until then, it may lead, and send its data to others. */
+export function awaitFenceOfOutvoted(view: ClusterView): Wait | null {
+  const serving = view.slots.find(
+    (slot) => slot.member !== null && slot.state !== null && doubtOf(view, slot)?.isFenced === true,
+  );
+  return serving === undefined
+    ? null
+    : wait(
+        "AwaitMembers",
+        `${serving.name} differs from the majority, and has not stopped serving yet`,
+      );
 }
 
 /** Without a member list, a member that is fenced already still counts. */

@@ -21,6 +21,7 @@ import { begin, write } from "../../model/step.ts";
 import { mayBlockReplacementPod } from "../../model/surge.ts";
 import { isPartlyReplaced } from "./abandoned-replacement.ts";
 import { planAnnouncement } from "./add-member.ts";
+import { awaitComparison } from "../repair/comparison-requests.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
 import {
   type MemberSlot,
@@ -134,7 +135,8 @@ export function planScaling(view: ClusterView): Action | null {
   if (spec.replicas > journal.size) return write(view, { size: journal.size + 1 });
   const highestSlot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
   if (highestSlot === undefined || mustStay(view, highestSlot)) return null;
-  return beginRemoval(view, highestSlot);
+  const isVoter = highestSlot.member?.isLearner === false;
+  return (isVoter ? awaitComparison(view) : null) ?? beginRemoval(view, highestSlot);
 }
 
 /** Whether the slot with the highest ordinal must stay for now, although there are more pods than the spec asks for. */

@@ -1,10 +1,14 @@
 /**
- * Compares the members' data: once a day, and for the alarm CORRUPT. The members compute their hashes in the background
- * (`observe/hashing.ts`), and `planComparisonRecord` writes the result into the journal, from which all other decisions read it.
- * The daily comparison is no operation, so it holds up nothing.
+ * Compares the members' data. The members compute their hashes in the background (`observe/hashing.ts`), and
+ * `planComparisonRecord` writes the result into the journal, from which all other decisions read it. There are three occasions:
+ *
+ * - "repair": the operation RepairCorruption handles the alarm CORRUPT.
+ * - "urgent": the journal has a request (`comparison-requests.ts`), or a mismatch has been seen only once.
+ * - "routine": a day has passed, or a member was not in the last comparison. This waits for a cluster at rest, and holds up nothing.
  */
 import type { Backoff } from "../../../../src/base/backoff.ts";
 import { compareHashes } from "../../../../src/base/witnesses.ts";
+import { hasTrait } from "../../../api/operations.ts";
 import { digestOf } from "../../../base/digest.ts";
 import type { RaisedAlarm } from "../../../members/port.ts";
 import type { Action } from "../../model/action.ts";
@@ -16,7 +20,9 @@ import {
   holdOf,
   idOfMismatch,
   membersAmong,
+  isDisputed,
   isSetAside,
+  lastComparison,
   newDoubt,
   taskUidsOf,
 } from "../../model/doubts.ts";
@@ -25,12 +31,19 @@ import { isFreeze } from "../../model/freeze.ts";
 import { valueOf } from "../../model/observed-state.ts";
 import { isOnDeletedClaim } from "../../model/safe-copies.ts";
 import { write } from "../../model/step.ts";
+import { runningVoters } from "./comparison-requests.ts";
 import { needsReplacement } from "./member-repair.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
-const DAILY_RETRY: Backoff = { firstMs: 60_000, longestMs: DAY_MS };
-/** The cluster takes no writes during a repair. */
-const REPAIR_RETRY: Backoff = { firstMs: 2_000, longestMs: 60_000 };
+
+type Occasion = "repair" | "urgent" | "routine";
+
+const RETRIES: Readonly<Record<Occasion, Backoff>> = {
+  // The cluster takes no writes during a repair.
+  repair: { firstMs: 2_000, longestMs: 60_000 },
+  urgent: { firstMs: 2_000, longestMs: 600_000 },
+  routine: { firstMs: 60_000, longestMs: DAY_MS },
+};
 
 /**
  * Returns the CORRUPT alarms that are about the data. A frozen cluster also has a CORRUPT alarm, because that is how the freeze
@@ -39,11 +52,6 @@ const REPAIR_RETRY: Backoff = { firstMs: 2_000, longestMs: 60_000 };
 export function corruptAlarms(view: ClusterView): readonly RaisedAlarm[] {
   const raised = valueOf(view.observed.alarms) ?? [];
   return raised.filter((each) => each.alarm === "CORRUPT" && !isFreeze(each));
-}
-
-/** Returns the last comparison, unless it was about the data before a restore or a recovery. */
-function lastComparison({ journal: { comparison, clusterId } }: ClusterView): Comparison | null {
-  return comparison !== undefined && comparison.clusterId === clusterId ? comparison : null;
 }
 
 /** Returns the comparison for the running repair, or null if there is none yet, or an alarm was raised after it. */
@@ -65,19 +73,19 @@ export function hashOrderOf(view: ClusterView): HashOrder | null {
   const { journal, memberList, observed } = view;
   if (memberList === null || !observed.alarms.known || observed.cluster.spec.paused === true)
     return null;
-  const isRepair = isRepairing(view);
-  if (isRepair ? comparisonOfRepair(view) !== null : !isDailyComparisonDue(view)) return null;
-  const slots = view.slots.filter((slot) => hasDataToCompare(view, slot));
-  const silent = slots.find(({ state }) => state === null);
-  const silence =
-    silent === undefined
-      ? null
-      : `${silent.name} does not answer, and all members must be compared`;
+  const occasion = occasionOf(view);
+  if (occasion === null) return null;
+  // Once members are known to differ, an agreement among some of them settles nothing.
+  const slots =
+    occasion === "urgent" && !isDisputed(view)
+      ? runningVoters(view)
+      : view.slots.filter((slot) => hasDataToCompare(view, slot));
   return {
     key: digestOf([
       journal.clusterId,
       journal.comparison?.count,
-      isRepair && [
+      journal.comparisonRequestedAt,
+      occasion === "repair" && [
         journal.operation?.id,
         corruptAlarms(view)
           .map(({ memberId }) => memberId)
@@ -87,17 +95,36 @@ export function hashOrderOf(view: ClusterView): HashOrder | null {
     ]),
     members: slots.map(({ name }) => name),
     revision: Math.min(...slots.map(({ state }) => state?.revision ?? 0)),
-    obstacle: silence ?? (isRepair || isQuiet(view) ? null : "the cluster is not at rest"),
-    retry: isRepair ? REPAIR_RETRY : DAILY_RETRY,
+    obstacle: obstacleOf(view, occasion, slots),
+    retry: RETRIES[occasion],
   };
 }
 
-function isDailyComparisonDue(view: ClusterView): boolean {
-  const { spec, voters, observed } = view;
-  if (spec.repair.compareMembers === "Never" || voters.length < 2) return false;
+/** Returns why a comparison is due, or null if none is. */
+function occasionOf(view: ClusterView): Occasion | null {
+  const { journal, spec, voters, observed } = view;
+  if (isRepairing(view)) return comparisonOfRepair(view) === null ? "repair" : null;
+  if (voters.length < 2 || hasTrait(journal.operation, "startsOrStops")) return null;
   const last = lastComparison(view);
-  if (last === null || last.mismatch?.isConfirmed === false) return true;
-  return Math.abs(observed.now - Date.parse(last.at)) >= DAY_MS;
+  if (journal.comparisonRequestedAt !== undefined || last?.mismatch?.isConfirmed === false)
+    return "urgent";
+  // A new member becomes a witness only by a comparison. If it has copied wrong data, the others can still show that now.
+  if (last === null || voters.some(({ id }) => last.members?.includes(id) !== true))
+    return "routine";
+  const isDaily = spec.repair.compareMembers !== "Never" || isDisputed(view);
+  return isDaily && Math.abs(observed.now - Date.parse(last.at)) >= DAY_MS ? "routine" : null;
+}
+
+function obstacleOf(
+  view: ClusterView,
+  occasion: Occasion,
+  slots: readonly MemberSlot[],
+): string | null {
+  const silent = slots.find(({ state }) => state === null);
+  if (silent !== undefined)
+    return `${silent.name} does not answer, and all members must be compared`;
+  if (slots.length === 0) return "no member answers";
+  return occasion === "routine" && !isQuiet(view) ? "the cluster is not at rest" : null;
 }
 
 /** Whether all members are there and healthy, and run one version, so that they can all agree and the load harms nothing. */
@@ -132,9 +159,8 @@ export function planComparisonRecord(view: ClusterView): Action | null {
   for (const slot of view.slots.filter(({ name }) => hashes.has(name))) {
     const doubt = doubtOf(view, slot);
     if (mismatch?.isConfirmed === true && mismatch.outvoted.includes(slot.member?.id ?? "")) {
-      // Under the alarm, the others can take writes again only once this member has stopped serving.
-      const fence = isRepairing(view) ? ({ isFenced: true } as const) : {};
-      changes.set(claimUidOf(slot), { ...(doubt ?? newDoubt(view, slot, "differs")), ...fence });
+      const known = doubt ?? newDoubt(view, slot, "differs");
+      changes.set(claimUidOf(slot), { ...known, isFenced: true });
     } else if (mismatch === undefined && doubt?.reason === "differs")
       changes.set(claimUidOf(slot), null);
   }
@@ -145,7 +171,12 @@ export function planComparisonRecord(view: ClusterView): Action | null {
     for (const slot of side)
       changes.set(claimUidOf(slot), doubtOf(view, slot) ?? newDoubt(view, slot, "differs"));
   }
-  return write(view, { comparison, doubts: doubtsWith(view, changes) });
+  return write(view, {
+    comparison,
+    doubts: doubtsWith(view, changes),
+    // The request stays for the comparison that checks a new mismatch.
+    ...(mismatch?.isConfirmed === false ? {} : { comparisonRequestedAt: undefined }),
+  });
 }
 
 function buildComparison(view: ClusterView, hashes: Hashes): Comparison {
@@ -163,6 +194,8 @@ function buildComparison(view: ClusterView, hashes: Hashes): Comparison {
     count: (journal.comparison?.count ?? 0) + 1,
     at: new Date(observed.now).toISOString(),
     clusterId: journal.clusterId,
+    members: testimonies.map(({ id }) => id),
+    ...(journal.comparisonRequestedAt === undefined ? {} : { wasRequested: true }),
     witnesses:
       verdict.kind === "equal" && verdict.isUnanimous
         ? Object.fromEntries(testimonies.map(({ id, copyId }) => [id, copyId]))
@@ -175,7 +208,7 @@ function buildComparison(view: ClusterView, hashes: Hashes): Comparison {
     groups: groups.map((group) => group.map(({ id }) => id)),
     outvoted: verdict.kind === "minority" ? verdict.divergent : [],
     // With the alarm, the members have seen the mismatch first.
-    isConfirmed: isRepairing(view) || last?.mismatch !== undefined,
+    isConfirmed: isRepairing(view) || isDisputed(view),
     earlierTasks: taskUidsOf(view),
   };
   // A task that answers the status stays valid when the next comparison finds the same.

@@ -17,7 +17,7 @@ import type { ClusterView } from "../../model/cluster-view.ts";
 import { doubtOf } from "../../model/doubts.ts";
 import type { Operation } from "../../model/journal.ts";
 import type { Exit } from "../../model/exit.ts";
-import { planFencingOfOutvoted } from "../membership/fencing.ts";
+import { awaitFenceOfOutvoted } from "../membership/fencing.ts";
 import { comparisonOfRepair, corruptAlarms } from "./comparison.ts";
 import { planReplacementStart } from "./member-repair.ts";
 
@@ -73,14 +73,8 @@ export function planCorruptionRepairStep(
   if (mismatch?.outvoted.length === 0)
     return finish(view, "Failed", "the members have different data, and no side has a majority");
   const fenced = view.slots.filter((slot) => doubtOf(view, slot)?.isFenced === true);
-  const fencing = planFencingOfOutvoted(view);
+  const fencing = awaitFenceOfOutvoted(view);
   if (fencing !== null) return fencing;
-  const serving = fenced.find(({ state }) => state !== null);
-  if (serving !== undefined)
-    return wait(
-      "AwaitMembers",
-      `${serving.name} differs from the majority, and has not stopped serving yet`,
-    );
   if (alarm !== undefined) return during("Acquit", { kind: "disarm", alarm });
   const names = fenced.map(({ name }) => name).join(" and ");
   return finish(

@@ -37,13 +37,20 @@ import { claimUidOf, doubtOf, doubtsWith, isSetAside, newDoubt } from "../../mod
 import type { Doubt } from "../../model/findings.ts";
 import { isClaimKept } from "../claim-deletion.ts";
 import { awaitDecision } from "../kept-claims.ts";
+import { awaitComparison, failsToHash } from "./comparison-requests.ts";
 
 /** Failed restarts of a container before its member is replaced. */
 const FAILURES_MIN = 3;
 
 export function planMemberRepair(view: ClusterView): Action | null {
   if (view.spec.repair.mode === "Manual") return null;
-  return planReplacementStart(view) ?? planPodRecreationStart(view) ?? planKeptMember(view);
+  const replacement = planReplacementStart(view);
+  // A member that is down waits for no comparison, not even for that of another member's replacement.
+  const isComparing =
+    replacement?.kind === "wait" &&
+    ["AwaitHashes", "ComparisonFailed"].includes(replacement.reason);
+  if (isComparing) return planPodRecreationStart(view) ?? replacement;
+  return replacement ?? planPodRecreationStart(view) ?? planKeptMember(view);
 }
 
 /** Waits for a person if a member that is down or must be replaced has a claim that stays. */
@@ -90,8 +97,9 @@ export function planReplacementStart(view: ClusterView): Action | null {
 }
 
 /**
- * Begins to replace a member. If that member still works, this first adds a surge member. The caller calls again once the surge
- * member votes. `task` is the UID of the QuorateTask that asks for this, if there is one. Waits if the claim must stay.
+ * Begins to replace a member. If that member still works, this first compares the members, and adds a surge member. The caller
+ * calls again after each of those. `task` is the UID of the QuorateTask that asks for this, if there is one. Waits if the claim
+ * must stay.
  */
 export function beginReplacement(
   view: ClusterView,
@@ -102,8 +110,10 @@ export function beginReplacement(
   const decision = isClaimKept(view, slot) ? awaitDecision(view, slot) : null;
   if (decision !== null) return decision;
   const hasData = reason === "Asked" || reason === "ClaimDeleted";
-  const surge = hasData && mayServe(view, slot) ? beginSurge(view) : null;
-  if (surge !== null) return surge;
+  if (hasData && mayServe(view, slot)) {
+    const preparation = (isAiling(view, slot) ? null : awaitComparison(view)) ?? beginSurge(view);
+    if (preparation !== null) return preparation;
+  }
   return begin(
     view,
     {
@@ -118,6 +128,11 @@ export function beginReplacement(
     {},
     task,
   );
+}
+
+/** Whether the member serves, but its disk is slow or cannot be read in full. Its replacement is then a repair. */
+export function isAiling(view: ClusterView, slot: MemberSlot): boolean {
+  return slot.isImpaired || failsToHash(view, slot);
 }
 
 /** Records that a task gives up the present data of a claim that is in doubt, and begins to replace its member. */

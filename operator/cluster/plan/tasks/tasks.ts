@@ -32,7 +32,7 @@ import { beginQuorumRecovery } from "../repair/quorum-recovery.ts";
 import { awaitReplacement } from "../../model/safe-copies.ts";
 import { isClaimKept } from "../claim-deletion.ts";
 import { awaitDecision, seedDataWait } from "../kept-claims.ts";
-import { beginGivingUp, beginReplacement } from "../repair/member-repair.ts";
+import { beginGivingUp, beginReplacement, isAiling } from "../repair/member-repair.ts";
 import { restoreInPlace, describeRestoreProgress } from "../restore/restore.ts";
 import { withArchiveDefaults } from "../restore/restore-source.ts";
 import {
@@ -185,7 +185,7 @@ export function planRecoveryTask(view: ClusterView): Action | null {
 }
 
 /**
- * Begins a requested replacement if the member does not answer, is impaired, or has a claim that is kept. Such a replacement
+ * Begins a requested replacement if the member does not answer, is ailing, or has a claim that is kept. Such a replacement
  * goes before other tasks, repairs, and rollouts, because they may be waiting for this member.
  */
 export function planUrgentReplacement(view: ClusterView): Action | null {
@@ -199,7 +199,7 @@ export function planUrgentReplacement(view: ClusterView): Action | null {
     const decision = mayGo ? planDecision(view, task, slot) : null;
     if (decision !== null) return decision;
     if (slot.member === null) continue;
-    const isUrgent = slot.boot === null || slot.isImpaired;
+    const isUrgent = slot.boot === null || isAiling(view, slot);
     if (!isUrgent) continue;
     if (canRemove(view, slot) && awaitReplacement(view, slot) === null)
       return beginReplacement(view, slot, "Asked", metadata.uid ?? "");

@@ -1,7 +1,7 @@
 /**
  * Runs the task `moveVolumes`, which replaces the members on outdated volumes one at a time. A volume is outdated if it does not
  * match `spec.storage` and cannot be changed in place. The move is not an operation itself, so repairs continue between its
- * steps. An old volume is deleted only while all members are healthy.
+ * steps. An old volume is deleted only while all members are healthy, and have just had the same data.
  *
  * A surge member on a new volume joins first, and proves that the new settings work. Until then (`awaitsProof`), the
  * StatefulSet's claim template keeps the earlier settings. Messages call the surge member the "additional member".
@@ -32,6 +32,7 @@ import { askedQuota } from "../../model/quota.ts";
 import { REMEDIES } from "../../model/remedies.ts";
 import { STEP_MS, endTask, write } from "../../model/step.ts";
 import { isSurge, withSurge } from "../../model/surge.ts";
+import { awaitComparison } from "../repair/comparison-requests.ts";
 import { beginReplacement } from "../repair/member-repair.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
 import { describePod, unscheduledOf } from "../pod-diagnosis.ts";
@@ -61,6 +62,8 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
   const failure =
     excessDataText(view) ?? retainedClaimText(view) ?? lessSpreadText(view, volumeMove);
   if (failure !== null) return end(view, move, "Failed", `nothing was changed, because ${failure}`);
+  const comparison = awaitComparison(view);
+  if (comparison !== null) return comparison;
   // The move begins. The journal gets the surge member, and the StorageClass that the members are leaving.
   const formerClass = onOutdatedVolumes(view)[0]?.claim?.spec?.storageClassName ?? "";
   return write(view, { ...withSurge(view, { formerClass }), volumeMove });
