@@ -16,6 +16,7 @@ import { NO_MEMBER, type HardState, type Index, type Term } from "../../src/raft
 import { Wal } from "../../src/wal/wal.ts";
 import { type Bootstrap, bootstrap, findPeers } from "./bootstrap.ts";
 import { type ForceOptions, forceNew, recordForceFlag } from "./force-new.ts";
+import { refuseLoneMember } from "./lone-member.ts";
 import { readForceRequest } from "./force-request.ts";
 import { throwAsTooEarly, TooEarlyError } from "../storage/too-early.ts";
 import { systemRandom } from "../runtime/random.ts";
@@ -274,6 +275,7 @@ async function openExisting(attempt: Attempt): Promise<OpenedCore> {
   dataDir.dropUnusedStores();
   const data = await openLogAndStore(attempt, identity);
   const { wal, machine } = data;
+  if (options.force === null) refuseLoneMember(options.config, machine, wal.lastIndex());
   const hardState = await alignLogWithStore(wal, { ...data.hardState, ...savedVote }, machine);
   if (rebuildRequest !== null) {
     endRebuildRequest(dataDir);

@@ -9,15 +9,7 @@
  * 3. Create `ETCD_BLOCKER`, which makes etcd fail to start. Put etcd's files in place, and move Quorate's files to the directory
  *    that `REVERTING` names. Delete the blocker, then `REVERTING`. Each part can be repeated, even after etcd has started.
  */
-import {
-  existsSync,
-  lchownSync,
-  lstatSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
@@ -54,7 +46,6 @@ const KEPT_PREFIX = "kept-quorate";
 export async function revert(config: Config, signal: AbortSignal): Promise<string> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
   await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(() => giveToOwner(dataDir));
   let keptName = dataDir.readText("REVERTING")?.trim() ?? null;
   // If `REVERTING` exists, an earlier attempt has completed step 2, and only step 3 is left.
   if (keptName !== null) cleanup.adopt(await takeLock(dataDir), (lock) => lock.close());
@@ -113,7 +104,6 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   const [name, bytes] = buildSnapFile(position, self);
   await replaceFile(join(newSnap, name), (file) => file.writeFile(bytes));
   await replaceFile(join(newWal, FIRST_WAL_FILE), (file) => file.writeFile(buildWalFile(position)));
-  giveToOwner(dataDir);
 }
 
 /** Step 3: puts etcd's files in place, and moves Quorate's files into directories named `keptName`. */
@@ -151,31 +141,6 @@ function finish(dataDir: DataDir, keptName: string): void {
 function dropNewFiles({ member, wal }: DataDir): void {
   for (const directory of [member, wal])
     rmSync(join(directory, NEW_FILES), { recursive: true, force: true });
-}
-
-/**
- * If the command runs as root, gives the files that it has created to the owner of the member's directory. etcd usually runs as
- * that owner, and so does Quorate if it is started again after a failed command.
- */
-function giveToOwner({ member, wal }: DataDir): void {
-  const owner = process.getuid?.() === 0 ? statSync(member, { throwIfNoEntry: false }) : undefined;
-  if (owner === undefined || owner.uid === 0) return;
-  const giveRecursively = (directory: string, isSelected: (name: string) => boolean): void => {
-    const names = existsSync(directory) ? readdirSync(directory).filter(isSelected) : [];
-    for (const name of names) {
-      const path = join(directory, name);
-      const stats = lstatSync(path, { throwIfNoEntry: false });
-      if (stats?.uid === 0) lchownSync(path, owner.uid, owner.gid);
-      if (stats?.isDirectory() === true) giveRecursively(path, () => true);
-    }
-  };
-  const isCreatedByRevert = (name: string): boolean =>
-    name === NEW_FILES || name.startsWith(KEPT_PREFIX);
-  giveRecursively(
-    member,
-    (name) => isCreatedByRevert(name) || (MEMBER_ENTRY.test(name) && name !== "wal"),
-  );
-  giveRecursively(wal, (name) => isCreatedByRevert(name) || LOG_FILE.test(name));
 }
 
 /** Returns this member's record. Throws "configuration" unless it is the only member of the cluster. */

@@ -6,7 +6,7 @@
  */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { type FileHandle, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Continuation, SegmentChain } from "../../../src/archive/chain.ts";
 import {
@@ -42,6 +42,8 @@ export class ArchivedLog {
   readonly #tail: Continuation | null;
   readonly #base: Base;
   readonly #io: CommandIo;
+  /** The segments that `openSegments` has opened, by path. */
+  readonly #handles = new Map<string, FileHandle>();
   /** The last entry to apply. If the target is a revision, the restore may end earlier, at the entry that reaches it. */
   readonly lastIndex: number;
   /** Whether the revision rose between the marks on either side of the target, which shows that the cluster still took writes. */
@@ -111,6 +113,15 @@ export class ArchivedLog {
     this.digest = createHash("sha256").update(end).digest();
   }
 
+  /** Opens the needed segments, so that `parts` needs no permission to read them. */
+  async openSegments(): Promise<void> {
+    for (const { path } of this.#files) this.#handles.set(path, await open(path));
+  }
+
+  async close(): Promise<void> {
+    for (const handle of this.#handles.values()) await handle.close();
+  }
+
   /**
    * Yields the entries and marks after the snapshot, one segment at a time. The last segment may have more entries than are
    * needed.
@@ -119,7 +130,7 @@ export class ArchivedLog {
     const chain = new SegmentChain(this.#base.index, this.#base.term);
     using progress = new Progress(this.#io, "applying the log", bytesOf(this.#files));
     for (const file of this.#files) {
-      yield chain.add(await readSegment(file.path));
+      yield chain.add(await readSegment(file.path, this.#handles.get(file.path)));
       progress.add(file.bytes);
     }
     if (this.#tail !== null) yield this.#tail;
@@ -168,9 +179,9 @@ function filesAfter(
   );
 }
 
-async function readSegment(path: string): Promise<Segment> {
+async function readSegment(path: string, handle?: FileHandle): Promise<Segment> {
   try {
-    return decodeSegment(await readFile(path));
+    return decodeSegment(await readFile(handle ?? path));
   } catch (error) {
     throw withPath(path, error);
   }

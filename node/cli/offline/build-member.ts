@@ -5,6 +5,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
+import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
 import { markOriginal } from "../../storage/origin.ts";
 import {
@@ -23,6 +24,8 @@ export interface MemberSource {
   readonly digest: Buffer;
   /** The format in which `fill` writes the store. Format 1 keeps all records in LevelDB, and format 2 also has value files. */
   readonly storeFormat: StoreFormat;
+  /** Prepares for a `fill` by another user, who may be unable to open the source's files, or those of this program. */
+  prepareForOtherUser?(): Promise<void>;
   /** Fills the empty store in `path` with the old cluster's data. */
   fill(path: string): Promise<OldCluster>;
   close(): Promise<void>;
@@ -34,13 +37,31 @@ type PlanCluster = (old: OldCluster) => {
   readonly raise: Raise | null;
 };
 
+interface BuiltMember {
+  readonly revision: number;
+  readonly identity: Identity;
+}
+
 /** Creates the data directory. After an error, deletes everything that it has created. */
 export async function buildMember(
   source: MemberSource,
   config: Config,
   planCluster: PlanCluster,
-): Promise<{ readonly revision: number; readonly identity: Identity }> {
+): Promise<BuiltMember> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
+  return await asOwner(
+    dataDir,
+    () => build(dataDir, source, config, planCluster),
+    async () => await source.prepareForOtherUser?.(),
+  );
+}
+
+async function build(
+  dataDir: DataDir,
+  source: MemberSource,
+  config: Config,
+  planCluster: PlanCluster,
+): Promise<BuiltMember> {
   // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below.
   // `interruptedWalDir` is null if no restore was interrupted.
   const interruptedWalDir = unfinishedRestoreWalDir(dataDir);

@@ -12,6 +12,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
+import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
@@ -45,7 +46,7 @@ export class DirectorySource implements MemberSource {
     dataDir.checkFormat();
     throwIfIncomplete(dataDir);
     requireSingleMember(config);
-    const lock = await takeLock(dataDir);
+    const lock = await asOwner(dataDir, () => takeLock(dataDir));
     try {
       return new DirectorySource(dataDir, io, config, () => lock.close());
     } catch (error) {

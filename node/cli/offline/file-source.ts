@@ -56,6 +56,7 @@ export class FileSource implements MemberSource {
   readonly storeFormat: StoreFormat;
   readonly #file: SnapshotFile;
   readonly #options: FileSourceOptions;
+  #needsCheck: boolean;
 
   static async open(path: string, options: FileSourceOptions): Promise<FileSource> {
     const file = await SnapshotFile.open(path);
@@ -72,12 +73,19 @@ export class FileSource implements MemberSource {
   private constructor(file: SnapshotFile, digest: Buffer, options: FileSourceOptions) {
     this.#file = file;
     this.#options = options;
+    this.#needsCheck = !options.skipHashCheck;
     this.digest = digest;
     this.storeFormat = formatOfNewStore(options.config);
   }
 
+  /** Compares the checksum now, because the thread for that loads its script when it starts. */
+  async prepareForOtherUser(): Promise<void> {
+    if (this.#needsCheck) await this.#file.checkDigest(this.#options.io, "required");
+    this.#needsCheck = false;
+  }
+
   async fill(path: string): Promise<OldCluster> {
-    const { config, follow, io, skipHashCheck } = this.#options;
+    const { config, follow, io } = this.#options;
     // The store ends just before a new cluster's first entry, so that the log begins as it does without a restore.
     const [index, term] = [BOOTSTRAP_INDEX - 1, BOOTSTRAP_TERM - 1];
     await using store = await openNewStore(path, config);
@@ -86,7 +94,9 @@ export class FileSource implements MemberSource {
         follow === null ? reading.records() : recordsForFollowing(reading, follow),
       );
     const file = this.#file;
-    const { revision } = await (skipHashCheck ? file.use(copy) : file.useChecking(copy, io.signal));
+    const { revision } = await (this.#needsCheck
+      ? file.useChecking(copy, io.signal)
+      : file.use(copy));
     await store.finish(index, term);
     return { revision, term, keeps: follow === null ? "memberAlarms" : "following" };
   }

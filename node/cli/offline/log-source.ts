@@ -92,6 +92,10 @@ export class LogSource implements MemberSource {
     this.digest = createHash("sha256").update(base.digest).update(log.digest).digest();
   }
 
+  async prepareForOtherUser(): Promise<void> {
+    await this.#log.openSegments();
+  }
+
   /** Writes the snapshot to the empty store in `path`, and applies the log. */
   async fill(path: string): Promise<OldCluster> {
     await this.#writeBase(path);
@@ -106,6 +110,7 @@ export class LogSource implements MemberSource {
   }
 
   async close(): Promise<void> {
+    await this.#log.close();
     await this.#base.file.close();
   }
 

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import * as flag from "../../../src/process/flag.ts";
 import { revert } from "../../boot/revert.ts";
 import { loadConfig } from "../../config/config.ts";
+import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { command, usageError } from "./command.ts";
 
@@ -22,8 +23,9 @@ export const COMMAND = command({
     if (!root) throw usageError("missing flag: --data-dir");
     const flags = [`--data-dir=${root}`, ...(walDir === null ? [] : [`--wal-dir=${walDir}`])];
     const config = loadConfig(flags, {});
-    const kept = await revert(config, io.signal);
-    const { member, wal } = new DataDir(config.dataDir, config.walDir);
+    const dataDir = new DataDir(config.dataDir, config.walDir);
+    const kept = await asOwner(dataDir, () => revert(config, io.signal));
+    const { member, wal } = dataDir;
     io.stdout.write(
       `${root} now holds etcd's data: start etcd with the same flags.\nQuorate's files are kept in ${join(member, kept)} and ${join(wal, kept)}.\n`,
     );

@@ -1,6 +1,7 @@
 /** Opens the data directory of a stopped member for a command. */
 import { openMember } from "../../boot/open-member.ts";
 import { loadConfig } from "../../config/config.ts";
+import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { usageError } from "./command.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
@@ -11,17 +12,20 @@ export async function withStoppedMember<T>(
   walDir: string | null,
   work: (opened: Awaited<ReturnType<typeof openMember>>) => Promise<T>,
 ): Promise<T> {
-  if (!new DataDir(dataDir, walDir).hasMember) {
+  const directory = new DataDir(dataDir, walDir);
+  if (!directory.hasMember) {
     throw usageError(`--data-dir=${dataDir} is not the directory of a member: choose another`);
   }
   const flags = [`--data-dir=${dataDir}`, ...(walDir === null ? [] : [`--wal-dir=${walDir}`])];
   const { options, failed } = quietOptions(loadConfig(flags, {}));
-  const opened = await openMember(options);
-  try {
-    return await Promise.race([work(opened), failed]);
-  } finally {
-    await opened.machine.close();
-    await opened.wal.close();
-    await opened.unlock();
-  }
+  return await asOwner(directory, async () => {
+    const opened = await openMember(options);
+    try {
+      return await Promise.race([work(opened), failed]);
+    } finally {
+      await opened.machine.close();
+      await opened.wal.close();
+      await opened.unlock();
+    }
+  });
 }

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { readClosedState } from "../../../src/backend/level/heal.ts";
 import type { Recovered } from "../../../src/wal/recover.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { takeLock } from "../../boot/open-member.ts";
 import { ReadOnlyDevice, recoverReadOnly } from "../../storage/read-only-log.ts";
@@ -25,17 +26,7 @@ export const COMMAND = command({
   },
   async run(flags, io) {
     const dataDir = dataDirOf(flags["data-dir"], flags["wal-dir"]);
-    const lock = await takeLock(dataDir);
-    let recovered: Recovered;
-    let bytes = 0;
-    try {
-      const device = new ReadOnlyDevice(dataDir.wal);
-      bytes = device.list().reduce((sum, name) => sum + device.sizeOf(name), 0);
-      recovered = recoverReadOnly(device, dataDir.readIdentity());
-      await throwIfGapLosesData(dataDir, recovered);
-    } finally {
-      await lock.close();
-    }
+    const { recovered, bytes } = await asOwner(dataDir, () => verify(dataDir));
     const { map, hardState, tornBytes } = recovered;
     const { term, commit } = hardState;
     printResult(io, formatOf(flags), {
@@ -52,6 +43,19 @@ export const COMMAND = command({
     });
   },
 });
+
+async function verify(dataDir: DataDir): Promise<{ recovered: Recovered; bytes: number }> {
+  const lock = await takeLock(dataDir);
+  try {
+    const device = new ReadOnlyDevice(dataDir.wal);
+    const bytes = device.list().reduce((sum, name) => sum + device.sizeOf(name), 0);
+    const recovered = recoverReadOnly(device, dataDir.readIdentity());
+    await throwIfGapLosesData(dataDir, recovered);
+    return { recovered, bytes };
+  } finally {
+    await lock.close();
+  }
+}
 
 /**
  * A gap means that entries are missing in the middle of the log, as can happen in a copy of a running member's directory. The
