@@ -3573,7 +3573,7 @@ spec:
                     description: A data directory that was set aside.
                     properties:
                       cause:
-                        description: What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted with its volume.
+                        description: What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted only when a broken member is replaced.
                         enum:
                           - Seed
                           - Restore
@@ -3598,6 +3598,11 @@ spec:
                         description: Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes.
                         maxLength: 32768
                         type: string
+                      revision:
+                        description: The revision that the member had just before it stopped. Not set if that is unknown.
+                        format: int64
+                        minimum: 0
+                        type: integer
                       size:
                         anyOf:
                           - type: integer
@@ -3605,6 +3610,10 @@ spec:
                         description: Size of the directory.
                         maxLength: 64
                         x-kubernetes-int-or-string: true
+                      time:
+                        description: When the data was set aside. Not set if that is unknown.
+                        format: date-time
+                        type: string
                     required:
                       - id
                       - cause

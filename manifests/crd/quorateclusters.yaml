@@ -2107,7 +2107,7 @@ spec:
                         enum:
                           - Seed
                           - Restore
-                        description: What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted with its volume.
+                        description: What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted only when a broken member is replaced.
                       member:
                         type: string
                         maxLength: 253
@@ -2123,6 +2123,15 @@ spec:
                           - type: string
                         maxLength: 64
                         description: Size of the directory.
+                      time:
+                        type: string
+                        format: date-time
+                        description: When the data was set aside. Not set if that is unknown.
+                      revision:
+                        type: integer
+                        format: int64
+                        minimum: 0
+                        description: The revision that the member had just before it stopped. Not set if that is unknown.
                       restoreCommand:
                         type: string
                         maxLength: 32768

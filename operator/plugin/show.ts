@@ -178,8 +178,10 @@ async function describeCluster(session: Session, cluster: QuorateCluster): Promi
 /** The commands are not wrapped, so that they can be copied. */
 function setAsideTexts({ status }: QuorateCluster): string[] {
   return (status?.setAside ?? []).map(
-    ({ cause, member, size, restoreCommand, deleteCommand }) =>
-      `Set aside  ${sizeText(size, "")} on ${member}, from before a ${cause.toLowerCase()}\n  restore  ${restoreCommand}\n  delete   ${deleteCommand}\n`,
+    ({ cause, member, size, time, revision, restoreCommand, deleteCommand }) => {
+      const when = `${time === undefined ? "" : ` at ${time}`}${revision === undefined ? "" : `, revision ${revision}`}`;
+      return `Set aside  ${sizeText(size, "")} on ${member}, from before a ${cause.toLowerCase()}${when}\n  restore  ${restoreCommand}\n  delete   ${deleteCommand}\n`;
+    },
   );
 }
 

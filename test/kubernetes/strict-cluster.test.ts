@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { GIVE_UP_ANNOTATION } from "../../operator/backup/names.ts";
 import { parse } from "yaml";
 import {
   NODE,
@@ -82,6 +83,9 @@ describe("in a Kubernetes with strict policies and tainted nodes", () => {
     });
     await copy.ready(120_000);
     await copy.unmake();
+    await api.mergePatch(QUORATE_BACKUP, BACKUP, {
+      metadata: { annotations: { [GIVE_UP_ANNOTATION]: "true" } },
+    });
     await api.delete(QUORATE_BACKUP, BACKUP);
     await eventually("the backup is gone", QUORATE_BACKUP, BACKUP, (b) => b === null, 120_000);
   });

@@ -1591,7 +1591,7 @@ export interface SetAsideStatus {
   readonly id: string;
   /**
    * What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the
-   * operator keeps its volume. Data from before a Restore is deleted with its volume.
+   * operator keeps its volume. Data from before a Restore is deleted only when a broken member is replaced.
    */
   readonly cause: "Seed" | "Restore";
   /** The member whose volume has the data. */
@@ -1600,6 +1600,10 @@ export interface SetAsideStatus {
   readonly path: string;
   /** Size of the directory. */
   readonly size: string | number;
+  /** When the data was set aside. Not set if that is unknown. */
+  readonly time?: string | undefined;
+  /** The revision that the member had just before it stopped. Not set if that is unknown. */
+  readonly revision?: number | undefined;
   /** Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes. */
   readonly restoreCommand: string;
   /** Deletes this data. */

@@ -31,13 +31,18 @@ const REPORTED_PHASES: Readonly<Record<BootPhase, true>> = {
 const setAside: ObjectNode = object("SetAsideStatus", "A data directory that was set aside.", {
   id: string("Identifies the data in a restore.", { ...WORD, required: true }),
   cause: choice(
-    "What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted with its volume.",
+    "What replaced the data. Data from before a Seed may have writes that the followed cluster has lost, so the operator keeps its volume. Data from before a Restore is deleted only when a broken member is replaced.",
     ["Seed", "Restore"],
     { required: true },
   ),
   member: string("The member whose volume has the data.", { ...WORD, required: true }),
   path: string("The directory in that member's pod.", { ...TEXT, required: true }),
   size: quantity("Size of the directory.", { required: true }),
+  time: time("When the data was set aside. Not set if that is unknown."),
+  revision: int64(
+    "The revision that the member had just before it stopped. Not set if that is unknown.",
+    { minimum: 0 },
+  ),
   restoreCommand: string(
     "Replaces the cluster's data with this data. The cluster then follows no other one, and accepts writes.",
     { ...TEXT, required: true },

@@ -100,6 +100,10 @@ export interface SetAsideCopy {
   readonly bytes: number;
   /** Whether a seed has set it aside. The task of any other restore has acknowledged the loss of the data. */
   readonly isFromSeed: boolean;
+  /** When the data was set aside. Absent if only the member has reported the copy, or an earlier release has recorded it. */
+  readonly time?: string;
+  /** As `previousRevision` of the restore. */
+  readonly revision?: number;
 }
 
 export interface SetAsideRecord {

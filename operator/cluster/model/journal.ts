@@ -277,6 +277,8 @@ interface OperationStates {
      * volume, so if `Replace` gets stuck, the others can start again without that member.
      */
     readonly isFirstSpare?: boolean;
+    /** The first member's revision when the members were told to stop. Absent if it did not answer. */
+    readonly previousRevision?: number;
     /** Whether Jobs read the claim with the backups through a relay. */
     readonly isRelayed?: boolean;
     /** Whether a Job could not start with the operator's image. The restore's later Jobs then run the members' image. */

@@ -23,8 +23,15 @@ export function setAsideCopies({
   return claim?.metadata.uid === claimUid ? copies : [];
 }
 
-/** Whether only the slot's claim has data from before a seed. A person who has deleted the claim has given that data up. */
-export function hasDataBeforeSeed(view: ClusterView, { claim, ordinal }: MemberSlot): boolean {
-  if (ordinal !== 0 || claim === null || isTerminating(claim)) return false;
-  return setAsideCopies(view).some(({ isFromSeed }) => isFromSeed);
+/** Returns the copies on the slot's claim. A person who has deleted the claim has given them up. */
+export function setAsideOn(
+  view: ClusterView,
+  { claim, ordinal }: MemberSlot,
+): readonly SetAsideCopy[] {
+  return ordinal !== 0 || claim === null || isTerminating(claim) ? [] : setAsideCopies(view);
+}
+
+/** Whether only the slot's claim has data from before a seed. */
+export function hasDataBeforeSeed(view: ClusterView, slot: MemberSlot): boolean {
+  return setAsideOn(view, slot).some(({ isFromSeed }) => isFromSeed);
 }

@@ -13,7 +13,7 @@ import {
 } from "../model/doubts.ts";
 import type { Doubt } from "../model/findings.ts";
 import { REMEDIES, inNamespace } from "../model/remedies.ts";
-import { hasDataBeforeSeed } from "../model/set-aside.ts";
+import { hasDataBeforeSeed, setAsideOn } from "../model/set-aside.ts";
 import { write } from "../model/step.ts";
 
 /** Keeps `journal.doubts` up to date. */
@@ -39,6 +39,16 @@ export function seedDataWait(view: ClusterView, slot: MemberSlot): Wait | null {
     `the claim ${slot.claim?.metadata.name ?? ""} is kept, because its data from before a seed may have writes that the followed cluster has lost. ` +
       `status.setAside has the commands that restore and delete that data. If ${slot.name} cannot run, ${REMEDIES.deleteRetainedClaim()}`,
   );
+}
+
+/**
+ * Returns why a task must not replace this member, or null unless the member is sound and its claim has data that is set aside.
+ * The repair of a broken member does not wait, because the task of a restore has acknowledged the loss of that data.
+ */
+export function setAsideText(view: ClusterView, slot: MemberSlot): string | null {
+  if (!slot.isHealthy || doubtOf(view, slot) !== null || setAsideOn(view, slot).length === 0)
+    return null;
+  return `the claim ${slot.claim?.metadata.name ?? ""} has earlier data that is set aside, which would be deleted with it. Restore or delete that data with the commands in status.setAside, and run the task again`;
 }
 
 /** Returns the wait that reports this claim, or null unless something is known against it and no person has decided. */

@@ -9,12 +9,14 @@ import { firstMemberOf } from "../plan/restore/restore-cancel.ts";
 
 export function setAsideStatusOf(view: ClusterView): Pick<QuorateClusterStatus, "setAside"> {
   const { name, namespace = "" } = view.observed.cluster.metadata;
-  const setAside = setAsideCopies(view).map(({ id, bytes, isFromSeed }) => ({
+  const setAside = setAsideCopies(view).map(({ id, bytes, isFromSeed, time, revision }) => ({
     id,
     cause: isFromSeed ? ("Seed" as const) : ("Restore" as const),
     member: firstMemberOf(view),
     path: setAsidePath(id),
     size: roundedQuantity(bytes, 2),
+    ...(time === undefined ? {} : { time }),
+    ...(revision === undefined ? {} : { revision }),
     restoreCommand: REMEDIES.restoreState(name, namespace, `--set-aside ${id}`),
     deleteCommand: deletionCommand(view, id),
   }));

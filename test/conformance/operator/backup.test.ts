@@ -5,6 +5,7 @@ import { Registry } from "prom-client";
 import { BackupMetrics } from "../../../operator/backup-metrics.ts";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { GIVE_UP_ANNOTATION } from "../../../operator/backup/names.ts";
 import {
   JOB,
   NAMESPACE as NAMESPACES,
@@ -138,6 +139,9 @@ describe("backups before a kube-apiserver", { timeout: 180_000 }, () => {
     const done = await kube.get<QuorateBackup>(QUORATE_BACKUP, at("kv-1"));
     assert.equal(done?.status?.revision, RESULT.revision);
     assert.ok(isTrue(done?.status?.conditions, "Complete"));
+    await kube.mergePatch(QUORATE_BACKUP, at("kv-1"), {
+      metadata: { annotations: { [GIVE_UP_ANNOTATION]: "true" } },
+    });
     await kube.delete(QUORATE_BACKUP, at("kv-1"));
     await pass(at("kv-1"));
     assert.equal(await phaseOf("kv-1"), "Deleting");

@@ -10,6 +10,7 @@ import {
   QUORATE_TASK,
 } from "../../../operator/kube/resources.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
+import { runPrinted } from "./set-aside.ts";
 import type { Scene } from "./themes.ts";
 import { NAMESPACE } from "./world.ts";
 
@@ -18,7 +19,20 @@ const TASK_PREFIX = "give-up-";
 
 export function startDeciding(scene: Scene): void {
   decide(scene);
+  deleteSetAsideIfAsked(scene);
   scene.sandbox.time.after(LOOK_MS, () => startDeciding(scene));
+}
+
+/** A task that would delete data that is set aside fails, and the user deletes that data first. */
+function deleteSetAsideIfAsked({ sandbox, chaos }: Scene): void {
+  const tasks = sandbox.api.store.all(QUORATE_TASK) as unknown as QuorateTask[];
+  if (!tasks.some(({ status }) => status?.message?.includes("earlier data that is set aside")))
+    return;
+  const entries = (sandbox.cluster as QuorateCluster | null)?.status?.setAside ?? [];
+  for (const { id, deleteCommand } of sandbox.world.processes.has("kv-0") ? entries : []) {
+    chaos.note(`the user deletes the data that ${id} has set aside`);
+    runPrinted(sandbox, deleteCommand);
+  }
 }
 
 function stalledMessageOf(sandbox: Sandbox): string {

@@ -45,10 +45,12 @@ const OBSTACLE_WAIT_MS = 60_000;
  */
 export function stopMembers(view: ClusterView, operation: Operation<"Restore">): Action {
   const stage = operation.inPlace ? "Build" : undefined;
+  const previousRevision = view.slots[0]?.state?.revision;
+  const previous = previousRevision === undefined ? {} : { previousRevision };
   return proceed(
     view,
     operation,
-    { step: "StopMembers", stage, isFirstSpare: isFirstSpare(view) },
+    { step: "StopMembers", stage, isFirstSpare: isFirstSpare(view), ...previous },
     { size: 0, wakeSize: null },
   );
 }

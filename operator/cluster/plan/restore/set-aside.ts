@@ -1,5 +1,6 @@
 /** Keeps the journal's list of data that is set aside (../../model/set-aside.ts) up to date, and says how to use that data. */
 import { copySpaceBytes, shortageOf } from "../../../../src/backup/transfer/space.ts";
+import { timeText } from "../../../../src/base/time-text.ts";
 import { previousDirPrefix } from "../../../../src/process/restore-dir.ts";
 import { SET_ASIDE_MAX } from "../../../api/schema/cluster-status.ts";
 import { isSameJson } from "../../../base/json.ts";
@@ -37,12 +38,14 @@ export function planSetAsideRecord(view: ClusterView): Action | null {
 /** Returns the changes to the journal for a restore that has set `bytes` of previous data aside. */
 export function withPreviousData(
   view: ClusterView,
-  { nonce: id, source }: Operation<"Restore">,
+  { nonce: id, source, previousRevision: revision }: Operation<"Restore">,
   bytes: number,
 ): Partial<Journal> {
   const others = setAsideCopies(view).filter((each) => each.id !== id);
   const isFromSeed = source.followed !== undefined;
-  return bytes === 0 ? {} : recordOf(view, [...others, { id, bytes, isFromSeed }]);
+  const time = timeText(view.observed.now);
+  const copy = { id, bytes, isFromSeed, time, ...(revision === undefined ? {} : { revision }) };
+  return bytes === 0 ? {} : recordOf(view, [...others, copy]);
 }
 
 /** If there are too many copies, those of seeds stay in the list, because they keep the claim from being deleted. */

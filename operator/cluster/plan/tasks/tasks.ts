@@ -31,7 +31,7 @@ import { lastContainerEndOf, indicatesDamagedData } from "../pod-diagnosis.ts";
 import { beginQuorumRecovery } from "../repair/quorum-recovery.ts";
 import { awaitReplacement } from "../../model/safe-copies.ts";
 import { isClaimKept } from "../claim-deletion.ts";
-import { awaitDecision, seedDataWait } from "../kept-claims.ts";
+import { awaitDecision, seedDataWait, setAsideText } from "../kept-claims.ts";
 import { beginGivingUp, beginReplacement, isAiling } from "../repair/member-repair.ts";
 import { restoreInPlace, describeRestoreProgress } from "../restore/restore.ts";
 import { withArchiveDefaults } from "../restore/restore-source.ts";
@@ -213,8 +213,8 @@ export function planUrgentReplacement(view: ClusterView): Action | null {
  */
 function planDecision(view: ClusterView, task: QuorateTask, slot: MemberSlot): Action | null {
   const taskUid = task.metadata.uid ?? "";
-  const seedData = seedDataWait(view, slot);
-  if (seedData !== null) return refuse(view, task, seedData.message);
+  const setAside = seedDataWait(view, slot)?.message ?? setAsideText(view, slot);
+  if (setAside !== null) return refuse(view, task, setAside);
   if (isDecisionAbout(view, slot, taskUid)) return beginGivingUp(view, slot, taskUid);
   const finding = isClaimKept(view, slot) ? awaitDecision(view, slot) : null;
   return finding === null

@@ -35,6 +35,7 @@ import { isSurge, withSurge } from "../../model/surge.ts";
 import { awaitComparison } from "../repair/comparison-requests.ts";
 import { beginReplacement } from "../repair/member-repair.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
+import { setAsideText } from "../kept-claims.ts";
 import { describePod, unscheduledOf } from "../pod-diagnosis.ts";
 import { TASK_DELETED } from "../restore/restore-cancel.ts";
 import { allowedCrowding, crowdedMoveOf, lessSpreadText } from "./move-spread.ts";
@@ -60,7 +61,10 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
       : null;
   const volumeMove = { ...move, crowding: allowedCrowding(view) };
   const failure =
-    excessDataText(view) ?? retainedClaimText(view) ?? lessSpreadText(view, volumeMove);
+    excessDataText(view) ??
+    retainedClaimText(view) ??
+    outdatedSetAsideText(view) ??
+    lessSpreadText(view, volumeMove);
   if (failure !== null) return end(view, move, "Failed", `nothing was changed, because ${failure}`);
   const comparison = awaitComparison(view);
   if (comparison !== null) return comparison;
@@ -187,8 +191,9 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   if (journal.surge?.isOver === true) return failedJoinText(view, slot);
   if (slot.claim !== null && !suitsNewestSpec(view, asCreated(slot.claim)))
     return `the volume of the additional member ${slot.name} no longer matches spec.storage`;
-  const excess = excessDataText(view);
-  if (excess !== null) return excess;
+  // A restore or a seed can interrupt a move.
+  const dataInTheWay = excessDataText(view) ?? outdatedSetAsideText(view);
+  if (dataInTheWay !== null) return dataInTheWay;
   const obstacle = obstacleOf(view);
   if (obstacle === null || !isIdleTooLong(view, move.startedAt)) return null;
   return slot.member === null && view.memberList !== null
@@ -239,6 +244,11 @@ function excessDataText(view: ClusterView): string | null {
   const data = roundedQuantity(bytes, 2);
   const quota = roundedQuantity(quotaBytes, 2);
   return `the database takes ${data}, which leaves too little room in the new quota of ${quota}: ${REMEDIES.makeDataFit()}`;
+}
+
+/** Returns a message if the move would delete data that is set aside, and otherwise null. */
+function outdatedSetAsideText(view: ClusterView): string | null {
+  return onOutdatedVolumes(view).flatMap((slot) => setAsideText(view, slot) ?? [])[0] ?? null;
 }
 
 /**

@@ -2,6 +2,7 @@
 /** Members and Jobs on OpenShift, which assigns their user and group ids. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { GIVE_UP_ANNOTATION } from "../../../../../operator/backup/names.ts";
 import type { Job } from "../../../../../operator/backup/objects.ts";
 import {
   CONFIG_MAP,
@@ -88,6 +89,9 @@ describe("on OpenShift", () => {
     const backup = await sandbox.job("kv-1-backup");
     await sandbox.succeed("kv-1-backup");
     await sandbox.settle(at("kv-1"));
+    await sandbox.person.mergePatch(QUORATE_BACKUP, at("kv-1"), {
+      metadata: { annotations: { [GIVE_UP_ANNOTATION]: "true" } },
+    });
     await sandbox.person.delete(QUORATE_BACKUP, at("kv-1"));
     await sandbox.settle(at("kv-1"));
     const removal = await sandbox.job("kv-1-delete");
