@@ -167,11 +167,13 @@ export const MEMBER_ALERTS: readonly Alert[] = [
   {
     alert: "QuorateMembersDiffer",
     severity: "critical",
-    expr: `sum without (instance, pod, quorate_io_role) (increase(quorate_integrity_differences_total{${MEMBERS}}[1h])) > 0`,
+    expr:
+      `sum without (instance, pod, quorate_io_role) (increase(quorate_integrity_differences_total{${MEMBERS}}[1h])) > 0\n` +
+      `or sum without (instance, pod, quorate_io_role, state) (quorate_server_state{${MEMBERS}, state="outvoted"}) > 0`,
     summary: "A comparison found that members hold different data.",
     description:
-      "The members' logs name the member that differs from the majority. It stops serving and is rebuilt from the others " +
-      "if it runs with --corruption-repair.",
+      "The members' logs name the member that differs from the majority. It serves no data until you replace it, or " +
+      "until --corruption-repair has rebuilt it from the others.",
   },
   {
     alert: "QuorateMemberSidelined",

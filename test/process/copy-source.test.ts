@@ -76,7 +76,8 @@ async function makeFirstOdd(cluster: Cluster, client: Client): Promise<void> {
 
 describe("a copy of a cluster", { timeout: 300_000 }, () => {
   it("is not taken from an outvoted member, and that member does not discredit the archive", async () => {
-    await withMembers(3, [], async (cluster) => {
+    // Otherwise the members could fence the odd one before the copy meets it.
+    await withMembers(3, ["--compare-interval=0"], async (cluster) => {
       await using client = clientOf(cluster);
       const { members } = cluster;
       const archiver = new Archiver(cluster);

@@ -26,6 +26,7 @@ import { restart } from "./wrong-disks.ts";
 
 const QUORATE = commandOf("quorate");
 const REPAIR = "--corruption-repair";
+const UNCOMPARED = "--compare-interval=0";
 const KEY = Buffer.from("account");
 const [RIGHT, WRONG] = ["1000", "1001"];
 const [ACTIVATE, DEACTIVATE, CORRUPT] = [1, 2, 2];
@@ -88,12 +89,12 @@ async function restoreAndDelete(member: Member, name: string): Promise<string> {
 
 describe("a member that has copied another one", () => {
   it("does not help its source to outvote the right member, and counts again once all agree", () =>
-    withMembers(3, [REPAIR], async (cluster) => {
+    withMembers(3, [REPAIR, UNCOMPARED], async (cluster) => {
       const [right, odd, copy] = [cluster.member(0), cluster.member(1), cluster.member(2)];
       await put(right, "account", RIGHT);
       assert.equal(await isWitness(copy), true);
       await moveLeaderTo(cluster, right);
-      await makeOdd(cluster, odd, REPAIR);
+      await makeOdd(cluster, odd, REPAIR, UNCOMPARED);
       await odd.awaitHealthy();
       // A member that is rebuilt copies the leader.
       await moveLeaderTo(cluster, odd);

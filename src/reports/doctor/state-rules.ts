@@ -322,6 +322,9 @@ function sidelinedFaults({ name, status }: MemberEvidence, evidence: Evidence): 
     return [{ ...fault, kind: "behind", cause, remedy, isSymptom: false }];
   }
   if (status.sidelined === "outvoted") {
+    // The alarm matters more, because it stops all writes.
+    if (evidence.alarms.some(({ type, member }) => type === "corrupt" && member === name))
+      return [];
     const cause = `${name} is outvoted: its data differs from that of the majority.`;
     const remedy =
       "Restart it with --corruption-repair, which sets its data aside and rebuilds it, or replace the member (docs/recovery.md).";

@@ -180,6 +180,14 @@ const CLUSTER: readonly AlertCase[] = [
     labels: {},
   },
   {
+    alert: "QuorateMembersDiffer",
+    severities: CRITICAL,
+    at: "10m",
+    fires: { 'quorate_server_state{instance="a", state="outvoted"}': "1x60" },
+    quiet: { 'quorate_server_state{instance="a", state="outvoted"}': "1 0x60" },
+    labels: {},
+  },
+  {
     alert: "QuorateMemberSidelined",
     severities: CRITICAL,
     at: "10m",

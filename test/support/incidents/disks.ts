@@ -9,6 +9,8 @@ import { until } from "../tools.ts";
 import { command } from "../command-io.ts";
 import { plain, type Scene, type Series, series, WAIT_MS } from "./scene.ts";
 
+/** Otherwise the members could notice a difference before the doctor does. */
+const UNCOMPARED = "--compare-interval=0";
 const REBUILD = ["--corruption-repair", "--feature-gates=InitialCorruptCheck=true"];
 const JOIN = "--initial-cluster-state=existing";
 
@@ -88,7 +90,7 @@ export const DAMAGE: Series = series("damaged data", plain({}), [
 ]);
 
 /** Only m0 is ever rebuilt, because the data of a rebuilt member does not count toward a majority. */
-export const DIFFERENCES: Series = series("data that differs", plain({}), [
+export const DIFFERENCES: Series = series("data that differs", plain({ flags: [UNCOMPARED] }), [
   {
     title: "a member's data differs, and no member has noticed",
     async stage(scene) {

@@ -139,12 +139,13 @@ groups:
       - alert: QuorateMembersDiffer
         expr: |
           sum without (instance, pod, quorate_io_role) (increase(quorate_integrity_differences_total{job=~".*(etcd|quorate).*|.+/.+"}[1h])) > 0
+          or sum without (instance, pod, quorate_io_role, state) (quorate_server_state{job=~".*(etcd|quorate).*|.+/.+", state="outvoted"}) > 0
         labels:
           severity: critical
         annotations:
           summary: A comparison found that members hold different data.
-          description: The members' logs name the member that differs from the majority. It stops serving and is rebuilt from the
-            others if it runs with --corruption-repair.
+          description: The members' logs name the member that differs from the majority. It serves no data until you replace it,
+            or until --corruption-repair has rebuilt it from the others.
       - alert: QuorateMemberSidelined
         expr: |
           quorate_integrity_suspended{job=~".*(etcd|quorate).*|.+/.+"} + quorate_integrity_kept_out{job=~".*(etcd|quorate).*|.+/.+"} > 0

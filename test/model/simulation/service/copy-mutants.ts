@@ -1,5 +1,7 @@
 /** Deliberate bugs with which members destroy the last right copy of a write. */
+import { FENCED } from "./differences.ts";
 import { KEPT } from "./kept-writes.ts";
+import { HEALTHY_STAYS } from "./member.ts";
 import type { Mutant } from "./mutants.ts";
 
 const EVERY_HASH_COUNTS = {
@@ -29,7 +31,14 @@ export const COPY_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a copy is a witness for its source": {
     ...EVERY_HASH_COUNTS,
-    claim: "wrong data never wins without an alarm",
+    claim: HEALTHY_STAYS,
+    needs: ["differences"],
+  },
+  "a restart lifts the fence of an outvoted member": {
+    file: "node/integrity/fence.ts",
+    find: "this.#finding = whyOutvoted(storePath);",
+    replace: "this.#finding = null;",
+    claim: FENCED,
     needs: ["differences"],
   },
 };

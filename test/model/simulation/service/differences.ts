@@ -1,6 +1,7 @@
 /**
  * One member's data becomes wrong, while members fall behind, lose their stores, and copy each other in a random order. The right
- * data must stay on some disk. In the end, either all members serve it, or the alarm CORRUPT calls a person.
+ * data must stay on some disk. In the end, either all members serve it, or the alarm CORRUPT or a split calls a person. A member
+ * that was outvoted serves nothing until its store is replaced.
  */
 import { putRequest, rangeRequest } from "../../../../src/api/gen/kv.ts";
 import { alarmRequest, AlarmType } from "../../../../src/api/gen/maintenance.ts";
@@ -9,13 +10,18 @@ import { bytes, prefixRange } from "../../../support/history/requests.ts";
 import { check } from "../../../support/history/violation.ts";
 import { pick } from "../../../support/random.ts";
 import { KeptWrites, valueOf } from "./kept-writes.ts";
-import type { Member } from "./member.ts";
+import { type Member, OUTVOTED_LINE } from "./member.ts";
 import type { ResetsParts } from "./resets.ts";
+import { NO_REPAIR } from "./settings.ts";
 
-const NOT_SILENT = "wrong data never wins without an alarm";
+const NOT_SILENT = "wrong data never wins unnoticed";
+export const FENCED = "an outvoted member serves no data";
+const NO_ALARM = "the default comparison raises no alarm";
 const HEALS = "a cluster without a conflict heals without a person";
 /** What a leader logs when it has a member rebuilt, and what that member logs. */
 const OUTVOTED = /divergent member is being rebuilt|until it is rebuilt.*the members differ/;
+const SPLIT = "no majority shows which data is right";
+const REPLACED = /rebuilding this member|a snapshot has replaced the outvoted store/;
 const PREFIX = "kept/";
 const TIMEOUT_MS = 1_000;
 const HEALING_MS_MAX = 60_000;
@@ -30,6 +36,10 @@ export class Differences {
   #hasLostData = false;
   /** Whether anything has happened that can leave the right data without a majority of witnesses. */
   #isDisturbed = false;
+  #hasSplit = false;
+  #isOver = false;
+  /** The members that still have the store with which they were outvoted. */
+  readonly #outvoted = new Set<Member>();
 
   constructor(parts: ResetsParts) {
     this.#parts = parts;
@@ -37,11 +47,36 @@ export class Differences {
     this.#kept = kept;
     for (const member of parts.members) {
       member.machine.world.invariant = () => kept.check();
-      member.onLine = (line) => (kept.isDifferenceKnown ||= OUTVOTED.test(line));
+      member.hasWrongData = () => kept.isWrong(member);
+      member.onLine = (line) => this.#onLine(member, line);
+    }
+  }
+
+  #onLine(member: Member, line: string): void {
+    this.#kept.isDifferenceKnown ||= OUTVOTED.test(line);
+    this.#hasSplit ||= line.includes(SPLIT);
+    if (REPLACED.test(line)) this.#outvoted.delete(member);
+    else if (OUTVOTED_LINE.test(line)) this.#outvoted.add(member);
+  }
+
+  /** Keeps asking the outvoted members for their data, whatever else happens to them. */
+  async #readOutvoted(): Promise<void> {
+    const { client } = this.#parts;
+    const request = rangeRequest({ ...prefixRange(PREFIX), serializable: true });
+    for (; !this.#isOver; await client.sleep(RETRY_MS / 3)) {
+      for (const member of Array.from(this.#outvoted)) {
+        const { kind } = await client.call(member, KV.range, request, RETRY_MS);
+        check(kind !== "ok" || !this.#outvoted.has(member), FENCED, () => member.name);
+        this.#parts.faults.counts.set("outvoted member asked for data", 1);
+      }
     }
   }
 
   async run(): Promise<void> {
+    await Promise.all([this.#readOutvoted(), this.#play().finally(() => (this.#isOver = true))]);
+  }
+
+  async #play(): Promise<void> {
     const { client, faults, members, random } = this.#parts;
     await this.#heal();
     // A member that stops flushes its store.
@@ -64,7 +99,28 @@ export class Differences {
     }
     faults.stop();
     for (const member of members) member.start();
+    if (!this.#repairs) await this.#repairByHand();
     await this.#heal();
+  }
+
+  get #repairs(): boolean {
+    return this.#parts.members.every(({ args }) => !args.includes(NO_REPAIR));
+  }
+
+  /** Lets the members compare, crashes the outvoted ones, and then takes the way out that they name. */
+  async #repairByHand(): Promise<void> {
+    const { client, members, random } = this.#parts;
+    await client.sleep(10 * TIMEOUT_MS);
+    for (const member of Array.from(this.#outvoted)) {
+      member.kill(random.chance(0.5));
+      member.start();
+    }
+    await client.sleep(3 * TIMEOUT_MS);
+    for (const member of members) {
+      member.addFlags("--corruption-repair");
+      member.restart();
+    }
+    await client.sleep(2 * TIMEOUT_MS);
   }
 
   #change(member: Member): void {
@@ -82,7 +138,7 @@ export class Differences {
     if (kind === "return") for (const each of members) each.start();
     else if (kind === "lead") await this.#lead(member);
     else if (kind === "behind") await this.#leaveBehind(member);
-    else if (!this.#hasLostData) {
+    else if (!this.#hasLostData && this.#repairs) {
       this.#hasLostData = this.#isDisturbed = true;
       this.#count("data lost beside comparisons", member);
       this.#kept.giveUp(member);
@@ -120,8 +176,8 @@ export class Differences {
     const { client, members } = this.#parts;
     let [silent, wrong]: (readonly Member[])[] = [members, []];
     for (const untilMs = client.now() + HEALING_MS_MAX; client.now() < untilMs;) {
-      if (await this.#hasAlarm()) {
-        check(this.#kept.changed !== null && this.#isDisturbed, HEALS, () => "an alarm is raised");
+      if ((await this.#hasAlarm()) || this.#hasSplit) {
+        check(this.#kept.changed !== null && this.#isDisturbed, HEALS, () => "a person is called");
         this.#count("difference left to a person", null);
         return;
       }
@@ -170,6 +226,8 @@ export class Differences {
     const answer = await client.call(asked, Maintenance.alarm, alarmRequest({}), TIMEOUT_MS);
     const alarms = answer.kind === "ok" ? answer.response.alarms : [];
     const isRaised = alarms.some(({ alarm }) => alarm === AlarmType.corrupt);
+    const mayRaise = asked.args.some((flag) => flag.startsWith("--corrupt-check-time"));
+    check(mayRaise || !isRaised, NO_ALARM, () => asked.name);
     this.#kept.isDifferenceKnown ||= isRaised;
     return isRaised;
   }

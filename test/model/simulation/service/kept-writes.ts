@@ -65,6 +65,11 @@ export class KeptWrites {
     return true;
   }
 
+  /** Whether the store that the member uses has the changed write. */
+  isWrong(member: Member): boolean {
+    return recordsOf(storeInUse(member)).some(({ isRight }) => !isRight);
+  }
+
   #missingFrom(members: readonly Member[]): readonly number[] {
     const missing = new Set(this.acknowledged);
     for (const { store } of members.flatMap((member) => foldersIn(member)))

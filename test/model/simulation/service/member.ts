@@ -27,6 +27,11 @@ export const JWT_FLAG: string = `--auth-token=jwt,sign-method=HS256,priv-key=${J
 const REFUSAL = /(?=.*(?:cannot start|the process ends)).*(?:'member add'|add a new one)/;
 const DAMAGED_VALUES = /\.values(\.draft)? is damaged|missing from the value files/;
 
+/** What a member logs when it learns that a majority has other data. */
+export const OUTVOTED_LINE: RegExp =
+  /this member's (?:data|history) differs from that of the majority/;
+export const HEALTHY_STAYS = "no member with the right data is outvoted";
+
 export type Log = (line: string) => void;
 
 export class Member implements ProcessOwner, Endpoint {
@@ -43,6 +48,8 @@ export class Member implements ProcessOwner, Endpoint {
   onStart: () => void = () => {};
   /** Called with each line of its log. */
   onLine: (line: string) => void = () => {};
+  /** Whether a fault has made the data in its store wrong. */
+  hasWrongData: () => boolean = () => false;
   #program: MemberProgram;
   /** The program from the next start on; null for the same one. */
   #next: MemberProgram | null;
@@ -276,6 +283,8 @@ export class Member implements ProcessOwner, Endpoint {
     this.#stopsOnFullDisk ||= this.#isRestarting && /fatal error.*ENOSPC/.test(line);
     this.#log(`${this.name} ${line}`);
     this.onLine(line);
+    if (OUTVOTED_LINE.test(line) && !this.hasWrongData())
+      this.machine.world.fail(new Violation(`${HEALTHY_STAYS}: ${this.name} ${line}`));
     // Its repair would hide the loss from all clients.
     if (!this.#isDamaged && DAMAGED_VALUES.test(line))
       this.machine.world.fail(new Violation(`no crash damages a value file: ${this.name} ${line}`));

@@ -19,6 +19,7 @@ const DEFAULT_TIMEOUTS = ["--election-timeout=1000", "--heartbeat-interval=100"]
 const VALUE_BYTES = [0, 1_023, 1_024, 1_500, 3_000];
 /** The scrub finds damage that no client happens to read. */
 const FREQUENT_SCRUB = ["--scrub-interval=1s"];
+export const NO_REPAIR = "--corruption-repair=false";
 const NO_CACHES = ["--raft-cache-bytes=0", "--value-cache-bytes=0"];
 
 /** What only some runs have, and its share of the runs that can have it. */
@@ -127,7 +128,7 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
       ...drawFlags(random),
       ...(parts.has("busyClients") ? drawBusyFlags(random) : []),
       ...(parts.has("hangs") || differs ? SHORT_LOG : []),
-      ...(differs ? [`--corrupt-check-time=${pick(random, [1, 3, 10])}s`] : []),
+      ...(differs ? drawComparisonFlags(random) : []),
       ...(CALM_PARTS.some((part) => parts.has(part)) ? DEFAULT_TIMEOUTS : []),
       ...(parts.has("valueFiles") ? FREQUENT_SCRUB : []),
       ...(parts.has("noCaches") ? NO_CACHES : []),
@@ -154,6 +155,12 @@ function drawFlags(random: Prng): readonly string[] {
     `--experimental-snapshot-catchup-entries=${pick(random, [5, 50, 500])}`,
     `--wal-segment-bytes=${pick(random, [64, 512, 1_024]) * 1_024}`,
   ];
+}
+
+/** Only etcd's check raises an alarm. Without a repair, an outvoted member stays until a person restarts it. */
+function drawComparisonFlags(random: Prng): readonly string[] {
+  const check = `--corrupt-check-time=${pick(random, [1, 3, 10])}s`;
+  return pick(random, [[check], [check, "--compare-interval=0"], [], [NO_REPAIR], [NO_REPAIR]]);
 }
 
 /** With a long log, no snapshot excuses a compacted watch. With a small budget, large lists wait for each other. */

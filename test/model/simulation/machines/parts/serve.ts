@@ -16,9 +16,16 @@ import { serveCalls } from "../calls.ts";
 
 /** Small, since each member of each run creates some. */
 const SEGMENT_BYTES = 256 * 1024;
+/** Short, so that the members compare their data in every run. */
+const COMPARE_MS = 3_000;
 
 export async function serve(options: ServeOptions): Promise<Running> {
-  const config: Config = { ...options.config, walSegmentBytes: SEGMENT_BYTES };
+  const { integrity } = options.config;
+  const config: Config = {
+    ...options.config,
+    walSegmentBytes: SEGMENT_BYTES,
+    integrity: { ...integrity, compareMs: Math.min(integrity.compareMs, COMPARE_MS) },
+  };
   const running = await serveMember({ ...options, config });
   const { member } = running;
   machine.log(`runs as member ${member.identity.memberId}`);
