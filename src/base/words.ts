@@ -1,5 +1,5 @@
 /**
- * A word is an argument or the value of a variable. It is a string, but may contain bytes that are not UTF-8. As in Python, such a
+ * A word is an argument or the value of a variable. It is a string, but may have bytes that are not UTF-8. As in Python, such a
  * byte is stored as a lone surrogate, so a word is plain text if it `isWellFormed()`.
  */
 import { QuorateError } from "./errors.ts";
@@ -36,7 +36,7 @@ export function bytesOfWord(word: string): Buffer {
   return Buffer.concat(pieces);
 }
 
-/** Returns an error message if an argument before the index `bytesFrom` is not text. The argument may be secret, and is not shown. */
+/** Returns an error message if an argument before the index `bytesFrom` is not text. It shows no argument. */
 export function notTextMessage(args: readonly string[], bytesFrom = Infinity): string | null {
   const at = args.slice(0, bytesFrom).findIndex((arg) => !arg.isWellFormed());
   return at < 0 ? null : `argument ${at + 1} must be valid UTF-8`;

@@ -75,7 +75,7 @@ const UNKNOWN_OUTCOME_TEXTS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Codes with which a server rejects a request without executing it. "outOfRange" is not among them, because a member also sends it
+ * Codes with which a server rejects a request without executing it. "outOfRange" is not among them: a member also sends it
  * if it has applied a write and cannot send the response.
  */
 const NOT_EXECUTED_CODES: ReadonlySet<ErrorCode> = new Set([

@@ -6,6 +6,7 @@ import { readTree, withoutComments } from "../../support/scan.ts";
 /** Folders and files that read only what Quorate, its build, etcd or the system wrote. */
 const OWN_FILES: readonly string[] = [
   "node/boot/boot-disk.ts",
+  "node/cli/ctl/process-tree.ts",
   "node/cli/offline/archived-log.ts",
   "node/cli/offline/store-source.ts",
   "node/etcd-database/snap-file.ts",
@@ -28,6 +29,7 @@ const OWN_FILES: readonly string[] = [
   "operator/process.ts",
   "src/api/generate/",
   "src/backend/",
+  "src/process/exact-words.ts",
   "src/process/read-cached.ts",
 ];
 

@@ -33,7 +33,7 @@ export interface Step {
   readonly modRevision: number;
 }
 
-/** A key that stays as it is. "same" means that there is nothing to write, and each other action that a rule forbids the write. */
+/** A key that stays as it is. Unless the action is "same", one of the `Rules` forbids the write. */
 export interface Skip {
   readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded";
   readonly key: Uint8Array;
