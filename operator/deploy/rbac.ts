@@ -136,7 +136,7 @@ export const NAMESPACED_RULES: readonly Permission[] = [
   rule(
     VOLUME_SNAPSHOT,
     ["get", ...APPLY, "delete"],
-    "Takes snapshots of volumes as backups. OpenShift requires delete to remove the owner of one that is kept.",
+    "Takes snapshots of volumes as backups, and deletes those that have expired.",
   ),
   rule(CERTIFICATE_REQUEST, ["list"], "Finds out why cert-manager issues no certificate."),
   rule(
