@@ -20,6 +20,7 @@ export const moves: Theme = {
   prepare: (scene) => {
     createClass(scene.sandbox, "fast");
     watchTemplate(scene);
+    watchSetAside(scene);
   },
   strokes: [changeClass, changeClass, shrink, startMove, cancelMove],
   surprises: [cancelMove],
@@ -86,6 +87,21 @@ function finishMove(scene: Scene): void {
     sandbox.world.sizes.clear();
   if (status?.outdatedVolumes !== undefined) startMove(scene);
   sandbox.time.after(LOOK_MS, () => finishMove(scene));
+}
+
+/** A move must not delete a volume that has data from before a restore. */
+function watchSetAside({ sandbox, judges }: Scene): void {
+  const { onAction } = sandbox;
+  sandbox.onAction = (action) => {
+    const operation = action.kind === "deleteClaim" ? sandbox.journal?.operation : null;
+    const isMove =
+      operation?.type === "ReplaceMember" &&
+      operation.reason === "Asked" &&
+      operation.task === null;
+    if (isMove && (sandbox.world.disks.get(action.uid)?.setAside?.size ?? 0) > 0)
+      judges.breach("operator-15", `a move deleted the data that was set aside on ${action.name}`);
+    onAction(action);
+  };
 }
 
 /** Repairs and joins use the claim template, so it must never name the class that no member can have. */
