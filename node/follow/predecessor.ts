@@ -1,10 +1,9 @@
 /**
  * Freezes the predecessor, which is the cluster that this one has taken over from, if it takes writes.
  *
- * Freezing any other cluster would be an outage, and the cluster ID does not rule that out. It is computed from the peer URLs and
- * the cluster token, so a cluster that was emptied, restored, or seeded again with the same flags has the same ID. The other
- * cluster must therefore also have the predecessor's history. Only a restore that keeps all of that history and its revision
- * cannot be told apart.
+ * Freezing any other cluster would be an outage, and the cluster ID does not rule that out. Quorate gives a restored or seeded
+ * cluster a new ID. But a cluster that starts empty with the same flags gets the same ID again, and so does a restored etcd. The
+ * other cluster must therefore also have the predecessor's history.
  */
 import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
 import { FollowSource, FollowState } from "../../src/api/gen/command.ts";
@@ -21,7 +20,7 @@ import { readStanding, type Standing } from "./successor.ts";
 
 /** The number of keys in each sample. */
 const SAMPLE_KEYS = 8;
-/** A cluster whose revision has grown by this much since the takeover has had it raised, by a restore or a promotion. */
+/** If etcd's revision has grown by more than this, a restore has raised it. */
 const WRITES_MAX = BUMP_REVISION / 2;
 
 /**
@@ -41,16 +40,10 @@ export async function freezePredecessor(context: Replica, signal: AbortSignal): 
   return false;
 }
 
-/** Whether this cluster has taken over from `other`, which has neither followed a cluster nor taken over since. */
+/** Whether this cluster is the successor of `other`. That is the rule by which `other` freezes itself, so the two agree. */
 function wasReplaced({ identity, machine }: Replica, other: Standing): boolean {
-  const { record } = machine.following;
-  if (other.clusterId !== record.clusterId || other.follow.state !== FollowState.off) return false;
-  // With --follow=etcd, there is no position in the other cluster's log. If each has taken over from the other, the revisions
-  // tell which did so last.
-  if (record.source === FollowSource.etcd && other.follow.clusterId === identity.clusterId)
-    return record.endedRevision > other.follow.endedRevision;
-  // The other cluster freezes itself by the same rule, so the two agree.
-  return isSuccessor(roleOf(identity.clusterId, record, false), other.clusterId, other.follow);
+  const own = roleOf(identity.clusterId, machine.following.record, false);
+  return other.follow.state === FollowState.off && isSuccessor(own, other.clusterId, other.follow);
 }
 
 /** Whether the other cluster has what this one had at the takeover, and nothing that this one has written since. */
@@ -59,12 +52,8 @@ async function hasPredecessorHistory(
   client: Client,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { record, promotionIndex } = context.machine.following;
-  const { endedRevision } = record;
-  // A promotion skips at least `BUMP_REVISION` revisions, and `endedRevision` is the last of those.
-  const skipped = promotionIndex === record.endedIndex ? BUMP_REVISION : 0;
+  const { endedRevision } = context.machine.following.record;
   const { revision } = await client.kv.range("\0", { countOnly: true, signal });
-  if (revision > endedRevision - skipped + WRITES_MAX) return false;
   const written = await sample(context, {
     minMod: endedRevision + 1,
     maxMod: revision,
@@ -88,7 +77,7 @@ async function hasInheritedKeys(
   revision: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { endedRevision } = context.machine.following.record;
+  const { endedRevision, source } = context.machine.following.record;
   const inherited = [
     ...(await sample(context, { maxMod: endedRevision, sortTarget: "mod" })),
     ...(await sample(context, { maxCreate: endedRevision, sortTarget: "create" })),
@@ -100,7 +89,8 @@ async function hasInheritedKeys(
       own.modRevision <= endedRevision ? own.modRevision : own.createRevision,
     ),
   );
-  if (revision < sharedRevision) return false;
+  const wasRaised = source === FollowSource.etcd && revision - sharedRevision > WRITES_MAX;
+  if (revision < sharedRevision || wasRaised) return false;
   let hasMatch = false;
   for (const own of inherited) {
     const { row, isNewest } = await readThere(client, own.key, sharedRevision, signal);

@@ -3,7 +3,8 @@
  * takes over from so many.
  */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,6 +13,7 @@ import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { Client, op } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
+import { command } from "../support/command-io.ts";
 import {
   awaitEqual,
   clientOf,
@@ -20,7 +22,7 @@ import {
   switchTo,
 } from "../support/following.ts";
 import { recordTiming } from "../support/timings.ts";
-import { until, percentile } from "../support/tools.ts";
+import { until, percentile, tool } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import { Churn } from "./support/churn.ts";
 
@@ -57,7 +59,7 @@ async function leasesOf(client) {
   );
 }
 
-describe("a cluster that follows an etcd", { timeout: 300_000 + 30_000 * SWITCHES }, () => {
+describe("a cluster that follows an etcd", { timeout: 420_000 + 30_000 * SWITCHES }, () => {
   it("has its history and leases, whichever members are killed", async () => {
     await withEtcd(3, async ({ etcd, from, follow }) => {
       const churns = [1, 2, 3].map((seed) => new Churn(from, seed));
@@ -186,6 +188,57 @@ describe("a cluster that follows an etcd", { timeout: 300_000 + 30_000 * SWITCHE
       await from.kv.put("k", "rolled back");
     });
   });
+
+  // etcd's restore computes the same cluster ID again.
+  const RAISE = ["--bump-revision=1000000000", "--mark-compacted"];
+  for (const [takeover, snapshot, flags] of [
+    ["promotion", "older", []],
+    ["promotion", "last", RAISE],
+    ["switch", "older", []],
+    ["switch", "last", RAISE],
+    ["switch", "successor", []],
+  ])
+    it(`after a ${takeover}, spares an etcd that was restored from the ${snapshot} snapshot`, async () => {
+      await withEtcd(1, async ({ etcd, from, follow }) => {
+        const save = async ({ members: [{ endpoint }] }, name) => {
+          const args = ["snapshot", "save", join(etcd.folder, name), `--endpoints=${endpoint}`];
+          assert.equal((await command(args)).code, 0);
+        };
+        await from.kv.put("first", "in both");
+        await save(etcd, "older");
+        await from.kv.put("last", "in both");
+        await save(etcd, "last");
+        const [cluster, to] = await follow({});
+        await awaitEqual(from, to);
+        const old = etcd.member(0);
+        if (takeover === "switch") await switchTo(to);
+        await old.stop("SIGKILL");
+        if (takeover === "promotion") await to.call(Follow.promote, {}, "write");
+        await to.kv.put("new", "only here");
+        await save(cluster, "successor");
+        await cluster.member(0).stop("SIGKILL");
+
+        rmSync(old.dataDir, { recursive: true });
+        execFileSync(
+          tool("etcdutl"),
+          [
+            ...["snapshot", "restore", join(etcd.folder, snapshot), ...flags],
+            ...[`--name=${old.name}`, `--data-dir=${old.dataDir}`],
+            `--initial-cluster=${etcd.initialCluster}`,
+            `--initial-advertise-peer-urls=${old.peerUrl}`,
+          ],
+          { stdio: "ignore" },
+        );
+        etcd.restart(old);
+        await etcd.awaitHealthy();
+        for (const key of ["a", "b"]) await from.kv.put(key, "past the old revision");
+        cluster.restart(cluster.member(0));
+        await until("etcd was examined", 60_000, async () => {
+          assert.deepEqual(await from.maintenance.alarms(), []);
+          return /does not seem to be the one/.test((await followStatus(to)).problem);
+        });
+      });
+    });
 
   it("keeps a lease alive after the switch for as long as its client renews it at the etcd", async () => {
     await withEtcd(1, async ({ from, follow }) => {

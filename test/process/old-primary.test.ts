@@ -4,7 +4,6 @@ import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { minRevisionAt } from "../../src/api/bump-revision.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { Cluster } from "../support/cluster.ts";
@@ -34,10 +33,9 @@ async function startBoth(stack, { kind = "quorate", members = 1 } = {}) {
   const west = await startStandby(east, { kind, flags: STABLE });
   stack.defer(() => west.stop());
   const to = stack.use(clientOf(west));
-  const older = await save(east, "older.db");
   await from.kv.put("last", "in both");
   await awaitEqual(from, to);
-  return { east, west, from, to, eastFlags, older };
+  return { east, west, from, to, eastFlags };
 }
 
 async function quorate(...args) {
@@ -59,7 +57,7 @@ function restart(cluster) {
   for (const member of cluster.members) cluster.restart(member);
 }
 
-/** Replaces the data of a stopped cluster with nothing or a snapshot, and starts it. The cluster keeps its ID. */
+/** Replaces the data of a stopped cluster with nothing or a snapshot, and starts it. */
 async function recreate(cluster, file = null, ...flags) {
   const { dataDir, name, peerUrl } = cluster.member(0);
   rmSync(dataDir, { recursive: true });
@@ -77,16 +75,6 @@ async function promote(client) {
 
 async function awaitFrozen(client) {
   await until("it is frozen", WAIT_MS, async () => (await followStatus(client)).isFrozen);
-}
-
-/** Starts `west`, and waits until it has examined `east`, which has the ID of its predecessor. */
-async function assertSpared({ west, from, to }) {
-  restart(west);
-  await until("the other cluster was examined", WAIT_MS, async () => {
-    assert.deepEqual(await from.maintenance.alarms(), []);
-    return /does not seem to be the one/.test((await followStatus(to)).problem);
-  });
-  await from.kv.put("still", "writable");
 }
 
 describe("a cluster that has taken over", { timeout: 600_000 }, () => {
@@ -121,53 +109,35 @@ describe("a cluster that has taken over", { timeout: 600_000 }, () => {
     assert.deepEqual(await from.maintenance.alarms(), alarms);
   });
 
-  const strangers = {
-    "was emptied, and has passed the old revision": async ({ east, from }) => {
-      await recreate(east);
-      for (const key of ["last", "first", "a", "b"]) await from.kv.put(key, "in both");
-    },
-    "was restored to an older state, and has passed the old revision": async (both) => {
-      await recreate(both.east, both.older, "--keep-revision");
-      for (const key of ["a", "b"]) await both.from.kv.put(key, "other");
-    },
-    "was restored with a raised revision": async ({ east }, { ofEast }) => {
-      await recreate(east, ofEast, `--min-revision=${minRevisionAt(Date.now())}`);
-    },
-    "was restored from a snapshot of this one": async ({ east }, { ofWest }) => {
-      await recreate(east, ofWest, "--keep-revision");
-    },
-  };
-  for (const [name, takeOver] of [
-    ["a promotion", promote],
-    ["a switch", (to) => switchTo(to).then(() => to.kv.put("new", "only here"))],
-  ])
-    for (const [what, replace] of Object.entries(strangers))
-      it(`by ${name} spares a cluster with the same ID that ${what}`, async () => {
-        await using stack = new AsyncDisposableStack();
-        const both = await startBoth(stack);
-        const ofEast = await save(both.east, "east.db");
-        await takeOver(both.to);
-        const ofWest = await save(both.west, "west.db");
-        await kill(both.west);
-        await kill(both.east);
-        await replace(both, { ofEast, ofWest });
-        await assertSpared(both);
-      });
-
-  for (const kind of ["quorate", "etcd"])
-    it(`is the only one to be frozen if the old site is seeded from it and promoted (--follow=${kind})`, async () => {
-      await using stack = new AsyncDisposableStack();
-      const { east, west, from, to, eastFlags } = await startBoth(stack);
-      await kill(east);
-      await promote(to);
-      eastFlags.push(followFlag(west));
-      await recreate(east, await save(west, "seed.db"), `--follow=${kind}`);
-      await awaitEqual(to, from);
-      await promote(from);
-      await awaitFrozen(to);
-      await from.kv.put("goes", "on");
+  it("spares a cluster that has started empty with the same ID, and has passed the old revision", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { east, west, from, to } = await startBoth(stack);
+    await kill(east);
+    await promote(to);
+    await kill(west);
+    await recreate(east);
+    for (const key of ["last", "first", "a", "b"]) await from.kv.put(key, "in both");
+    restart(west);
+    await until("the other cluster was examined", WAIT_MS, async () => {
       assert.deepEqual(await from.maintenance.alarms(), []);
+      return /does not seem to be the one/.test((await followStatus(to)).problem);
     });
+    await from.kv.put("still", "writable");
+  });
+
+  it("is the only one to be frozen if the old site is seeded from it, and promoted", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { east, west, from, to, eastFlags } = await startBoth(stack);
+    await kill(east);
+    await promote(to);
+    eastFlags.push(followFlag(west));
+    await recreate(east, await save(west, "seed.db"), "--follow=quorate");
+    await awaitEqual(to, from);
+    await promote(from);
+    await awaitFrozen(to);
+    await from.kv.put("goes", "on");
+    assert.deepEqual(await from.maintenance.alarms(), []);
+  });
 });
 
 describe("a cluster that knows its standby", { timeout: 300_000 }, () => {
