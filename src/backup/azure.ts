@@ -138,7 +138,9 @@ async function workloadIdentity(
       try {
         const found = await application.acquireTokenByClientCredential({ scopes: [SCOPE] });
         if (found === null) throw new Error("there was no token in the response");
-        return { token: found.accessToken, expiresOnTimestamp: found.expiresOn?.getTime() ?? 0 };
+        // The storage library is told that the token has expired, so it asks here before each request. Otherwise it would renew
+        // the token in the background, where a failed login ends the process.
+        return { token: found.accessToken, expiresOnTimestamp: 0 };
       } catch (thrown) {
         throw toLoginError(requestError ?? thrown, `the login to ${authority.href}`, null);
       }
@@ -161,18 +163,13 @@ async function requestJson<T>(
   });
   const status = response.statusCode ?? 0;
   const text = await readText(response);
-  // `toLoginError` reads the `status` of the error, to tell a failure of the server from wrong credentials.
-  const failure = (message: string): Error => Object.assign(new Error(message), { status });
-  if (status >= 500) throw failure(`the response has status ${status}`);
   try {
-    return {
-      status,
-      headers: response.headers as Record<string, string>,
-      body: JSON.parse(text) as T,
-    };
-  } catch {
-    // The parser's message quotes the response, which may have a token.
-    throw failure(`the response has status ${status}, and is not JSON`);
+    if (status >= 500) throw new Error("the service has failed");
+    const parsed = JSON.parse(text) as T;
+    return { status, headers: response.headers as Record<string, string>, body: parsed };
+  } catch (thrown) {
+    // `toLoginError` reads the `status` of the error, to tell a failure of the server from wrong credentials.
+    throw Object.assign(thrown as Error, { status });
   }
 }
 

@@ -17,10 +17,12 @@ const ADVICE_BY_CODE: ReadonlyMap<string, string> = new Map([
   ["AccountIsDisabled", "the storage account is disabled"],
   ["AuthorizationHeaderMalformed", `${WRONG_REGION}, and the access key`],
   ["CERT_HAS_EXPIRED", "the endpoint's certificate has expired"],
+  ["CredentialsProviderError", "the store has no key, and no identity was found that works"],
   ["DEPTH_ZERO_SELF_SIGNED_CERT", UNKNOWN_CA],
   ["EAI_AGAIN", "DNS does not answer for the endpoint's host name"],
   ["ECONNREFUSED", "the connection was refused: check the endpoint's host and port"],
   ["ECONNRESET", "the connection broke"],
+  ["ENOENT", "the file with the token or the credentials does not exist"],
   ["ENOTFOUND", "the host name does not resolve: check the endpoint"],
   ["EPROTO", "the TLS handshake failed: check whether the endpoint uses http or https"],
   [
@@ -58,14 +60,18 @@ interface CodedError {
   readonly name?: unknown;
   readonly code?: unknown;
   readonly cause?: unknown;
+  /** Microsoft's login has a general code, such as "invalid_client", and the number by which it documents the reason. */
+  readonly errorCode?: unknown;
+  readonly errorNo?: unknown;
   /** Google's login has its code in the body of the response. */
   readonly response?: { readonly data?: { readonly error?: unknown } | null } | null;
 }
 
 function codeOf(thrown: unknown, depth = 0): string | null {
   if (typeof thrown !== "object" || thrown === null || depth > CAUSE_DEPTH_MAX) return null;
-  const { name, code, cause, response }: CodedError = thrown;
-  const own = [response?.data?.error, code, name].find(isCode);
+  const { name, code, cause, errorCode, errorNo, response }: CodedError = thrown;
+  const reason = typeof errorNo === "number" ? `AADSTS${errorNo}` : null;
+  const own = [response?.data?.error, reason, errorCode, code, name].find(isCode);
   const inner: unknown = thrown instanceof AggregateError ? thrown.errors[0] : cause;
   return own ?? codeOf(inner, depth + 1);
 }

@@ -138,6 +138,11 @@ interface Response {
   readonly data: Readable;
 }
 
+interface Login {
+  readonly transporter: GoogleAuth.AuthClient["transporter"];
+  readonly credentials: Headers;
+}
+
 class GcsDriver implements StoreDriver {
   readonly #sdk: Sdk;
   readonly #settings: GcsSettings;
@@ -331,36 +336,36 @@ class GcsDriver implements StoreDriver {
   }
 
   async #send(request: Request, signal: AbortSignal): Promise<Response> {
-    const client = await this.#logIn(signal);
+    const { transporter, credentials } = await this.#logIn(signal);
+    const encoding = this.#isBounded ? { "accept-encoding": "identity" } : {};
     const options = {
       ...request,
-      ...(this.#isBounded
-        ? { compress: false, headers: { ...request.headers, "accept-encoding": "identity" } }
-        : {}),
+      ...(this.#isBounded ? { compress: false } : {}),
+      headers: { ...request.headers, ...encoding, ...Object.fromEntries(credentials) },
       signal,
       redirect: "follow",
       responseType: "stream",
       validateStatus: () => true,
     } as const;
-    const { status, headers, data } = await client.request<Readable>(options);
+    const { status, headers, data } = await transporter.request<Readable>(options);
     if (status < 300 || (status === STATUS_INCOMPLETE && request.method === "PUT"))
       return { status, headers: Object.fromEntries(headers), data };
     throw new ResponseError(status, await readText(data));
   }
 
   /**
-   * Logs in. This is a separate step before each request, so that a failed login can be distinguished from an error of the
-   * bucket. The library caches the token.
+   * Logs in, and returns the headers with the token, which the library caches. Requests go to `transporter`, which never logs in
+   * by itself, so that each failed login passes through here.
    */
-  async #logIn(signal: AbortSignal): Promise<Google.Storage["storageTransport"]["authClient"]> {
+  async #logIn(signal: AbortSignal): Promise<Login> {
     const { authClient } = this.#storage.storageTransport;
     // The library never ends a login whose response was cut short, and all later logins of that client would wait for it. So if
     // the request is aborted during the login, later requests get a new client.
     const replaceClient = (): void => void (this.#storage = this.#newStorage());
     signal.addEventListener("abort", replaceClient);
     try {
-      await authClient.getAccessToken();
-      return authClient;
+      const client = await authClient.getClient();
+      return { transporter: client.transporter, credentials: await client.getRequestHeaders() };
     } catch (thrown) {
       const advice = this.#settings.credentials.kind === "environment" ? NO_IDENTITY_ADVICE : null;
       throw toLoginError(thrown, "the login to Google", advice);

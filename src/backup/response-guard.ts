@@ -2,7 +2,7 @@
  * Protects the process from the responses of a store that is not trusted. The libraries of the cloud providers read each response
  * into memory, whatever its size. They all use `node:http`, so the guard works on their requests, which `Attempt` passes to it.
  */
-import type { ClientRequest, IncomingMessage } from "node:http";
+import type { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
 import { StoreError } from "./store.ts";
 
@@ -43,22 +43,4 @@ export class ResponseGuard {
     const message = `the store's response is longer than ${this.#bytesMax} bytes: check the endpoint`;
     this.#onExcess(new StoreError("failed", message));
   }
-}
-
-/** The start of a URL with an ordinary host, and without a user or a password. */
-const PLAIN_URL = /^https?:\/\/([\w.-]+|\[[\da-f:]+\])(:\d+)?\//;
-
-/**
- * Removes the target of a redirect unless it is a plain URL. Google's library parses the target in an event listener, where an
- * exception, such as that for `http://%ff@host/`, would end the process.
- */
-export function dropOddRedirect({ protocol }: ClientRequest, response: IncomingMessage): void {
-  const { headers, headersDistinct, rawHeaders, statusCode = 0 } = response;
-  // Google's library reads the raw headers, and joins repeated ones.
-  const location = headersDistinct["location"]?.join(", ");
-  if (location === undefined || statusCode < 300) return;
-  if (PLAIN_URL.test(URL.parse(location, `${protocol}//host/`)?.href ?? "")) return;
-  delete headers.location;
-  for (let at = rawHeaders.length - 2; at >= 0; at -= 2)
-    if (rawHeaders[at]?.toLowerCase() === "location") rawHeaders.splice(at, 2);
 }

@@ -8,7 +8,6 @@ const KINDS: ErrorKinds = {
   AccountProblem: "denied",
   AllAccessDisabled: "denied",
   AuthorizationHeaderMalformed: "invalid",
-  CredentialsProviderError: "credentials",
   ExpiredToken: "credentials",
   IllegalLocationConstraintException: "invalid",
   InvalidAccessKeyId: "credentials",
@@ -22,7 +21,6 @@ const KINDS: ErrorKinds = {
   // A wrong clock has the HTTP status 403, which would otherwise be taken for a missing permission.
   RequestTimeTooSkewed: "failed",
   SignatureDoesNotMatch: "credentials",
-  TokenProviderError: "credentials",
   TokenRefreshRequired: "credentials",
   XAdminUserNotFound: "credentials",
   NoSuchBucket: "notFound",

@@ -24,6 +24,7 @@ import type {
   StoredObject,
   Upload,
 } from "./store-driver.ts";
+import { toLoginError } from "./store-errors.ts";
 import type { ObjectStore, StoreError } from "./store.ts";
 
 export interface S3Settings {
@@ -123,6 +124,20 @@ function configOf(settings: S3Settings): S3.S3ClientConfig {
   };
 }
 
+/**
+ * Returns a function that finds credentials in the SDK's default chain, which may log in. Each call uses a new chain, because a
+ * chain that is reused renews its credentials in the background, and prints the responses of failed logins.
+ */
+function loginOf(sdk: Sdk, config: S3.S3ClientConfig): S3.S3Client["config"]["credentials"] {
+  return async () => {
+    try {
+      return await new sdk.S3Client(config).config.credentials();
+    } catch (thrown) {
+      throw toLoginError(thrown, "the login to Amazon", null);
+    }
+  };
+}
+
 function sdkCredentials({ sessionToken, ...keys }: S3Credentials): {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -138,7 +153,8 @@ class S3Driver implements StoreDriver {
 
   constructor(sdk: Sdk, settings: S3Settings) {
     this.#sdk = sdk;
-    this.#client = new sdk.S3Client(configOf(settings));
+    const config = configOf(settings);
+    this.#client = new sdk.S3Client({ credentials: loginOf(sdk, config), ...config });
     this.#settings = settings;
     // The body is sent as a stream of small slices, so that the idle timeout sees the progress of a slow upload. It becomes a
     // stream only in the step "deserialize", which a request passes after it is signed. If it were a stream from the start, the

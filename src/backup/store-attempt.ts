@@ -7,8 +7,8 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
-import type { ClientRequest } from "node:http";
-import { ResponseGuard, dropOddRedirect } from "./response-guard.ts";
+import type { ClientRequest, IncomingMessage } from "node:http";
+import { ResponseGuard } from "./response-guard.ts";
 
 export interface AttemptLimits {
   /** Longest time to resolve a name and open a connection. */
@@ -168,4 +168,22 @@ export async function untilAborted<T>(signal: AbortSignal, work: () => Promise<T
   } finally {
     signal.removeEventListener("abort", abort);
   }
+}
+
+/** The start of a URL with an ordinary host, and without a user or a password. */
+const PLAIN_URL = /^https?:\/\/([\w.-]+|\[[\da-f:]+\])(:\d+)?\//;
+
+/**
+ * Removes the target of a redirect unless it is a plain URL. Google's library parses the target in an event listener, where an
+ * exception, such as that for `http://%ff@host/`, would end the process.
+ */
+function dropOddRedirect({ protocol }: ClientRequest, response: IncomingMessage): void {
+  const { headers, headersDistinct, rawHeaders, statusCode = 0 } = response;
+  // Google's library reads the raw headers, and joins repeated ones.
+  const location = headersDistinct["location"]?.join(", ");
+  if (location === undefined || statusCode < 300) return;
+  if (PLAIN_URL.test(URL.parse(location, `${protocol}//host/`)?.href ?? "")) return;
+  delete headers.location;
+  for (let at = rawHeaders.length - 2; at >= 0; at -= 2)
+    if (rawHeaders[at]?.toLowerCase() === "location") rawHeaders.splice(at, 2);
 }

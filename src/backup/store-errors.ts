@@ -3,6 +3,7 @@
  * statuses, and causes.
  */
 import { inspect } from "node:util";
+import { QuorateError } from "../base/errors.ts";
 import { adviceForCodes, quoteCodes } from "./error-codes.ts";
 import { COLD_ADVICE, StoreError, type StoreErrorKind } from "./store.ts";
 
@@ -87,17 +88,21 @@ export function toStoreError(
   return new StoreError(kind, sentence(text, advice), thrown, brief);
 }
 
-/** Converts an error of a login service. A rejected request means bad credentials, unless the service is overloaded or broken. */
+/**
+ * Converts an error of a login service. A rejected request means bad credentials, unless the service is overloaded or broken.
+ *
+ * The libraries' errors quote the request and the response, which may have tokens. So the result has only the code and the
+ * status, and no cause.
+ */
 export function toLoginError(thrown: unknown, where: string, advice: string | null): StoreError {
-  const { kind, message, brief } = toStoreError(thrown, where, {}, undefined, () => advice);
-  if (kind === "unreachable") return new StoreError(kind, message, thrown, brief);
+  // Quorate's own errors are about the token file, and quote nothing.
+  if (thrown instanceof QuorateError)
+    return new StoreError("credentials", `${where}: ${thrown.message}`);
   const status = isErrorLike(thrown) ? statusOf(thrown) : 0;
-  return new StoreError(
-    status === 429 || status >= 500 ? "failed" : "credentials",
-    message,
-    thrown,
-    brief,
-  );
+  const kindIfAnswered = status === 429 || status >= 500 ? "failed" : "credentials";
+  const kind = kindOf(thrown, {}) === "unreachable" ? "unreachable" : kindIfAnswered;
+  const todo = [adviceForCodes(thrown, kind), advice].filter((each) => each !== null);
+  return new StoreError(kind, [`${where}: ${quoteCodes(thrown, status)}`, ...todo].join("; "));
 }
 
 /**
@@ -123,7 +128,7 @@ function statusOf({ $metadata, statusCode, status, response, code }: ErrorLike):
 }
 
 /** Describes a thrown value as "title: message: inner errors", and leaves out whatever is empty, generic, or repeated. */
-export function describeError(thrown: unknown): string {
+function describeError(thrown: unknown): string {
   if (!isErrorLike(thrown)) return String(thrown);
   const { name = "Error", code } = thrown;
   const inner = thrown instanceof AggregateError ? thrown.errors.map(describeError).join(", ") : "";
