@@ -196,10 +196,11 @@ describe("three members under etcd's benchmark", () => {
         pki.authority = next;
         pki.renew();
         await shown(pki.server.serial);
+        // The benchmark never reads the trusted CAs again, so it must end before the removal of its CA closes its connections.
+        const { code, stdout, stderr } = await load;
         pki.writeTrusted(next.certificate);
         pki.renew();
         await shown(pki.server.serial);
-        const { code, stdout, stderr } = await load;
         assert.equal(code, 0, stderr.slice(-500));
         assert.match(stdout, /Requests\/sec/);
         assert.doesNotMatch(stdout, /Error distribution/);

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
+import { Client } from "../../src/client/client.ts";
 import { MemberClient } from "../support/client.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { newAuthority, Pki, printed } from "../support/tls.ts";
@@ -28,14 +29,21 @@ class Load {
     ]);
   }
 
+  /** The client loads each new certificate, because members close the connections of a removed CA. */
   async #keepPutting(member: Member, pki: Pki): Promise<void> {
-    const client = new MemberClient(member.endpoint, pki.channel());
+    const tlsNow = () => ({ ca: pki.trusted, cert: pki.client.certificate, key: pki.client.key });
+    let loaded = pki.client;
+    const client = new Client({
+      endpoints: [member.clientUrl],
+      tls: tlsNow(),
+      timeoutMs: 60_000,
+      attemptTimeoutMs: 60_000,
+    });
     for (let at = 0; !this.#stopped; at++) {
+      if (loaded !== pki.client) client.reloadTls(tlsNow());
+      loaded = pki.client;
       await this.#attempt(async () => {
-        await client.call("KV/Put", {
-          key: Buffer.from(`${member.name}-${at}`),
-          value: Buffer.from("v"),
-        });
+        await client.kv.put(`${member.name}-${at}`, "v");
         this.puts++;
       });
       await new Promise((resolve) => setTimeout(resolve, 2));
@@ -134,7 +142,6 @@ describe("three members with mutual TLS", () => {
     const load = new Load(cluster, pki);
     let keep = true;
     try {
-      const { puts } = load;
       // New certificates from the same authority.
       pki.renew();
       await awaitSerial(cluster, pki);
@@ -150,6 +157,7 @@ describe("three members with mutual TLS", () => {
       await awaitReloads(cluster, pki, 3);
       pki.writeTrusted(next.certificate);
       await awaitReloads(cluster, pki, 4);
+      const { puts } = load;
       await until("the load goes on", 30_000, () => load.puts > puts + 20);
       await load.stop();
       assert.deepEqual(load.failures, []);
