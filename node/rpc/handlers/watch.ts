@@ -53,6 +53,7 @@ import {
 import { WaitingMessages } from "../waiting-messages.ts";
 import { endForeignWatchers, isFarAhead } from "./foreign-watchers.ts";
 import { WatchOutbox } from "./watch-outbox.ts";
+import { type AccessChange, isFromProxy, PossibleWatchers } from "./watch-proxy.ts";
 import { type PackedMessage, packedMessagesOf, sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
 import type { WatchContext } from "../context.ts";
@@ -100,8 +101,13 @@ type KeyRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
  * Whether the grants allow reading the watcher's keys. This asks the grants directly, and does not build a request for the
  * authorizer, because one change of a role can make the member check a hundred thousand watchers.
  */
-export function mayWatch({ read }: Grants, { key, end, isSingleKey }: Watcher): boolean {
-  return isSingleKey ? read.has(key) : read.covers({ from: key, end });
+export function mayWatch({ root, read }: Grants, { key, end, isSingleKey }: Watcher): boolean {
+  return root || (isSingleKey ? read.has(key) : read.covers({ from: key, end }));
+}
+
+/** Whether the user could have the watcher before the change, and cannot now. */
+function losesWatcher({ before, after }: AccessChange, watcher: Watcher): boolean {
+  return mayWatch(before, watcher) && (after === null || !mayWatch(after, watcher));
 }
 
 type WatchClient = Pick<ClientInfo, "address" | "user">;
@@ -130,10 +136,12 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   /** A denied create request that waits for `#retryAfterCatchUp`, and the requests that came after it; null if none waits. */
   #waiting: { readonly denied: Uint8Array; readonly later: WaitingMessages } | null = null;
   /**
-   * The reason in a `canceled` response. `watch.cancel` takes no reason, but calls `deliver` before it returns, so `recheck` sets
+   * The reason in a `canceled` response. `watch.cancel` takes no reason, but calls `deliver` before it returns, so `#cancel` sets
    * this field around that call. It is empty when the client has canceled the watcher.
    */
   #cancelReason = "";
+  /** Null unless the client is etcd's grpc-proxy. */
+  #behindProxy: PossibleWatchers | null = null;
   /** Null unless the events of a large revision are being sent. */
   #outbox: WatchOutbox | null = null;
   /** The store's callback for when the stream can take more. It is kept here, because the outbox waits on the same call. */
@@ -235,7 +243,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
         waiting.later.handOver((next) => this.onMessage(next));
       },
       (error: unknown) => {
-        if (!this.#stream.closed) failWith(this.#call, error);
+        if (this.#stream.closed) return;
+        // After a timeout, the proxy opens the stream again. After "no leader", it would give up in silence.
+        if (this.#behindProxy === null) failWith(this.#call, error);
+        else fail(this.#call, API_ERRORS.timeout);
       },
     );
   }
@@ -281,6 +292,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   adopt({ appliedIndex, login, watchers, nextWatchId }: StreamPosition): void {
     this.#permittedIndex = appliedIndex;
     this.#principal = login && fromLogin(this.#context, login);
+    for (const watcher of watchers) this.#noteProxy(watcher);
     this.#context.watch.adopt(this.#stream, watchers.map(toWatchRequest), nextWatchId);
     this.recheck();
     void endForeignWatchers(this.#context, this.#stream);
@@ -312,12 +324,13 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * stream ends. Otherwise the watchers of keys that the user may no longer read are canceled.
    */
   recheck(): void {
-    const { freshness, machine, watch } = this.#context;
+    const { freshness, machine } = this.#context;
     const { watchError } = freshness;
     if (watchError !== null) {
-      fail(this.#call, watchError);
+      this.#end(watchError);
       return;
     }
+    const changes = this.#behindProxy?.takeChanges(machine.auth) ?? [];
     if (!machine.auth.enabled || machine.appliedIndex < this.#permittedIndex) return;
     // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
@@ -327,15 +340,34 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       identityError !== null || this.#principal === null
         ? null
         : machine.auth.grantsOf(this.#principal.user);
-    if (grants?.root === true) return;
+    if (grants?.root === true && changes.length === 0) return;
     for (const watcher of this.#stream.watchers.values()) {
-      if (grants !== null && mayWatch(grants, watcher)) continue;
+      const isPermitted = grants !== null && mayWatch(grants, watcher);
+      if (isPermitted && !changes.some((change) => losesWatcher(change, watcher))) continue;
       const error = identityError ?? API_ERRORS.permissionDenied;
-      this.#recordDenial(watcher.startRevision, error);
-      this.#cancelReason = statusText(error);
-      watch.cancel(this.#stream, watcher.id);
-      this.#cancelReason = "";
+      if (!isPermitted) this.#recordDenial(watcher.startRevision, error);
+      this.#cancel(watcher, error);
     }
+  }
+
+  #cancel({ id }: Watcher, error: ApiError): void {
+    this.#cancelReason = statusText(error);
+    this.#context.watch.cancel(this.#stream, id);
+    this.#cancelReason = "";
+  }
+
+  /**
+   * Ends the stream. The proxy opens it again after "unavailable", but would hide any other error from its clients. In that case,
+   * the stream stays open and its watchers are canceled.
+   */
+  #end(error: ApiError): void {
+    if (this.#behindProxy === null || error.code === "unavailable") fail(this.#call, error);
+    else for (const watcher of this.#stream.watchers.values()) this.#cancel(watcher, error);
+  }
+
+  #noteProxy(request: WatchCreateRequest): void {
+    if (isFromProxy(this.#call, request))
+      this.#behindProxy ??= new PossibleWatchers(this.#context.machine.auth);
   }
 
   /** A watcher that wants no events misses none. etcd's grpc-proxy keeps asking for one, also if it has no user. */
@@ -395,11 +427,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
         this.#respond(delivery.revision, { watchId: BigInt(delivery.watchId), created: true });
         break;
       case "canceled":
-        this.#respond(delivery.revision, {
-          watchId: BigInt(delivery.watchId),
-          canceled: true,
-          cancelReason: this.#cancelReason,
-        });
+        this.#sendCanceled(delivery.revision, BigInt(delivery.watchId), this.#cancelReason);
         break;
       case "compacted":
         this.#context.recorder.onStreamRequestFailed(this.#call, API_ERRORS.compacted.text);
@@ -426,6 +454,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
 
   /** Answers a create request. A denial is final only after this member has caught up, so `message` may be handled again. */
   #onCreate(request: WatchCreateRequest, message: Uint8Array, hasCaughtUp: boolean): void {
+    this.#noteProxy(request);
     const authError = this.#authorizeCreate(request);
     // A token that is ahead may be the only sign that the cluster has turned authentication on.
     const isPermitted = authError === null && !isTokenAhead(this.#context, this.#call);
@@ -440,7 +469,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   #createOrReject(request: WatchCreateRequest, authError: ApiError | null): void {
     const streamError = corruptError(this.#context) ?? this.#context.freshness.watchError;
     if (streamError !== null) {
-      fail(this.#call, streamError);
+      this.#end(streamError);
+      if (!this.#call.ended) this.#rejectCreate(statusText(streamError));
       return;
     }
     if (authError !== null) {
@@ -468,12 +498,23 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   #rejectCreate(cancelReason: string): void {
-    this.#respond(this.#context.machine.store.revision, {
-      watchId: NO_WATCHER,
-      created: true,
-      canceled: true,
-      cancelReason,
-    });
+    const { revision } = this.#context.machine.store;
+    if (this.#behindProxy === null) {
+      this.#respond(revision, { watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
+      return;
+    }
+    // The proxy would drop a rejection, so it gets a watcher that ends at once.
+    const watchId = BigInt(this.#stream.pickId());
+    this.#respond(revision, { watchId, created: true });
+    this.#sendCanceled(revision, watchId, cancelReason);
+  }
+
+  /** `cancelReason` is empty if the client has asked for the cancellation. */
+  #sendCanceled(revision: number, watchId: bigint, cancelReason: string): void {
+    // With a reason or a higher compact revision, a peer that forwards the stream would continue the watcher (`trail.ts`).
+    const mustPassProxy = this.#behindProxy !== null && cancelReason !== "";
+    const cause = mustPassProxy ? { compactRevision: 1 } : { cancelReason };
+    this.#respond(revision, { watchId, canceled: true, ...cause });
   }
 
   #respond(revision: number, fields: Partial<WatchResponse>): void {

@@ -41,6 +41,7 @@ import { DENIED_TTL, type Renewal } from "../../consensus/lease-manager.ts";
 import type { Integrity } from "../../integrity/integrity.ts";
 import { neededProtocol } from "../../consensus/entry-rules.ts";
 import { failWith } from "../../consensus/fail.ts";
+import { IGNORE_ALL } from "../access/authorize.ts";
 import { apiMembers, memberPromote } from "../handlers/cluster.ts";
 import * as follow from "../handlers/follow.ts";
 import { type HostContext, HostedCall } from "../forward/host.ts";
@@ -76,7 +77,6 @@ const slabs = new SlabAllocator(32 * 1024);
 const SERVED_ALONE: ReadonlySet<string> = new Set(
   [Peer.describe, Peer.stream, Peer.rebuild, Peer.forward].map(({ path }) => path),
 );
-const IGNORING: StreamReceiver = { onMessage: () => {}, onHalfClose: () => {}, onClose: () => {} };
 
 /** Returns the handler of each method by its path. `clients` is the router for clients, which also serves forwarded calls. */
 export function buildPeerRouter(
@@ -146,7 +146,7 @@ function unlessAlone(context: RpcContext, method: Method): Method {
     return false;
   };
   if (method.kind !== "unary")
-    return { ...method, open: (call) => (admits(call) ? method.open(call) : IGNORING) };
+    return { ...method, open: (call) => (admits(call) ? method.open(call) : IGNORE_ALL) };
   return {
     ...method,
     handle: (call, message) => {

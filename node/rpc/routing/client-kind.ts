@@ -27,6 +27,12 @@ export function isGoClient(call: ServerCall): boolean {
   );
 }
 
+/** Whether the call has the headers of a stream of etcd's grpc-proxy, which leaves out the version of etcd's Go client. */
+export function mayBeProxy(call: ServerCall): boolean {
+  const isGo = call.header("user-agent")?.includes("grpc-go/") === true;
+  return isGo && call.header("client-api-version") === undefined;
+}
+
 /**
  * Returns whether Quorate's client library agrees to be redirected to another member:
  * - "now": it does, and it is already connected to another member.

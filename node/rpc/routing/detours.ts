@@ -12,6 +12,7 @@ import {
 import { fail } from "../../consensus/fail.ts";
 import { corruptError, nonVoterError } from "../../consensus/propose.ts";
 import { IGNORE_ALL } from "../access/authorize.ts";
+import { mayBeProxy } from "./client-kind.ts";
 import { Departures } from "./departures.ts";
 import { ArrivedCall, CurrentMember, readsState } from "./facts.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
@@ -214,8 +215,9 @@ export class Detours {
         if (request === null || !this.#repeats.isRepeat(call, request)) return redirect();
         return void setTimeout(redirect, REPEAT_PAUSE_MS);
       case "unavailable": {
-        // As in etcd, a member that the alarm CORRUPT names says so.
-        const corrupt = this.#member.isOutvoted ? corruptError(this.#context) : null;
+        // As in etcd, a member that the alarm CORRUPT names says so. etcd's grpc-proxy would then give up its watches in silence.
+        const saysCorrupt = this.#member.isOutvoted && !(form === "movable" && mayBeProxy(call));
+        const corrupt = saysCorrupt ? corruptError(this.#context) : null;
         if (corrupt !== null) return fail(call, corrupt);
         return call.end(Status.unavailable, this.#context.states.reason);
       }
