@@ -62,6 +62,26 @@ const ERROR_KINDS_BY_CODE: ErrorKinds = {
   NoAuthenticationInformation: "credentials",
 };
 
+/** The library would ask for its newest version, which reaches Azure's regions one by one. This one has all that the driver uses. */
+const API_VERSION = "2021-12-02";
+
+export const CLIENT_OPTIONS: Azure.StoragePipelineOptions = {
+  // `BucketStore` does the retries, so the library must not.
+  retryOptions: { maxTries: 1 },
+  additionalPolicies: [
+    {
+      position: "perCall",
+      policy: {
+        name: "apiVersion",
+        sendRequest(outgoing, next) {
+          outgoing.headers.set("x-ms-version", API_VERSION);
+          return next(outgoing);
+        },
+      },
+    },
+  ],
+};
+
 /** Reads the credentials that the operator, or Azure's webhook for workload identity, puts into the environment of a Job. */
 export function azureCredentials(
   environment: Readonly<Record<string, string | undefined>>,
@@ -96,9 +116,10 @@ export async function openAzure(
       ? new sdk.StorageSharedKeyCredential(account, credentials.key)
       : await workloadIdentity(credentials, limits.idleMs);
   const url = `${base.replace(/\/+$/, "")}/${container}`;
-  // `BucketStore` does the retries, so the library must not.
-  const client = new sdk.ContainerClient(url, credential, { retryOptions: { maxTries: 1 } });
-  return new BucketStore(new AzureDriver(client), limits);
+  return new BucketStore(
+    new AzureDriver(new sdk.ContainerClient(url, credential, CLIENT_OPTIONS)),
+    limits,
+  );
 }
 
 /** Exchanges the token of the pod's ServiceAccount for one of Microsoft Entra. The library keeps it until it expires. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { tmpdir } from "node:os";
@@ -146,4 +146,48 @@ for (const [name, provider] of Object.entries(PROVIDERS))
       assert.ok(logins > 1);
       assert.doesNotMatch(inspect([outcomes, warn.mock.calls], { depth: Infinity }), /SECRET/);
     });
+
+    it("is renewed before each token expires, and works again after the service was down", async (test) => {
+      test.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+      const expiries = new Map();
+      const expired = [];
+      let isDown = false;
+      const login = () => {
+        if (isDown) return [503, ""];
+        const token = `token-${expiries.size}`;
+        expiries.set(token, Date.now() + 3_600_000);
+        return [200, provider.grant(token, 3600)];
+      };
+      const store = await open(test, provider, login, (token) => {
+        if (!(expiries.get(token) > Date.now())) expired.push(token);
+      });
+      // Like an upload's first request, each of these finds no file, which ends its attempt with an error.
+      for (let step = 0; step < 200; step++) {
+        assert.equal(await store.head("file", signal), null);
+        test.mock.timers.tick(step % 2 === 0 ? 59_000 : 6 * 60_000);
+      }
+      assert.ok(expiries.size >= 12 && expiries.size <= 14, `${expiries.size} logins in 12 hours`);
+      isDown = true;
+      test.mock.timers.tick(3_600_000);
+      await assert.rejects(store.head("file", signal), { kind: "failed", message: /the login/ });
+      isDown = false;
+      assert.equal(await store.head("file", signal), null);
+      assert.deepEqual(expired, []);
+    });
   });
+
+it("Google's library does not start gcloud", async (test) => {
+  const trace = join(folder, "started");
+  writeFileSync(join(folder, "gcloud"), `#!/bin/sh\n: >${trace}\n`, { mode: 0o755 });
+  const onGke = {
+    open(url) {
+      process.env["GCE_METADATA_HOST"] = new URL(url).host;
+      return openGcs({ bucket: "backups", endpoint: url, credentials: { kind: "environment" } });
+    },
+  };
+  for (const provider of [PROVIDERS.Google, onGke]) {
+    const store = await open(test, provider, () => [200, grantInJson("token", 3600)]);
+    assert.equal(await store.head("file", signal), null);
+  }
+  assert.ok(!existsSync(trace));
+});

@@ -12,7 +12,7 @@ import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ContainerClient, StorageSharedKeyCredential } from "@azure/storage-blob";
-import type { AzureSettings } from "../../../src/backup/azure.ts";
+import { type AzureSettings, CLIENT_OPTIONS } from "../../../src/backup/azure.ts";
 import type { GcsSettings } from "../../../src/backup/gcs.ts";
 import type { Bucket } from "../../../operator/cluster/model/backup-port.ts";
 import { freePorts } from "../../support/cluster.ts";
@@ -95,7 +95,6 @@ export async function startAzure(isSecure = false): Promise<Cloud<AzureSettings>
     `--location=${folder}`,
     "--silent",
     "--disableTelemetry",
-    "--skipApiVersionCheck",
     ...(isSecure
       ? [`--cert=${pki.path("server.pem")}`, `--key=${pki.path("server.key")}`, "--oauth=basic"]
       : []),
@@ -105,7 +104,7 @@ export async function startAzure(isSecure = false): Promise<Cloud<AzureSettings>
   const azure = { account: ACCOUNT, container: BUCKET, endpoint };
   if (!isSecure) {
     const credential = new StorageSharedKeyCredential(ACCOUNT, KEY);
-    await new ContainerClient(`${endpoint}/${BUCKET}`, credential).create();
+    await new ContainerClient(`${endpoint}/${BUCKET}`, credential, CLIENT_OPTIONS).create();
   }
   return {
     settings: { ...azure, credentials: { kind: "key", key: KEY } },
