@@ -107,8 +107,9 @@ export function planRepairPreemption(
     planSpaceRepairStart(view) ??
     planReplacementStart(view);
   if (repair?.kind !== "journal") return null;
-  // A comparison that the repair needs runs alongside this operation.
-  if (repair.document.comparisonRequestedAt !== view.journal.comparisonRequestedAt) return repair;
+  // A comparison that the repair needs runs alongside this operation. A replacement that has begun has had its comparison.
+  if (repair.document.comparisonRequestedAt !== view.journal.comparisonRequestedAt)
+    return operation.type === "ReplaceMember" ? null : repair;
   const urgentOperation = repair.document.operation;
   if (urgentOperation === null || subjectOf(urgentOperation) === subjectOf(operation)) return null;
   const why = `${urgentOperation.type} is more urgent than this operation, which was waiting: ${message}`;

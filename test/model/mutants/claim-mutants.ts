@@ -9,6 +9,26 @@ const EVERY_COPY_VOTES = [
 
 export const CLAIM_MUTANTS: readonly Mutant[] = [
   {
+    claim: "a healthy member leaves without a comparison",
+    theme: "differences",
+    first: 2,
+    edits: [
+      [
+        "operator/cluster/plan/repair/comparison-requests.ts",
+        "if (view.voters.length < 2) return null;",
+        "return null;",
+      ],
+    ],
+    rule: /only copy|operator-16|confirmed wrong data/,
+  },
+  {
+    claim: "a difference that a backup has seen causes no comparison",
+    theme: "differences",
+    first: 2,
+    edits: [["operator/cluster/model/differences.ts", "status?.difference", "undefined"]],
+    rule: /its history differs/,
+  },
+  {
     claim: "a copy is a witness for its source",
     theme: "corruption",
     first: 14,
@@ -29,7 +49,7 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
       ],
       [
         "operator/cluster/plan/repair/corruption-repair.ts",
-        "const fencing = planFencingOfOutvoted(view);",
+        "const fencing = awaitFenceOfOutvoted(view);",
         "const fencing = planReplacementStart(view);",
       ],
     ],

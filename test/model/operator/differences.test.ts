@@ -117,6 +117,22 @@ describe("a backup", () => {
   });
 });
 
+describe("the archiver", () => {
+  it("causes a warning and a comparison if it has seen a difference", async () => {
+    const check = async (sandbox: Sandbox): Promise<void> => {
+      const { kube, recorder, gauges, now } = sandbox.reconciler();
+      createStore(sandbox);
+      sandbox.archives.start({ kube, recorder, gauges, wall: now, image: IMAGE });
+      spoilLeader(sandbox, "kv-2");
+      const difference = { time: "2026-01-05T12:00:00Z", members: ["kv-2"] };
+      sandbox.archives.report = () => ({ difference });
+      await says(sandbox, /the claim data-kv-2 .* has fenced that member/);
+      assert.ok(sandbox.events.some(({ note }) => note.startsWith("the archive has found")));
+    };
+    await settled(11, check, { archive: { storeRef: { name: "s3" } } });
+  });
+});
+
 describe("a wrong leader", () => {
   const losses: Readonly<Record<string, (sandbox: Sandbox) => unknown>> = {
     "a move": move,

@@ -142,6 +142,18 @@ describe("the archive in the status", () => {
     assert.equal(archiveState(facts({}, { previousStatus: older })).status.revision, 88);
   });
 
+  it("has the newer of the differences that the archiver and a proof have seen", () => {
+    const [older, newer] = [DAY, MINUTE].map((ms) => ({ time: ago(ms), members: ["kv-2"] }));
+    for (const [archiver, proof] of [
+      [older, newer],
+      [newer, older],
+    ])
+      assert.deepEqual(
+        archiveState(facts({ difference: archiver }, { difference: proof })).status.difference,
+        newer,
+      );
+  });
+
   it("changes at once with what can be restored, a proof, and a fault", () => {
     for (const change of [
       { restorableFrom: ago(6 * DAY) },

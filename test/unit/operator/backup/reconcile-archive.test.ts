@@ -85,7 +85,7 @@ describe("the archive of a cluster", () => {
     const { spec, metadata } = (await deployment())?.spec.template ?? {};
     assert.deepEqual(
       spec?.containers[0]?.env?.map(({ name }) => name),
-      ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"],
+      ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "QUORATE_WITNESSES_FILE"],
     );
     // The NetworkPolicy of the members lets in pods with this label.
     assert.equal(metadata?.labels?.["app.kubernetes.io/name"], "quorate-transfer");

@@ -111,11 +111,14 @@ describe("a QuorateBackup", () => {
     ]);
     assert.deepEqual(
       container?.env?.map(({ name }) => name),
-      ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"],
+      ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "QUORATE_WITNESSES_FILE"],
     );
     assert.deepEqual(
-      spec.volumes?.map(({ secret }) => secret?.secretName),
-      ["kv-operator-tls"],
+      spec.volumes?.map(({ secret, configMap }) => secret?.secretName ?? configMap),
+      [
+        "kv-operator-tls",
+        { name: "kv-journal", items: [{ key: "witnesses", path: "witnesses" }], optional: true },
+      ],
     );
     assert.equal(spec["automountServiceAccountToken"], false);
     const { labels } = job.spec.template.metadata as { labels: Record<string, string> };
@@ -282,6 +285,15 @@ describe("a QuorateBackup", () => {
     assert.equal(status?.phase, "Failed");
     const condition = status.conditions?.find(({ type }) => type === "Failed");
     assert.deepEqual([condition?.status, condition?.reason], ["True", "StoreConflict"]);
+  });
+
+  it("reports members that differ, even if the attempt that has seen them has failed", async () => {
+    const sandbox = await begun();
+    const difference = { time: "2026-01-05T12:00:00Z", members: ["kv-2"] };
+    const failure = { kind: "failure", reason: "StoreFull", message: "full", difference };
+    await sandbox.endPod("kv-1-backup", { exitCode: 1, message: JSON.stringify(failure) });
+    await sandbox.settle(at("kv-1"));
+    assert.deepEqual((await sandbox.backup("kv-1")).status?.difference, difference);
   });
 
   it("reports that its pod was killed, or that the deadline was exceeded", async () => {

@@ -6,7 +6,7 @@ import type { Action } from "../../../../../operator/cluster/model/action.ts";
 import { type ObservedState, known } from "../../../../../operator/cluster/model/observed-state.ts";
 import type { Operation } from "../../../../../operator/cluster/model/journal.ts";
 import { plan } from "../../../../../operator/cluster/plan/plan.ts";
-import { next, operationOf, waits } from "../next-action.ts";
+import { next, nextAfterComparison, operationOf, waits } from "../next-action.ts";
 import {
   type MemberSketch,
   NOW,
@@ -90,7 +90,9 @@ describe("a lost disk", () => {
   ];
   for (const [reason, member] of reasons) {
     it(`has its member replaced if the others are a quorum: ${reason}`, () => {
-      const operation = operationOf(next({ members: [{ leads: true }, member, {}] }));
+      // Only the member on a deleted claim still works.
+      const decide = reason === "ClaimDeleted" ? nextAfterComparison : next;
+      const operation = operationOf(decide({ members: [{ leads: true }, member, {}] }));
       assert.ok(operation?.type === "ReplaceMember");
       assert.deepEqual([operation.member, operation.reason], ["kv-1", reason]);
       assert.deepEqual([operation.memberId, operation.claimUid], [idOf(1), "d-kv-1"]);

@@ -5,7 +5,7 @@ import type { QuorateTask } from "../../../../../../operator/api/gen/types.ts";
 import type { Action } from "../../../../../../operator/cluster/model/action.ts";
 import { known } from "../../../../../../operator/cluster/model/observed-state.ts";
 import { plan } from "../../../../../../operator/cluster/plan/plan.ts";
-import { next, operationOf, waits } from "../../next-action.ts";
+import { next, nextAfterComparison, operationOf, waits } from "../../next-action.ts";
 import {
   type MemberSketch,
   type Sketch,
@@ -23,7 +23,7 @@ describe("scaling", () => {
 
   it("down removes the highest ordinal: kv-10 before kv-9", () => {
     const members = Array.from({ length: 11 }, (_, at) => ({ leads: at === 0 }));
-    const operation = operationOf(next({ members, spec: { replicas: 10 } }));
+    const operation = operationOf(nextAfterComparison({ members, spec: { replicas: 10 } }));
     assert.ok(operation?.type === "RemoveMember" && operation.member === "kv-10");
   });
 
