@@ -142,6 +142,13 @@ describe("kubectl quorate ctl", () => {
     );
   });
 
+  it("passes on the bytes of an argument that is not UTF-8", async () => {
+    const line = String.raw`"$@" put menu $'caf\xe9' && "$@" get menu --hex --print-value-only`;
+    const options = { env: environment, timeoutMs: WAIT_MS_MAX };
+    const { stdout, stderr } = await run(["bash", "-c", line, "-", ...pluginCtl()], options);
+    assert.equal(stdout, "OK\n\\x63\\x61\\x66\\xe9\n", stderr);
+  });
+
   it("ends with the exit code and the error of the command", async () => {
     const { code, stdout, stderr } = await ctl(["get"]);
     assert.deepEqual([code, stdout], [128, ""]);
