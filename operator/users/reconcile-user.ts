@@ -392,8 +392,8 @@ async function withdraw(
   const unfinished = isGone ? null : unrevoked;
   if (hasNamesakes) return unfinished;
   const clusterRef = { namespace: user.metadata.namespace ?? "", name: user.spec.clusterRef.name };
-  // The deletion is recorded, so that the user is removed when a restore or kept volumes bring it back. The user is removed first,
-  // because a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
+  // The deletion is recorded, so that the user is removed when a restore or kept volumes bring it back. The user is removed
+  // first, because a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
   return (
     (isGone ? null : await removeUser(await connectAsRoot(kube, admins, cluster), userName)) ??
     (await recordDeletion(kube, clusterRef, cluster, userName)) ??

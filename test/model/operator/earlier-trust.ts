@@ -41,7 +41,7 @@ export function shareOneCa(sandbox: Sandbox): void {
   }
 }
 
-/** The CA of the members' certificate vouches for clients, although the spec does not list it. 0.4.0 records no source of a CA. */
+/** The CA of the members' certificate vouches for clients, although the spec does not list it. 0.4.0 records no sources. */
 export function trustIssuerByOmission(sandbox: Sandbox, release: "0.4.0" | "0.5.0"): void {
   const ofIssuer = textOf(sandbox, "kv-client-tls", "ca.crt");
   const bundle = textOf(sandbox, "kv-ca", "tls.crt") + ofIssuer;

@@ -1,6 +1,6 @@
 /**
- * QuorateUsers that come, leak, and go, on a cluster that begins with the layout v2 and without authentication. No user may get more
- * than its spec says, or look revoked while its earlier Secret works.
+ * QuorateUsers that come, leak, and go, on a cluster that begins with the layout v2 and without authentication. No user may get
+ * more than its spec says, or look revoked while its earlier Secret works.
  */
 import { X509Certificate } from "node:crypto";
 import { QUORATE_USER, POD, SECRET } from "../../../operator/kube/resources.ts";

@@ -38,7 +38,7 @@ export function hasRevokedCertificates({ observed: { cluster, secrets } }: Clust
   return entriesIn(record).some(isRevoked);
 }
 
-/** Returns what in the spec keeps members from reading the operator's revocation list, or null if a rollout will give it to them. */
+/** Returns what in the spec keeps members from reading the operator's revocation list, or null if nothing does. */
 export function whyListIsNotRead(spec: DefaultedClusterSpec): string | null {
   if (hasOwnRevocations(spec))
     return `they use your own revocation list: ${REMEDIES.removeOwnRevocations()}`;
