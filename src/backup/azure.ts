@@ -65,21 +65,25 @@ const ERROR_KINDS_BY_CODE: ErrorKinds = {
 /** The library would ask for its newest version, which reaches Azure's regions one by one. This one has all that the driver uses. */
 const API_VERSION = "2021-12-02";
 
-export const CLIENT_OPTIONS: Azure.StoragePipelineOptions = {
+interface Outgoing {
+  readonly headers: { set(name: string, value: string): void };
+}
+
+const VERSION_POLICY = {
+  name: "apiVersion",
+  sendRequest(outgoing: Outgoing, next: (outgoing: Outgoing) => unknown): unknown {
+    outgoing.headers.set("x-ms-version", API_VERSION);
+    return next(outgoing);
+  },
+};
+
+/** The library reads `additionalPolicies`, as all of Azure's do, but its types do not declare that option. */
+export const CLIENT_OPTIONS: Azure.StoragePipelineOptions & {
+  readonly additionalPolicies: unknown;
+} = {
   // `BucketStore` does the retries, so the library must not.
   retryOptions: { maxTries: 1 },
-  additionalPolicies: [
-    {
-      position: "perCall",
-      policy: {
-        name: "apiVersion",
-        sendRequest(outgoing, next) {
-          outgoing.headers.set("x-ms-version", API_VERSION);
-          return next(outgoing);
-        },
-      },
-    },
-  ],
+  additionalPolicies: [{ position: "perCall", policy: VERSION_POLICY }],
 };
 
 /** Reads the credentials that the operator, or Azure's webhook for workload identity, puts into the environment of a Job. */
