@@ -81,7 +81,8 @@ describe("a new seed", () => {
   it("is listed again after the journal was lost", async () => {
     await standby(async (sandbox) => {
       await seedAgain(sandbox);
-      const before = listed(sandbox);
+      // Only the journal knows the time and the revision.
+      const before = listed(sandbox).map(({ time: _time, revision: _revision, ...entry }) => entry);
       sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
       await sandbox.time.run(2 * MINUTE);
       assert.deepEqual(listed(sandbox), before);
