@@ -11,13 +11,11 @@ import { QUORATE_BACKUP, QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { BackupContext } from "./context.ts";
 import { describeEnded } from "./expire.ts";
 import { FILE_FINALIZER, GIVE_UP_ANNOTATION } from "./names.ts";
+import type { DataFate } from "./observed-backup.ts";
 import { planRetention } from "./retention.ts";
 
 /** How long a backup whose data stays waits for the deletion of older ones, which need it as proof that theirs may go. */
 const PROOF_MS_MAX = 60_000;
-
-/** With "keepAndWait", the data stays, and so does the QuorateBackup for now. */
-export type DataFate = "delete" | "keep" | "keepAndWait";
 
 export const LAST_COPY_MESSAGE: string = `no newer backup in the same place has its data. To delete such data with its backup, first set the annotation ${GIVE_UP_ANNOTATION}=true`;
 

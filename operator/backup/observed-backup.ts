@@ -22,7 +22,6 @@ import { TRANSFER_CONTAINER } from "../cluster/model/transfer-pod.ts";
 import type { Scheme } from "../cluster/model/transport.ts";
 import type { HeldPod } from "./outcome.ts";
 import type { BackupIdentity, TransferImage } from "./jobs/job.ts";
-import type { DataFate } from "./last-copy.ts";
 import type { Job, JobPod } from "./objects.ts";
 
 export interface ObservedBackup {
@@ -46,6 +45,9 @@ export interface ObservedBackup {
   /** Kubernetes assigns the user and group ids of Jobs. */
   readonly assignsIds: boolean;
 }
+
+/** What becomes of a deleted backup's data. With "keepAndWait", the data stays, and so does the QuorateBackup for now. */
+export type DataFate = "delete" | "keep" | "keepAndWait";
 
 export interface MemberAccess {
   /**
