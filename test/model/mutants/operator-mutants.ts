@@ -372,6 +372,13 @@ export const MUTANTS: readonly Mutant[] = [
     rule: /application/,
   },
   {
+    claim: "a user looks revoked before the members can have loaded the list",
+    theme: "users",
+    first: 2,
+    edits: [["operator/users/revocation-progress.ts", "if (now < loadedAt)", "if (false)"]],
+    rule: /looks revoked/,
+  },
+  {
     claim: "the cluster's CA stays in the peers' bundle",
     theme: "trust",
     first: 13,
