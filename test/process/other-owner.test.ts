@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import {
   chmodSync,
   chownSync,
-  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -81,9 +80,11 @@ describe("root leaves no file of its own in another user's directories", () => {
     assert.match((await run(["prlimit", "--fsize=16384", ...revert])).stderr, /EFBIG/);
     assert.equal(await at.ofRoot(), "");
 
+    const runs = join(at.data, "member", "RUNS");
+    const changedMs = (): number | undefined => statSync(runs, { throwIfNoEntry: false })?.mtimeMs;
+    const beforeMs = changedMs();
     const running = new Running(revert);
-    const isWriting = (): boolean =>
-      running.child.exitCode !== null || existsSync(join(at.data, "member", "LIFE"));
+    const isWriting = (): boolean => changedMs() !== beforeMs;
     await until("the command writes", 60_000, isWriting, 1);
     running.child.kill("SIGKILL");
     await running.finished;

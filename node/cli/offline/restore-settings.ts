@@ -1,4 +1,4 @@
-/** Reads the settings of the member that `snapshot restore` creates: from the command's flags, and from where a member reads them. */
+/** Reads the settings of the member that `snapshot restore` creates, from the flags and from where a member reads them. */
 import type { FlagValues } from "../../../src/process/flag.ts";
 import { type Config, loadConfig, readConfigFile } from "../../config/config.ts";
 import { readSettings } from "../../config/sources.ts";
