@@ -25,7 +25,7 @@ export const REMEDIES = {
   deleteKeys: (): string =>
     "delete keys. The operator then compacts the database, and repeats the repair",
   discardHistory: (cluster: string): string =>
-    `kubectl patch qc ${cluster} --type=merge -p '{"spec":{"unsafe":{"compactBeyondRetention":true}}}'`,
+    `let the operator discard the history, now and whenever the quota is reached: kubectl patch qc ${cluster} --type=merge -p '{"spec":{"unsafe":{"compactBeyondRetention":true}}}'`,
   removeOtherFiles: (): string => "remove other files from the volume",
   deletePrefixKeys: (): string => "delete keys with that prefix",
   raiseReachedLimit: (): string => "raise the limit in spec.server.prefixLimits",
@@ -66,6 +66,8 @@ export const REMEDIES = {
     REMEDIES.dismiss(cluster, namespace, annotation),
   deleteSetAside: (pod: string, namespace: string, path: string): string =>
     `kubectl exec ${pod} -n ${namespace} -c ${CONTAINER} -- rm -rf ${shellWord(path)}`,
+  clearSetAside: (): string =>
+    "Delete that data with the command in status.setAside if you do not need it, and run the task again",
   createWithoutClaims: (): string =>
     "Delete this cluster and its volume claims, and create it again",
   createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",

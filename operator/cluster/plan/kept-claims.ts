@@ -48,7 +48,7 @@ export function seedDataWait(view: ClusterView, slot: MemberSlot): Wait | null {
 export function setAsideText(view: ClusterView, slot: MemberSlot): string | null {
   if (!slot.isHealthy || doubtOf(view, slot) !== null || setAsideOn(view, slot).length === 0)
     return null;
-  return `the claim ${slot.claim?.metadata.name ?? ""} has earlier data that is set aside, which would be deleted with it. Restore or delete that data with the commands in status.setAside, and run the task again`;
+  return `the claim ${slot.claim?.metadata.name ?? ""} has earlier data that is set aside, which would be deleted with it. ${REMEDIES.clearSetAside()}`;
 }
 
 /** Returns the wait that reports this claim, or null unless something is known against it and no person has decided. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { PERSISTENT_VOLUME_CLAIM, QUORATE_CLUSTER } from "../../../operator/kube/resources.ts";
 import type { Case } from "./remedy-cases.ts";
 import type { Disk } from "./consensus.ts";
-import { type Problem, at } from "./problems.ts";
+import { type Problem, at, shelve } from "./problems.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
 import { MINUTE, conditionOf, lineageOf } from "./settled.ts";
 
@@ -76,9 +76,39 @@ const noRoom: Problem = {
   },
 };
 
+const moveAfterRestore: Problem = {
+  later: async (sandbox) => {
+    shelve(sandbox);
+    const from = { pvc: { claimName: "shelf", path: "snapshot.db" } };
+    sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
+    await sandbox.time.until(
+      "restored",
+      10 * MINUTE,
+      () => sandbox.taskStatus("back")?.phase === "Complete",
+    );
+    sandbox.edit({ storage: { size: "6Gi" } });
+    sandbox.task("first", { moveVolumes: {} });
+  },
+};
+
 export const SEED_CASES: {
-  readonly [Name in "useOperatorImage" | "deleteSetAside"]: readonly [Case<Name>];
+  readonly [Name in "useOperatorImage" | "deleteSetAside" | "clearSetAside"]: readonly [Case<Name>];
 } = {
+  clearSetAside: [
+    {
+      problem: moveAfterRestore,
+      follow: async (sandbox) => {
+        runPrinted(sandbox, sandbox.cluster.status?.setAside?.[0]?.deleteCommand ?? "");
+        await sandbox.time.run(10_000);
+        sandbox.task("second", { moveVolumes: {} });
+        await sandbox.time.until(
+          "moved",
+          15 * MINUTE,
+          () => sandbox.taskStatus("second")?.phase === "Complete",
+        );
+      },
+    },
+  ],
   deleteSetAside: [
     {
       problem: noRoom,

@@ -136,7 +136,7 @@ export function startsEmpty(start: OperationStart): boolean {
   return start.type === "Bootstrap" && start.priorClaims.length === 0;
 }
 
-/** Whether existing members have the lower default quota. They keep it, because the loss of the journal must restart no member. */
+/** Whether existing members have the lower default quota. They keep it, because a lost journal must restart no member. */
 function hasRestoreRoom({ cluster, statefulSet }: ObservedState): boolean {
   const size = templateOf(statefulSet)?.resources?.requests?.storage;
   if (size === undefined || cluster.spec.server?.quotaBackend !== undefined) return false;

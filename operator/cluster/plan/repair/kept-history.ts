@@ -12,7 +12,7 @@ import type { ClusterView } from "../../model/cluster-view.ts";
 import type { RevisionSample } from "../../model/space.ts";
 import { write } from "../../model/step.ts";
 
-/** The default of `server.autoCompaction.retention`. The API server fills it in, so it does not show that the user has chosen it. */
+/** The default of `server.autoCompaction.retention`. The API server fills it in, so the user may not have chosen it. */
 const DEFAULT_PERIOD_MS = 300_000;
 const SAMPLES_PER_PERIOD = 10;
 const SAMPLE_INTERVAL_MS_MIN = 60_000;

@@ -260,9 +260,9 @@ export function spaceAdviceForAdmin(view: ClusterView): string | null {
 }
 
 function shrinkRemedy(view: ClusterView): string {
-  if (keptHistory(view.spec).kind === "none") return REMEDIES.deleteKeys();
-  const command = REMEDIES.discardHistory(view.observed.cluster.metadata.name);
-  return `let the operator discard the history, now and whenever the quota is reached: ${inNamespace(view, command)}`;
+  return keptHistory(view.spec).kind === "none"
+    ? REMEDIES.deleteKeys()
+    : inNamespace(view, REMEDIES.discardHistory(view.observed.cluster.metadata.name));
 }
 
 /** Returns the advice for getting more space. A quota that the spec sets explicitly does not grow with the volumes. */
