@@ -8,7 +8,9 @@ import { freezeId } from "../../src/api/freeze-alarm.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../src/api/gen/methods.ts";
 import { Client } from "../../src/client/client.ts";
-import { Cluster, freePorts } from "../support/cluster.ts";
+import { Cluster, freePorts, type Member } from "../support/cluster.ts";
+import { CALM_THREE, counterOf, roles, stall } from "../process/sick-members.ts";
+import { Sickness } from "../support/sickness.ts";
 import { run, Running, tool, until } from "../support/tools.ts";
 
 const WAIT_MS = 60_000;
@@ -24,7 +26,12 @@ class Scene implements AsyncDisposable {
   static async start(...flags: readonly string[]): Promise<Scene> {
     const all = ["--bcrypt-cost=4", ...flags];
     const cluster = await Cluster.start({ product: "quorate", members: 1, flags: all });
-    const scene = new Scene(cluster, `127.0.0.1:${(await freePorts(1))[0]}`);
+    return await Scene.around(cluster, cluster.member(0), cluster.member(0));
+  }
+
+  /** The proxy connects to `proxied`, and root to `direct`. */
+  static async around(cluster: Cluster, proxied: Member, direct: Member): Promise<Scene> {
+    const scene = new Scene(cluster, proxied, direct, `127.0.0.1:${(await freePorts(1))[0]}`);
     const { auth } = scene.root;
     for (const name of ["root", "ann", "bob"]) {
       await auth.addUser(name, name);
@@ -39,16 +46,15 @@ class Scene implements AsyncDisposable {
     return scene;
   }
 
-  private constructor(cluster: Cluster, address: string) {
+  private constructor(cluster: Cluster, proxied: Member, direct: Member, address: string) {
     this.cluster = cluster;
     this.#address = address;
-    const { endpoints, folder } = cluster;
     const user = { name: "root", password: "root" };
-    this.root = new Client({ endpoints: [endpoints], user, timeoutMs: WAIT_MS });
+    this.root = new Client({ endpoints: [direct.endpoint], user, timeoutMs: WAIT_MS });
     const flags = [
-      `--endpoints=${endpoints}`,
+      `--endpoints=${proxied.endpoint}`,
       `--listen-addr=${address}`,
-      `--data-dir=${folder}/proxy`,
+      `--data-dir=${cluster.folder}/proxy`,
     ];
     this.#start([tool("etcd"), "grpc-proxy", "start", ...flags]);
   }
@@ -165,4 +171,20 @@ it("a watch ends with an error when the cluster is frozen", async () => {
   const freeze = { action: AlarmAction.activate, memberId: freezeId(1), alarm: AlarmType.corrupt };
   await scene.root.call(Maintenance.alarm, freeze, "write");
   await assertEnds(watcher);
+});
+
+it("watches that a stalled member forwards get the same errors", async () => {
+  await Sickness.use(CALM_THREE, async (sickness, cluster) => {
+    const [leader, sick] = await roles(cluster);
+    await using scene = await Scene.around(cluster, sick, leader);
+    await scene.root.auth.enable();
+    const bout = await stall(sickness, sick, leader);
+    const bob = await scene.watching("bob", "bob/key");
+    assert.ok((await counterOf(sick, "forwarded")) > 0);
+    await assertEnds(scene.watch("ann", "ann/key"));
+    await scene.root.auth.revokePermission("bob", { prefix: "bob/" });
+    await scene.root.kv.put("bob/key", "secret");
+    await assertEnds(bob);
+    bout.end();
+  });
 });
