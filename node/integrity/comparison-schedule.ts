@@ -1,7 +1,7 @@
 /**
  * Decides when a member begins the comparison that runs by default: soon after its start or a snapshot, and then once in each
- * interval. Each member has its own schedule, and starts the interval again when a peer's comparison finds all members equal. So a
- * healthy cluster compares once in each interval, and members that start at about the same time share one comparison.
+ * interval. Each member has its own schedule, and starts the interval again when a peer's comparison finds all members equal. So
+ * a healthy cluster compares once in each interval, and members that start at about the same time share one comparison.
  */
 import { backoffMs } from "../../src/base/backoff.ts";
 import type { Random } from "../../src/base/ports.ts";

@@ -174,7 +174,7 @@ export class HashCheck {
     const others = all.filter((answer) => !ahead.includes(answer) && caughtUp.has(answer.id));
     const { revision } = machine.store;
     const reason = `members ${formatIds(ahead.map(({ id }) => id))} have data beyond revision ${revision}, the newest committed one`;
-    // Peers that are ahead can differ merely in their revisions. So if some of them are the majority, they outvote only this member.
+    // Peers that are ahead can differ merely in their revisions. So a majority of them outvotes only this member.
     const majority = [...Map.groupBy(theirs, ({ hash }) => hash).values()].find((group) =>
       isMajority(group, machine.members.list().length),
     );

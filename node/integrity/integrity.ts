@@ -35,7 +35,7 @@ export interface IntegrityContext extends HashCheckContext, ScrubContext {
   readonly logger: MemberLogger;
 }
 
-/** Each rebuild sets the outvoted store aside. With this many, a member is not rebuilt again, so that its disk does not fill up. */
+/** Each rebuild sets the outvoted store aside. Rebuilds end at this many such stores, so that the disk does not fill up. */
 const KEPT_STORES_MAX = 3;
 /** How long a divergent member waits before it restarts, so that the leader receives the answer to its report. */
 const REPORT_GRACE_MS = 100;

@@ -242,19 +242,7 @@ export class Member implements Replica {
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs, systemTime);
     this.holders = new LeaseHolders(this);
-    this.retention = new LogRetention({
-      wal: this.wal,
-      readers: this.logReaders,
-      catchUps: this.catchUps,
-      onReleased: (firstIndex) => this.catchUps.maybeGiveUp(firstIndex),
-      machine: () => this.#machine,
-      storePath: () => this.#storePath,
-      disk: this.dataDir.space,
-      catchUpEntries: config.snapshotCatchUpEntries,
-      onFlush: () => this.authors.sync(this.#machine),
-      logger,
-      onFatal: options.onFatal,
-    });
+    this.retention = this.#buildRetention();
     this.recorder = new Recorder(this);
     this.#periodicTasks = new PeriodicTasks(this, this.version, this.#selfRemoval, this.retention);
     this.#listenTo(this.#machine);
@@ -408,6 +396,22 @@ export class Member implements Replica {
         config.maxRequestBytes,
       ),
       cachedBytesMax: config.raftCacheBytes,
+    });
+  }
+
+  #buildRetention(): LogRetention {
+    return new LogRetention({
+      wal: this.wal,
+      readers: this.logReaders,
+      catchUps: this.catchUps,
+      onReleased: (firstIndex) => this.catchUps.maybeGiveUp(firstIndex),
+      machine: () => this.#machine,
+      storePath: () => this.#storePath,
+      disk: this.dataDir.space,
+      catchUpEntries: this.config.snapshotCatchUpEntries,
+      onFlush: () => this.authors.sync(this.#machine),
+      logger: this.logger,
+      onFatal: this.#options.onFatal,
     });
   }
 

@@ -1,4 +1,4 @@
-/** grpc.health.v1. It knows one service, with the empty name, which is SERVING once the member is ready, unless it is outvoted. */
+/** grpc.health.v1. It knows one service, with the empty name, which is SERVING once the member is ready, unless outvoted. */
 import {
   decodeHealthCheckRequest,
   encodeHealthCheckResponse,

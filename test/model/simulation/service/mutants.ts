@@ -83,7 +83,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a lease lives as long as promised",
   },
   "a full disk ends a member when its cluster changes": {
-    file: "node/member/member.ts",
+    file: "node/member/saved-peers.ts",
     find: "if (!isDiskFull(error)) throw error;",
     replace: "throw error;",
     claim: "a process ends by itself only if its disk fails",

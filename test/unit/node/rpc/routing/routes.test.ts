@@ -149,6 +149,7 @@ function memberIn([own, ...circumstances], report) {
       reason: "the reason",
       withheld,
     },
+    successor: { isPending: false },
     wal: { lastIndex: () => 2 },
     watch: { open: (sink) => sink.isShadow ?? serve() },
   };
