@@ -209,4 +209,22 @@ describe("backups before a kube-apiserver", { timeout: 180_000 }, () => {
       return ((await readJob(kube, at("kv-restore-1")))?.pods.length ?? 0) > 0;
     });
   });
+
+  it("the deletion of the CRDs ends, and leaves the file of the newest backup", async () => {
+    await make(QUORATE_BACKUP, "kv-2", { spec: { ...backupSpec(), deletionPolicy: "Delete" } });
+    await pass(at("kv-2"));
+    await endPod("kv-2-backup", encodeResult(RESULT));
+    await until("the backup is complete", 30_000, async () => {
+      await pass(at("kv-2"));
+      return (await phaseOf("kv-2")) === "Complete";
+    });
+    // The store stays, so that a Job could delete the file.
+    await kubectl("delete", "crd", "quoratebackups.quorate.io", "--wait=false");
+    await until("the backup is gone", 60_000, async () => {
+      await pass(at("kv-2"));
+      assert.equal(await readJob(kube, at("kv-2-delete")), null);
+      return (await phaseOf("kv-2")) === undefined;
+    });
+    await kubectl("delete", "--ignore-not-found", "-f", CRDS);
+  });
 });
