@@ -21,7 +21,7 @@ export interface Lineage {
   readonly isComplete?: boolean;
   /** The IDs that the cluster had before it was restored or recovered in place. */
   readonly replaced?: readonly string[];
-  /** The clusters that this one continues, and from when. Since 0.6.0, those in `replaced` are here too. All may still be running. */
+  /** The clusters that this one continues, and from when. Since 0.6.0, this includes `replaced`. All may still be running. */
   readonly restoredFrom?: Continued;
   /** The data that the user no longer needs: see `isDismissed`. */
   readonly dismissed?: readonly string[];

@@ -40,7 +40,7 @@ export interface PinnedSettings {
   readonly transport: Transport;
   /** The database quota while the spec's quota is too large for the volumes, or too small for the data. Otherwise absent. */
   readonly quotaBytes?: number;
-  /** Set if the cluster has started empty, so that its default quota leaves room for a restore. Without it, that quota is higher. */
+  /** Set if the cluster has started empty, so that its default quota leaves room for a restore (`quota.ts`). */
   readonly leavesRestoreRoom?: true;
   /** Set if Kubernetes assigns the user and group IDs of pods, as OpenShift does. If absent, pods use the IDs of the image. */
   readonly assignsIds?: true;

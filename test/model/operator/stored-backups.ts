@@ -208,7 +208,7 @@ export class StoredBackups {
     });
   }
 
-  /** A file may be deleted only if its QuorateBackup is deleted, and another file has its writes or a person has given them up. */
+  /** A file may be deleted only if its QuorateBackup is deleted, and its writes are elsewhere or were given up. */
   #remove(uid: string): TransferResult {
     const backups = this.#sandbox.api.store.all(QUORATE_BACKUP) as unknown as QuorateBackup[];
     const kept = backups.find(({ metadata }) => metadata.uid === uid);
