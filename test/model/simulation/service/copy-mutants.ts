@@ -1,5 +1,5 @@
 /** Deliberate bugs with which members destroy the last right copy of a write. */
-import { FENCED } from "./differences.ts";
+import { FENCED, NOT_SILENT } from "./differences.ts";
 import { KEPT } from "./kept-writes.ts";
 import { HEALTHY_STAYS } from "./member.ts";
 import type { Mutant } from "./mutants.ts";
@@ -31,8 +31,14 @@ export const COPY_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a copy is a witness for its source": {
     ...EVERY_HASH_COUNTS,
-    claim: HEALTHY_STAYS,
+    claim: NOT_SILENT,
     needs: ["differences"],
+  },
+  "a comparison takes a peer with the same revision for one that is ahead": {
+    file: "node/integrity/hash-check.ts",
+    find: "return theirs > revision ||",
+    replace: "return theirs >= revision ||",
+    claim: HEALTHY_STAYS,
   },
   "a restart lifts the fence of an outvoted member": {
     file: "node/integrity/fence.ts",

@@ -10,11 +10,11 @@ import { bytes, prefixRange } from "../../../support/history/requests.ts";
 import { check } from "../../../support/history/violation.ts";
 import { pick } from "../../../support/random.ts";
 import { KeptWrites, valueOf } from "./kept-writes.ts";
-import { type Member, OUTVOTED_LINE } from "./member.ts";
+import { HEALTHY_STAYS, type Member, OUTVOTED_LINE } from "./member.ts";
 import type { ResetsParts } from "./resets.ts";
 import { NO_REPAIR } from "./settings.ts";
 
-const NOT_SILENT = "wrong data never wins unnoticed";
+export const NOT_SILENT = "wrong data never wins unnoticed";
 export const FENCED = "an outvoted member serves no data";
 const NO_ALARM = "the default comparison raises no alarm";
 const HEALS = "a cluster without a conflict heals without a person";
@@ -38,6 +38,8 @@ export class Differences {
   #isDisturbed = false;
   #hasSplit = false;
   #isOver = false;
+  /** The first verdict against the right data. It fails the run only at the end, so that its consequences are checked too. */
+  #wrongVerdict: string | null = null;
   /** The members that still have the store with which they were outvoted. */
   readonly #outvoted = new Set<Member>();
 
@@ -47,7 +49,7 @@ export class Differences {
     this.#kept = kept;
     for (const member of parts.members) {
       member.machine.world.invariant = () => kept.check();
-      member.hasWrongData = () => kept.isWrong(member);
+      member.mayBeOutvoted = true;
       member.onLine = (line) => this.#onLine(member, line);
     }
   }
@@ -56,7 +58,9 @@ export class Differences {
     this.#kept.isDifferenceKnown ||= OUTVOTED.test(line);
     this.#hasSplit ||= line.includes(SPLIT);
     if (REPLACED.test(line)) this.#outvoted.delete(member);
-    else if (OUTVOTED_LINE.test(line)) this.#outvoted.add(member);
+    if (!OUTVOTED_LINE.test(line)) return;
+    this.#outvoted.add(member);
+    if (!this.#kept.isWrong(member)) this.#wrongVerdict ??= `${member.name} ${line}`;
   }
 
   /** Keeps asking the outvoted members for their data, whatever else happens to them. */
@@ -74,6 +78,7 @@ export class Differences {
 
   async run(): Promise<void> {
     await Promise.all([this.#readOutvoted(), this.#play().finally(() => (this.#isOver = true))]);
+    check(this.#wrongVerdict === null, HEALTHY_STAYS, () => this.#wrongVerdict ?? "");
   }
 
   async #play(): Promise<void> {

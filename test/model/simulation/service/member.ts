@@ -48,8 +48,8 @@ export class Member implements ProcessOwner, Endpoint {
   onStart: () => void = () => {};
   /** Called with each line of its log. */
   onLine: (line: string) => void = () => {};
-  /** Whether a fault has made the data in its store wrong. */
-  hasWrongData: () => boolean = () => false;
+  /** Only a scenario that makes data wrong sets this, and then checks the verdicts itself. */
+  mayBeOutvoted = false;
   #program: MemberProgram;
   /** The program from the next start on; null for the same one. */
   #next: MemberProgram | null;
@@ -283,7 +283,7 @@ export class Member implements ProcessOwner, Endpoint {
     this.#stopsOnFullDisk ||= this.#isRestarting && /fatal error.*ENOSPC/.test(line);
     this.#log(`${this.name} ${line}`);
     this.onLine(line);
-    if (OUTVOTED_LINE.test(line) && !this.hasWrongData())
+    if (OUTVOTED_LINE.test(line) && !this.mayBeOutvoted)
       this.machine.world.fail(new Violation(`${HEALTHY_STAYS}: ${this.name} ${line}`));
     // Its repair would hide the loss from all clients.
     if (!this.#isDamaged && DAMAGED_VALUES.test(line))
