@@ -189,14 +189,14 @@ describe("a cluster that follows an etcd", { timeout: 420_000 + 30_000 * SWITCHE
     });
   });
 
-  // etcd's restore computes the same cluster ID again.
+  // etcd's restore computes the same cluster ID again. With the last snapshot, only the raised revision tells the difference.
   const RAISE = ["--bump-revision=1000000000", "--mark-compacted"];
-  for (const [takeover, snapshot, flags] of [
-    ["promotion", "older", []],
-    ["promotion", "last", RAISE],
-    ["switch", "older", []],
-    ["switch", "last", RAISE],
-    ["switch", "successor", []],
+  for (const [takeover, snapshot] of [
+    ["promotion", "older"],
+    ["promotion", "last"],
+    ["switch", "older"],
+    ["switch", "last"],
+    ["switch", "successor"],
   ])
     it(`after a ${takeover}, spares an etcd that was restored from the ${snapshot} snapshot`, async () => {
       await withEtcd(1, async ({ etcd, from, follow }) => {
@@ -222,8 +222,12 @@ describe("a cluster that follows an etcd", { timeout: 420_000 + 30_000 * SWITCHE
         execFileSync(
           tool("etcdutl"),
           [
-            ...["snapshot", "restore", join(etcd.folder, snapshot), ...flags],
-            ...[`--name=${old.name}`, `--data-dir=${old.dataDir}`],
+            "snapshot",
+            "restore",
+            join(etcd.folder, snapshot),
+            ...(snapshot === "last" ? RAISE : []),
+            `--name=${old.name}`,
+            `--data-dir=${old.dataDir}`,
             `--initial-cluster=${etcd.initialCluster}`,
             `--initial-advertise-peer-urls=${old.peerUrl}`,
           ],
