@@ -6,11 +6,7 @@ import type { ConfigMap } from "../../operator/cluster/model/kube-types.ts";
 import { parseJournal } from "../../operator/cluster/model/stored-journal.ts";
 import { JOURNAL_KEY } from "../../operator/cluster/observe/observe.ts";
 import type { ObjectRef } from "../../operator/kube/api.ts";
-import {
-  CONFIG_MAP,
-  PERSISTENT_VOLUME_CLAIM,
-  STORAGE_CLASS,
-} from "../../operator/kube/resources.ts";
+import { CONFIG_MAP, STORAGE_CLASS } from "../../operator/kube/resources.ts";
 import { api, eventually } from "./support/api.ts";
 import { completed, makeBackup } from "./support/backups.ts";
 import { ClusterUnderTest } from "./support/cluster.ts";

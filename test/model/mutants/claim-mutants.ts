@@ -11,7 +11,7 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
   {
     claim: "a healthy member leaves without a comparison",
     theme: "differences",
-    first: 2,
+    first: 12,
     edits: [
       [
         "operator/cluster/plan/repair/comparison-requests.ts",

@@ -21,7 +21,12 @@ export const differences: Theme = {
   },
   strokes: [backUp, move, scaleIn, replaceOthers].map((next) => async (scene) => {
     const wrong = await spoil(scene);
-    if (wrong !== null) next(scene, wrong);
+    if (wrong === null) return;
+    next(scene, wrong);
+    // Otherwise the next event would often cancel this one.
+    const { sandbox, random } = scene;
+    for (let left = random.chance(0.7) ? 180 : 0; left > 0; left--)
+      if (sandbox.condition("Stalled") !== "True") await sleep(sandbox.time, 1_000);
   }),
   tidy: (scene) => {
     moves.tidy?.(scene);
