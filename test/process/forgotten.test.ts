@@ -12,7 +12,7 @@ import { makeHandshake } from "../../node/peer/handshake.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
-import { encodeCondemnRequest } from "../../src/api/gen/peer.ts";
+import { condemnRequest, encodeCondemnRequest } from "../../src/api/gen/peer.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
@@ -61,7 +61,7 @@ async function condemn(accuser: Member, accused: Member): Promise<void> {
     byWitnesses: true,
   };
   await withClient({ endpoint: new URL(accused.peerUrl).host }, (client) =>
-    client.send(Peer.condemn.path, encodeCondemnRequest(request)),
+    client.send(Peer.condemn.path, encodeCondemnRequest(condemnRequest(request))),
   );
 }
 
