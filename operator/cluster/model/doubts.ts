@@ -8,7 +8,7 @@ import type { Comparison, CoveredState, Doubt, Mismatch } from "./findings.ts";
 import { type Journal, isDiskInDoubt } from "./journal.ts";
 import { isTerminating } from "./kube-types.ts";
 
-/** Annotation of the cluster: the ID of the one mismatch, or of the one comparison that cannot finish, that no longer holds anything. */
+/** Annotation of the cluster: the ID of one mismatch, or of one unfinished comparison, that no longer holds anything. */
 export const RELEASE_ANNOTATION = "quorate.io/released-mismatch";
 
 /** The part of `OTHER_HISTORY` that all releases share. Earlier ones exit with it, instead of reporting it. */

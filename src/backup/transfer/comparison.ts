@@ -38,7 +38,7 @@ export const NEWEST_REVISION = 0;
 const ROUNDS_MAX = 3;
 const RETRY_MS = 250;
 
-/** Decides which members may be copied. `hashes` are in the order of preference, and `voters` is the size of the cluster. Pure. */
+/** Decides which members may be copied. `hashes` are in the order of preference, and `voters` is the cluster's size. Pure. */
 export function vote<Id>(hashes: readonly Testimony<Id>[], voters: number): Vote<Id> {
   const verdict = compareHashes(hashes, voters);
   const witnessesIn = (group: readonly Testimony<Id>[]): number =>

@@ -23,6 +23,7 @@ const OWN_FILES: readonly string[] = [
   "node/tls/self-signed.ts",
   "src/backup/claim.ts",
   "src/backup/transfer/quorate.ts",
+  "src/backup/transfer/recorded-witnesses.ts",
   "src/backup/transfer/restore.ts",
   "operator/deploy/",
   "operator/plugin/report.ts",

@@ -4,7 +4,7 @@
  *
  * - "repair": the operation RepairCorruption handles the alarm CORRUPT.
  * - "urgent": the journal has a request (`comparison-requests.ts`), or a mismatch has been seen only once.
- * - "routine": a day has passed, or a member was not in the last comparison. This waits for a cluster at rest, and holds up nothing.
+ * - "routine": a day has passed, or a member was not in the last comparison. This waits for a cluster at rest.
  */
 import type { Backoff } from "../../../../src/base/backoff.ts";
 import { compareHashes } from "../../../../src/base/witnesses.ts";
