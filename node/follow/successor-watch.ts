@@ -2,11 +2,11 @@
  * Keeps two clusters with a common history from both taking writes. While this cluster takes writes, its leader regularly asks
  * the cluster at --follow-endpoints for its role, and freezes the one that was replaced: it raises an alarm that stops writes.
  * That is this cluster if the other one is its successor, which has taken over from it. It is the other cluster if this one has
- * taken over from it (`predecessor.ts`). A switch freezes the old cluster by itself, but a promotion does not, and an alarm can be
- * cleared.
+ * taken over from it (`predecessor.ts`). A switch freezes the old cluster by itself, but a promotion does not, and an alarm can
+ * be cleared.
  *
- * A cluster was most likely replaced while it was down. So each member also asks once when it starts, and holds its clients' calls
- * until it has the answer, or a deadline has passed.
+ * A cluster was most likely replaced while it was down. So each member also asks once when it starts, and holds its clients'
+ * calls until it has the answer, or a deadline has passed.
  *
  * If both clusters may be taking writes and the leader cannot resolve that, it reports a doubt in its log, in the status, and in
  * a metric.
@@ -170,8 +170,8 @@ export class SuccessorWatch {
 
   /**
    * Catches up, and returns whether this cluster still takes writes. The roles may have changed twice: the other cluster took
-   * over, and then this one took over again. A member that has not applied the second takeover yet would mistake the other cluster
-   * for a successor.
+   * over, and then this one took over again. A member that has not applied the second takeover yet would mistake the other
+   * cluster for a successor.
    */
   async #takesWrites(signal: AbortSignal): Promise<boolean> {
     await linearize(this.#context);

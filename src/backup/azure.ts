@@ -62,7 +62,7 @@ const ERROR_KINDS_BY_CODE: ErrorKinds = {
   NoAuthenticationInformation: "credentials",
 };
 
-/** The library would ask for its newest version, which reaches Azure's regions one by one. This one has all that the driver uses. */
+/** The library would ask for its newest version, which reaches Azure's regions one by one. The driver needs only this one. */
 const API_VERSION = "2021-12-02";
 
 interface Outgoing {

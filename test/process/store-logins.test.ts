@@ -18,7 +18,7 @@ import { openGcs } from "../../src/backup/gcs.ts";
 import { openS3 } from "../../src/backup/s3.ts";
 import { Pki } from "../support/tls.ts";
 
-// The libraries look for credentials by themselves, so they get no network, no real environment, and none of the machine's programs.
+// The libraries look for credentials by themselves, so they get no network, no real environment, and no cloud tools.
 if (process.env["HAS_OWN_NETWORK"] === undefined) {
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   const words = ["env", "HAS_OWN_NETWORK=1", "unshare", "--net", ...again];
@@ -85,7 +85,7 @@ function rejectInJson(code, message) {
   return JSON.stringify({ error: code, error_description: message });
 }
 
-/** Opens a store whose logins get the status and the body from `login`. Its bucket is empty, and reports each token to `onUse`. */
+/** Opens a store whose logins get the status and the body from `login`. Its empty bucket reports each token to `onUse`. */
 async function open(test, provider, login, onUse = () => {}) {
   const listener = async (request, response) => {
     await text(request);

@@ -167,7 +167,7 @@ export class Standby {
     const grants = standby.members.map((member) => this.#assertGrants(member));
     const [revisions] = await Promise.all([Promise.all(puts), Promise.all(grants)]);
     const taken = Math.min(...revisions);
-    // An archive holds one history, so the first cluster writes no more in runs that have one. In others, it may be frozen by now.
+    // An archive holds one history, so the first cluster writes no more in runs that have one. It may also be frozen by now.
     const mayWrite = !isDown && !settings.has("archive");
     const outcome = mayWrite ? await this.#tryPut(pick(random, sources), "lost") : null;
     const lost = typeof outcome === "number" ? outcome : last + 1;
