@@ -66,8 +66,8 @@ export function findLostTrust(
 }
 
 /**
- * Names the first revoked serial in a chain, or returns null. As in etcd, every list applies to the certificates that the other end
- * has shown. For a CA that it has not shown, only the list of that CA's issuer counts, since two issuers may use the same serial.
+ * Names the first revoked serial in a chain, or returns null. As in etcd, every list applies to the certificates that the other
+ * end has shown. For any other CA, only the list of that CA's issuer counts, since two issuers may use the same serial.
  */
 function findRevocation(leaf: PeerCertificate, revoked: RevocationList | null): string | null {
   if (revoked === null || revoked.serials.size === 0) return null;

@@ -1,4 +1,4 @@
-/** Checks the Host header (--host-whitelist), the Origin header (--cors), and the path of HTTP requests. Writes the CORS headers. */
+/** Checks the Host (--host-whitelist), the Origin (--cors), and the path of HTTP requests, and writes the CORS headers. */
 import { isIP } from "node:net";
 import { posix } from "node:path";
 import { dialHost, parseHostUrl } from "../../../src/base/urls.ts";

@@ -291,9 +291,9 @@ class PeerStream implements StreamReceiver {
     const foreignError = foreignReason(this.#context, theirs, neededProtocol(this.#context));
     const isForeign = foreignError !== "";
     if (!isForeign) admission.onHandshake(theirs);
-    const error =
-      foreignError ||
-      (isStranger(this.#context, theirs) ? ALONE_REFUSAL : admission.meet(theirs, this));
+    // If the histories differ, `meet` rejects the peer too, and names the real cause.
+    const isUnknown = isStranger(this.#context, theirs) && !admission.isApart(from);
+    const error = foreignError || (isUnknown ? ALONE_REFUSAL : admission.meet(theirs, this));
     const evidence = isForeign ? null : admission.evidenceFor(from);
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
     this.#call.send(encode(peerMessages({ handshake })));
