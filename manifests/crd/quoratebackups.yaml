@@ -189,7 +189,7 @@ spec:
                   enum:
                     - Retain
                     - Delete
-                  description: 'What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete deletes it if a newer, verified backup in the same place has its data, or if the backup has the annotation quorate.io/give-up-data: "true". Defaults to "Retain".'
+                  description: 'What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete deletes it if it has expired in a schedule, or if the backup has the annotation quorate.io/give-up-data: "true". A file is also deleted if a newer, verified backup in the same place has its data. Defaults to "Retain".'
                   default: Retain
                 activeDeadlineSeconds:
                   type: integer

@@ -12,6 +12,7 @@ import { QUORATE_BACKUP, VOLUME_SNAPSHOT } from "../kube/resources.ts";
 import { type BackupContext, refOf } from "./context.ts";
 import { storedKey } from "./find-snapshot.ts";
 import { type Held, describeHeld } from "./held-backups.ts";
+import { GIVE_UP_ANNOTATION } from "./names.ts";
 import { type BackupData, type EndedBackup, type Surplus, planRetention } from "./retention.ts";
 import { isActive, plausibleScheduledAt } from "./scheduled-backup.ts";
 import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
@@ -125,11 +126,19 @@ export async function deleteBackup(
   if (backup === undefined) return;
   const reason = reasonToKeep(copy, keepers, waiver);
   if (reason !== null) throw new Error(`the backup ${name} must not be deleted (${reason})`);
-  const { uid, resourceVersion } = backup.metadata;
+  const isSnapshot = backup.spec.destination.volumeSnapshot !== undefined;
+  const { uid, resourceVersion } = (isSnapshot ? await giveUp(kube, backup) : backup).metadata;
   const preconditions = {
     ...(uid === undefined ? {} : { uid }),
     ...(resourceVersion === undefined ? {} : { resourceVersion }),
   };
   await kube.delete(QUORATE_BACKUP, refOf(backup), { preconditions });
   recorder.event(schedule, "Normal", `Backup${why}`, `deleted ${name}`);
+}
+
+/** Lets `deletionPolicy: Delete` apply to the backup's VolumeSnapshot. Fails if the backup has changed since it was read. */
+async function giveUp(kube: KubeApi, backup: QuorateBackup): Promise<QuorateBackup> {
+  const { resourceVersion } = backup.metadata;
+  const metadata = { resourceVersion, annotations: { [GIVE_UP_ANNOTATION]: "true" } };
+  return await kube.mergePatch<QuorateBackup>(QUORATE_BACKUP, refOf(backup), { metadata });
 }

@@ -1,5 +1,5 @@
 /**
- * Decides whether the data of a deleted QuorateBackup goes with it. The operator cannot tell a deletion on purpose from one by a
+ * Decides whether the file of a deleted QuorateBackup goes with it. The operator cannot tell a deletion on purpose from one by a
  * GitOps tool, or from the deletion of the CRD. So the rule of a retention applies: the data goes only if a newer backup in the
  * same place has it, or if a person has given it up.
  */
@@ -54,7 +54,7 @@ export async function keepData(
   recorder.event(backup, "Warning", "DataKept", `${what} was not deleted, because ${why}`);
 }
 
-function isGivenUp({ metadata }: QuorateBackup): boolean {
+export function isGivenUp({ metadata }: QuorateBackup): boolean {
   return metadata.annotations?.[GIVE_UP_ANNOTATION] === "true";
 }
 

@@ -29,10 +29,9 @@ import {
   failed,
   planVolumeBackup,
 } from "./volume-backup-plan.ts";
-import { LAST_COPY_MESSAGE, keepData, readDataFate } from "./last-copy.ts";
-import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "./names.ts";
+import { isGivenUp, keepData } from "./last-copy.ts";
+import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER, GIVE_UP_ANNOTATION } from "./names.ts";
 import { isCopy } from "./record.ts";
-import { RECHECK_MS } from "./removal-plan.ts";
 import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
 
 export async function reconcileVolumeBackup(
@@ -74,19 +73,24 @@ async function addFinalizer(kube: KubeApi, backup: QuorateBackup): Promise<Recon
   return { afterMs: 0 };
 }
 
-/** Deletes the snapshot of a deleted backup, unless it has to stay, and lets the backup go. */
+/**
+ * Deletes the snapshot of a deleted backup if a person or the schedule has given it up, and lets the backup go. Any other deletion
+ * may have been made with `--cascade=orphan` in order to keep the snapshot, and Kubernetes leaves no trace of that option.
+ */
 async function removeSnapshot(
   context: MemberBackupContext,
   backup: QuorateBackup,
 ): Promise<ReconcileResult> {
-  const { kube, wall } = context;
+  const { kube } = context;
   const isAbandoned = backup.metadata.annotations?.[ABANDON_FILE_ANNOTATION] === "true";
   const snapshot = isAbandoned || isCopy(backup) ? null : await readOwnSnapshot(kube, backup);
   if (snapshot !== null) {
-    const fate = await readDataFate(kube, backup, wall());
-    if (fate === "keepAndWait") return { afterMs: RECHECK_MS };
-    if (fate === "keep") {
-      await keepData(context, backup, LAST_COPY_MESSAGE);
+    if (!isGivenUp(backup)) {
+      await keepData(
+        context,
+        backup,
+        `the backup lacked the annotation ${GIVE_UP_ANNOTATION}=true`,
+      );
       return NOTHING_MORE;
     }
     const { uid = "" } = snapshot.metadata;

@@ -19,7 +19,7 @@ import { ABANDON_FILE_ANNOTATION, FILE_FINALIZER } from "./names.ts";
 import { failedAt, jobOutcome, strandedPod } from "./outcome.ts";
 import { isCopy } from "./record.ts";
 
-export const RECHECK_MS = 5_000;
+const RECHECK_MS = 5_000;
 /** Delay between two Jobs that try to delete the file. */
 export const DELETE_JOB_RETRY_MS = 60_000;
 

@@ -1920,8 +1920,9 @@ export interface QuorateBackupSpec {
   readonly verify?: boolean;
   /**
    * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete
-   * deletes it if a newer, verified backup in the same place has its data, or if the backup has the annotation
-   * quorate.io/give-up-data: "true". Defaults to "Retain".
+   * deletes it if it has expired in a schedule, or if the backup has the annotation quorate.io/give-up-data:
+   * "true". A file is also deleted if a newer, verified backup in the same place has its data. Defaults to
+   * "Retain".
    */
   readonly deletionPolicy?: "Retain" | "Delete";
   /** How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy. */
@@ -1945,8 +1946,9 @@ export interface DefaultedBackupSpec {
   readonly verify: boolean;
   /**
    * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete
-   * deletes it if a newer, verified backup in the same place has its data, or if the backup has the annotation
-   * quorate.io/give-up-data: "true". Defaults to "Retain".
+   * deletes it if it has expired in a schedule, or if the backup has the annotation quorate.io/give-up-data:
+   * "true". A file is also deleted if a newer, verified backup in the same place has its data. Defaults to
+   * "Retain".
    */
   readonly deletionPolicy: "Retain" | "Delete";
   /** How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy. */

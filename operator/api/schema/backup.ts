@@ -90,7 +90,7 @@ export function backupSpec(doc: string): ObjectNode {
         },
       ),
       deletionPolicy: choice(
-        'What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete deletes it if a newer, verified backup in the same place has its data, or if the backup has the annotation quorate.io/give-up-data: "true".',
+        'What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it. Delete deletes it if it has expired in a schedule, or if the backup has the annotation quorate.io/give-up-data: "true". A file is also deleted if a newer, verified backup in the same place has its data.',
         ["Retain", "Delete"],
         { value: "Retain" },
       ),

@@ -58,9 +58,12 @@ function contextOf(
 }
 
 /** Deletes these backups at once, and reconciles them until they are gone. Returns those whose VolumeSnapshots stay. */
-async function deleteBackups(sandbox: Sandbox, ...names: readonly string[]): Promise<string[]> {
-  for (const name of names)
-    sandbox.api.store.delete(QUORATE_BACKUP, at(name), { propagation: "Foreground" });
+async function deleteBackups(
+  sandbox: Sandbox,
+  propagation: "Orphan" | "Foreground",
+  ...names: readonly string[]
+): Promise<string[]> {
+  for (const name of names) sandbox.api.store.delete(QUORATE_BACKUP, at(name), { propagation });
   for (let round = 0; round < 3; round++) {
     await sandbox.time.run(1_000);
     for (const name of names) await reconcileBackup(contextOf(sandbox), at(name));
@@ -143,7 +146,7 @@ describe("a backup to a VolumeSnapshot", () => {
     });
   });
 
-  it("with deletionPolicy Delete stays if it is the newest, unless it is given up", async () => {
+  it("with deletionPolicy Delete stays unless it is given up", async () => {
     await settled(308, async (sandbox) => {
       const patch = (resource: Resource, name: string, metadata: object): void =>
         void sandbox.api.store.mergePatch(resource, at(name), { metadata }, "person");
@@ -157,8 +160,8 @@ describe("a backup to a VolumeSnapshot", () => {
       });
       await reconcileBackup(contextOf(sandbox), at("c"));
       patch(QUORATE_BACKUP, "d", { annotations: { [GIVE_UP_ANNOTATION]: "true" } });
-      assert.deepEqual(await deleteBackups(sandbox, "a"), []);
-      assert.deepEqual(await deleteBackups(sandbox, "d", "c", "b"), ["c"]);
+      assert.deepEqual(await deleteBackups(sandbox, "Orphan", "a"), ["a"]);
+      assert.deepEqual(await deleteBackups(sandbox, "Foreground", "d", "c", "b"), ["c", "b"]);
     });
   });
 

@@ -8,13 +8,13 @@ it("the operator deletes backups in one place and VolumeSnapshots in another, an
   const places = readTree(["operator"], /\.ts$/).flatMap(({ path, text }) =>
     [...text.matchAll(deletion)].map(({ index }) => ({
       path,
-      asks: /\b(reasonToKeep|readDataFate)\(/.exec(
+      asks: /\b(reasonToKeep|isGivenUp)\(/.exec(
         text.slice(text.lastIndexOf("function ", index), index),
       )?.[1],
     })),
   );
   assert.deepEqual(places, [
     { path: "operator/backup/expire.ts", asks: "reasonToKeep" },
-    { path: "operator/backup/reconcile-volume-backup.ts", asks: "readDataFate" },
+    { path: "operator/backup/reconcile-volume-backup.ts", asks: "isGivenUp" },
   ]);
 });

@@ -155,6 +155,18 @@ describe("a QuorateBackupSchedule", () => {
     assert.deepEqual(await names(sandbox), ["kv-20260105-180000", "kv-20260106-000000"]);
   });
 
+  it("deletes the VolumeSnapshots of expired backups with deletionPolicy Delete", async () => {
+    const spec = { ...backupSpec(), destination: { volumeSnapshot: {} }, deletionPolicy: "Delete" };
+    const sandbox = await scheduled({ retention: { keepLast: 1 }, backupTemplate: { spec } });
+    await live(sandbox, 7 * HOUR);
+    const [first = ""] = await names(sandbox);
+    await sandbox.settle(at(first));
+    await live(sandbox, 6 * HOUR);
+    await sandbox.settle(at(first));
+    assert.equal(await sandbox.person.get(VOLUME_SNAPSHOT, at(first)), null);
+    assert.ok(!(await names(sandbox)).includes(first));
+  });
+
   it("does not count a VolumeSnapshot that is gone or no longer ready", async () => {
     const spec = { ...backupSpec(), destination: { volumeSnapshot: {} } };
     const sandbox = await scheduled({ retention: { keepLast: 3 }, backupTemplate: { spec } });
