@@ -12,7 +12,7 @@ import { defaultLimits } from "../src/grpc/limits.ts";
 import type { HttpHandler, Limits, Router, ServerCall } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import { AssertionError } from "../src/base/assert.ts";
-import { adoptionWarnings } from "./boot/adoption-warnings.ts";
+import { revokeEmptyKeys, warnOfLoneLearner } from "./boot/adoption-mistakes.ts";
 import { Boot, type BootOptions, type BootStart, type StopMode } from "./boot/boot.ts";
 import { checkOtherDirectories, blockMigratedEtcd, needsAdoption } from "./boot/etcd-data.ts";
 import { FirstStart } from "./boot/first-start.ts";
@@ -123,7 +123,7 @@ export async function serve(options: ServeOptions): Promise<Running> {
       ? (await import("./boot/adopt.ts")).adopt(config, logger, prepare)
       : prepare());
     const running = await openAndServe(options, prepared);
-    for (const warning of adoptionWarnings(running.member.machine)) logger.warn({}, warning);
+    warnOfLoneLearner(running.member);
     const peers = ignoredPeers(config, running.member.machine.members);
     if (peers.length > 0)
       logger.warn(
@@ -494,6 +494,7 @@ async function announceWhenReady(
 ): Promise<void> {
   const { logger, onReady } = options;
   await member.states.firstRead;
+  await revokeEmptyKeys(member);
   logger.info(
     { urls: member.config.listenClientUrls.map(toPlainUrl) },
     "ready to serve client requests",

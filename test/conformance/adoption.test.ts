@@ -232,18 +232,12 @@ describe("a directory that 0.2.0 has adopted wrongly", { skip: NO_RELEASED_BUILD
     await site.put("later", "yes");
   });
 
-  it("names the command that revokes a permission with an empty key", async () => {
+  it("loses a permission with an empty key, which allowed nothing in etcd", async () => {
     await using history = new History("3.4", "etcdctl-3.4", 100_000);
     const site = await adopted(history, "enableAuth");
     await site.start("quorate");
-    const { msg } = JSON.parse(/^.*permission with an empty key.*$/m.exec(site.log)[0]);
-    const words = msg
-      .split("run quorate ")[1]
-      .split(" ")
-      .map((word) => word.replaceAll('"', ""));
+    await until("it is revoked", WAIT_MS, () => /revoked a permission.*empty key/.test(site.log));
     await using reader = connect(site.member, READER);
-    await reader.kv.get("secret");
-    await quorate(...words, AS_ROOT, `--endpoints=${site.member.endpoint}`);
     await assert.rejects(reader.kv.get("secret"), /permission denied/);
   });
 });

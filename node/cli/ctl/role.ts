@@ -1,13 +1,9 @@
 /** Implements the `quorate ctl role` commands, which manage roles and their permissions. */
 import { bytesOfWord } from "../../../src/base/words.ts";
-import type {
-  AuthRoleGetResponse,
-  AuthRoleRevokePermissionResponse,
-} from "../../../src/api/gen/auth-service.ts";
+import type { AuthRoleGetResponse } from "../../../src/api/gen/auth-service.ts";
 import { type Permission, PermissionType } from "../../../src/api/gen/auth.ts";
 import { Auth } from "../../../src/api/gen/methods.ts";
 import { toWireRange, type WireRange } from "../../../src/client/bytes.ts";
-import { ClientError } from "../../../src/client/client.ts";
 import { type Context, command, headerFields, type Shown } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
@@ -190,16 +186,7 @@ export const ROLE_COMMANDS = [
       }
       const range = permissionRange(ctl, [key, ...more]);
       const client = await ctl.client();
-      const revoke = (which: WireRange): Promise<AuthRoleRevokePermissionResponse> =>
-        client.call(Auth.roleRevokePermission, { role, ...which }, "write");
-      // An empty KEY is sent as a zero byte. If the role has no such permission, retry with a key that is really empty. Release
-      // 0.2.0 imported permissions with such a key, and no other command can revoke them.
-      const retryRangeEnd = more[0] === undefined ? range.rangeEnd : bytesOfWord(more[0]);
-      const answer = await revoke(range).catch((thrown: unknown) => {
-        const isAbsent = thrown instanceof ClientError && thrown.is("permissionNotGranted");
-        if (key !== "" || !isAbsent) throw thrown;
-        return revoke({ key: new Uint8Array(0), rangeEnd: retryRangeEnd });
-      });
+      const answer = await client.call(Auth.roleRevokePermission, { role, ...range }, "write");
       ctl.show({
         message: ["AuthRoleRevokePermissionResponse", answer],
         simple: () => bytesOf(revokedText(role, key, range)),
