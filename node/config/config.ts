@@ -120,7 +120,7 @@ export function buildConfig(
         ? new Map([[flags.name, flags["initial-advertise-peer-urls"]]])
         : parseInitialCluster("--initial-cluster", initialCluster),
     fsync: !flags["unsafe-no-fsync"],
-    autoCompaction: autoCompaction(flags, warnings),
+    autoCompaction: autoCompaction(flags, program, warnings),
     ...keepalive(flags["grpc-keepalive-interval"], flags["grpc-keepalive-timeout"]),
     ...readMemoryBudgets(flags, memoryLimitBytes),
     ...readAuth(flags, warnings),
@@ -215,7 +215,11 @@ function keepalive(
     : { keepaliveIntervalMs: 7_200_000, keepaliveTimeoutMs: 20_000 };
 }
 
-function autoCompaction(flags: MemberFlags, warnings: string[]): Config["autoCompaction"] {
+function autoCompaction(
+  flags: MemberFlags,
+  program: Program,
+  warnings: string[],
+): Config["autoCompaction"] {
   const mode = flags["auto-compaction-mode"];
   // A plain number may have a plus sign: "+5" is 5.
   const text = flags["auto-compaction-retention"].replace(/^\+(?=\d+$)/, "");
@@ -234,7 +238,9 @@ function autoCompaction(flags: MemberFlags, warnings: string[]): Config["autoCom
   }
   if (periodMs === 0) return { mode: "off" };
   if (mode === "periodic") {
-    if (periodMs < 0) warnings.push(`${given} is negative, so no history is kept`);
+    const negative = `${given} is negative, so no history is kept, whereas 0 keeps all of it`;
+    if (periodMs < 0 && program !== "etcd") throwConfigError(negative);
+    if (periodMs < 0) warnings.push(negative);
     return { mode, periodMs: Math.max(1, periodMs) };
   }
   // In revision mode, etcd takes the duration's nanoseconds as the number of revisions. If that number is negative, etcd tries to

@@ -5,11 +5,14 @@
  * `test/unit/node/config/edge-settings.test.ts` relies on them too.
  */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
 
-import { loadConfig } from "../../node/config/config.ts";
+import { buildConfig } from "../../node/config/config.ts";
+import { readSettings } from "../../node/config/sources.ts";
 import { commandOf } from "../support/cluster.ts";
 import {
   EDGE_SETTINGS,
@@ -57,12 +60,20 @@ describe("a setting at zero, empty or negative", () => {
   for (const setting of EDGE_SETTINGS.filter((each) => each.source === "flag")) {
     if (!etcdServesWith(setting)) continue;
     // Many settings stand for the default, or have no effect on Quorate besides a warning.
-    const config = { ...loadConfig(setting.args, {}), warnings: [] };
+    const { args, environment } = setting;
+    const settings = readSettings({ args, environment, readFile: () => "" });
+    const config = { ...buildConfig(settings, null, "etcd"), warnings: [] };
     const text = inspect(config, { depth: null, maxArrayLength: null, sorted: true });
     if (tried.has(text)) continue;
     tried.add(text);
     it(`lets a member serve, as it does etcd: ${setting.title}`, async () => {
-      const { serves, output } = await firstStart(commandOf("quorate"), setting);
+      using folder = mkdtempDisposableSync(join(tmpdir(), "edge-setting-"));
+      const link = join(folder.path, "etcd");
+      const command = commandOf("quorate");
+      symlinkSync(command.at(-1), link);
+      const keepsNoHistory = config.autoCompaction.periodMs === 1;
+      const server = keepsNoHistory ? command.with(-1, link) : command;
+      const { serves, output } = await firstStart(server, setting);
       assert.ok(serves, output);
     });
   }

@@ -42,7 +42,6 @@ const MEANINGS: Readonly<Record<string, Partial<Config>>> = {
   "warning-apply-duration=0": { warnApplyMs: 0 },
   "warning-unary-request-duration=-1s": { warnRequestMs: -1_000 },
   "initial-cluster-token=": { initialClusterToken: "" },
-  "auto-compaction-retention=-1s": { autoCompaction: { mode: "periodic", periodMs: 1 } },
   "auto-compaction-mode=revision --auto-compaction-retention=1h": {
     autoCompaction: { mode: "revision", revisions: 3.6e12 },
   },
@@ -70,6 +69,14 @@ describe("a setting at zero, empty or negative", () => {
 
   it("lets clients ping at any rate with --grpc-keepalive-min-time=0, unlike etcd", () => {
     assert.equal(config("grpc-keepalive-min-time=0").keepaliveMinTimeMs, 0);
+  });
+
+  it("keeps no history with a negative retention only under the name etcd", () => {
+    const args = ["--auto-compaction-retention=-1s"];
+    const settings = readSettings({ args, environment: {}, readFile: () => "" });
+    const { autoCompaction } = buildConfig(settings, null, "etcd");
+    assert.deepEqual(autoCompaction, { mode: "periodic", periodMs: 1 });
+    assert.throws(() => loadConfig(args, {}), /is negative.*0 keeps all/);
   });
 
   const usual = loadConfig([], {});
