@@ -1,7 +1,7 @@
 /**
  * Copies etcd's users and roles during a live migration, in which this cluster follows a running etcd. Only a snapshot has the
- * password hashes, so a snapshot is read whenever etcd reports a change. Such reports need etcd 3.5. With an older etcd, this
- * cluster keeps the users from its initial snapshot.
+ * password hashes, so a snapshot is read whenever etcd reports a change. Such reports need etcd 3.5. With an older etcd, the
+ * users are copied only when a switch begins.
  */
 import { open } from "node:fs/promises";
 import { rmSync } from "node:fs";
@@ -37,11 +37,13 @@ export class EtcdUsers {
     const status = await this.#client.auth.status({ signal }).catch(nullIfUnimplemented);
     if (status !== null) return status.revision !== this.#context.machine.auth.revision;
     this.#etcdHasAuthStatus = false;
-    this.#context.logger.warn(
-      {},
-      "the followed etcd does not report changes to users or roles: do not change them while this cluster follows it",
-    );
     return false;
+  }
+
+  /** Returns the command that copies the users of an etcd that does not report their changes. */
+  async unreported(signal: AbortSignal): Promise<readonly FollowedCommand[]> {
+    await this.haveChanged(signal);
+    return this.#etcdHasAuthStatus ? [] : [await this.replacement(signal)];
   }
 
   /**

@@ -97,6 +97,10 @@ export class EtcdSource implements Source {
     ]);
   }
 
+  unreported(signal: AbortSignal): Promise<readonly FollowedCommand[]> {
+    return this.#users.unreported(signal);
+  }
+
   /** Returns the last changes to leases, which no event reports. Called during a takeover, once etcd takes no more writes. */
   async remainder(signal: AbortSignal): Promise<readonly FollowedCommand[]> {
     // Copying the users now would take too long, because neither cluster takes writes at this point of a takeover.

@@ -40,6 +40,8 @@ export interface Source {
   readonly applied: number;
   /** The highest revision that the source has reported with a position; 0 before the first. */
   readonly revision: number;
+  /** Like `remainder`, for the changes that take too long to copy while the source is frozen. Called just before the freeze. */
+  unreported(signal: AbortSignal): Promise<readonly FollowedCommand[]>;
   /**
    * Returns the commands for the changes that `read` has not delivered yet, such as etcd's leases. Called while this cluster
    * takes over, once the source takes no more writes and everything up to its last position is applied here.

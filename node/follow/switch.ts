@@ -64,7 +64,8 @@ export async function switchOver(
   const comparingAtMs = performance.now();
   await assertEqual(connection, lastEqual);
   const comparesWhileFrozen = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
-  await assertUpToDate(connection); // again, because the comparison may have taken minutes
+  await connection.log.add(await connection.source.unreported(AbortSignal.timeout(COMPARE_MS_MAX)));
+  await assertUpToDate(connection); // again, because those steps may have taken minutes
   const id = freezeId(randomInt(2 ** 32));
   await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
   const frozenAtMs = performance.now();

@@ -164,9 +164,10 @@ for (const { version, restorer } of VERSIONS.filter((each) => IS_LONG || each.ve
       await from.leases.grant(50_000, { id: LEASE + 1n });
       await from.kv.put("second session", "alive", { lease: LEASE + 1n });
       await from.kv.delete("large");
-      // etcd 3.4 does not report changes to users.
+      // etcd 3.4 does not report changes to users, so only the switch copies this one.
       if (version !== "3.4") await from.auth.addUser("late", "comer");
       await awaitEqual(from, to, WAIT_MS);
+      if (version === "3.4") await from.auth.addUser("late", "comer");
       await assert.rejects(to.kv.put("early", "no"), /follow/);
       await until(
         "the data is reported as equal",
@@ -182,6 +183,7 @@ for (const { version, restorer } of VERSIONS.filter((each) => IS_LONG || each.ve
       const last = await contentOf(old.member);
       await switchTo(to);
       assert.deepEqual(withoutIdentity(await contentOf(next.member)), withoutIdentity(last));
+      assert.ok((await to.auth.users()).includes("late"));
       await assertReaderIsLimited(next.member);
       await to.kv.put("color", "green");
       await assert.rejects(from.kv.put("color", "black"), /corrupt cluster/);
@@ -190,7 +192,7 @@ for (const { version, restorer } of VERSIONS.filter((each) => IS_LONG || each.ve
       await assert.rejects(old.put("color", "black"), /corrupt cluster/);
 
       await next.member.stop("SIGTERM");
-      await quorate("ctl", "alarm", "disarm", ...source);
+      await quorate("ctl", "alarm", "disarm", "--unfreeze", ...source);
       assert.deepEqual(await contentOf(old.member), last);
       await old.put("color", "blue");
     });

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster, commandOf } from "../support/cluster.ts";
 import {
   awaitEqual,
   clientOf,
@@ -16,7 +16,7 @@ import {
   startStandby,
   switchTo,
 } from "../support/following.ts";
-import { until } from "../support/tools.ts";
+import { run, succeed, until } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import { STABLE } from "../support/members.ts";
 
@@ -105,8 +105,11 @@ describe("a cluster and its standby", { timeout: 300_000 + SWITCHES * 60_000 }, 
   it("have one writer again soon after the alarm of a switch was cleared", async () => {
     await withBoth(async ([first, second]) => {
       await switchTo(second);
-      const [freeze] = await first.maintenance.alarms();
-      await first.maintenance.disarm(freeze);
+      const disarm = ["ctl", "alarm", "disarm", `--endpoints=${first.endpoints.join()}`];
+      const refused = await run([...commandOf("quorate"), ...disarm]);
+      assert.match(refused.stderr, /another cluster has taken over.*--unfreeze/);
+      assert.equal(refused.code, 1);
+      await succeed([...commandOf("quorate"), ...disarm, "--unfreeze"]);
       await until("the old cluster is frozen again", 60_000, async () => {
         return (await followStatus(first)).isFrozen;
       });

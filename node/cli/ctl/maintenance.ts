@@ -7,13 +7,16 @@ import {
   DowngradeAction,
 } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
+import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
 import { durationText } from "../../../src/base/time-text.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
-import { badArgs, Exit, messageOf } from "./exit.ts";
+import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { DEFRAG_FLAGS, defragDirectory } from "./files.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { memberIdOf } from "./member-id.ts";
+import { actsAsEtcdTool } from "./strictness.ts";
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
   [AlarmType.none]: "NONE",
@@ -82,10 +85,21 @@ export const MAINTENANCE_COMMANDS = [
   command({
     words: "alarm disarm",
     help: "disarms all alarms",
+    flags: {
+      unfreeze: flag.boolean(
+        actsAsEtcdTool(),
+        "also disarm the alarm that has stopped writes since another cluster took over; stop that cluster first",
+      ),
+    },
     formats: FIELD_FORMATS,
     misuse: "alarm disarm command accepts no arguments",
     async run(ctl) {
       const active = await fetchAlarms(ctl);
+      if (!ctl.flags.unfreeze && active.alarms.some(({ memberId }) => isFreezeId(memberId)))
+        throw new CtlError(
+          Exit.error,
+          "another cluster has taken over from this one, or is about to, so both would accept writes. To give up that cluster and its writes, stop it, and add --unfreeze",
+        );
       const client = await ctl.client();
       const disarmed: AlarmMember[] = [];
       for (const alarm of active.alarms) disarmed.push(...(await client.maintenance.disarm(alarm)));
