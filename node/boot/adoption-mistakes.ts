@@ -1,6 +1,6 @@
 /**
  * Handles the mistakes that release 0.2.0 made when it adopted (converted in place) the data of an older etcd. That release could
- * turn the only member into a learner. It also kept permissions with an empty key, which allow nothing in etcd, but open keys here.
+ * turn the only member into a learner. It also kept permissions with an empty key, which open keys only here.
  */
 import { encodeAuthRoleRevokePermissionRequest } from "../../src/api/gen/auth-service.ts";
 import { ROOT } from "../../src/auth/names.ts";

@@ -54,6 +54,7 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
 
   it("has the new definitions, which accept its resources and the old samples", async () => {
     await upgrade.type(`kubectl diff --server-side --force-conflicts -f manifests/crd
+      kubectl patch qc kv --type=merge -p '{"spec": {"unsafe": {"usersWithoutAuth": true}}}'
       kubectl label qc,quorateusers,quoratetasks --all example.test/seen-by=person
       kubectl patch quorateuser web --type=merge -p '{"spec": {"permissions": []}}'
       ${USER_IS_READY}

@@ -137,8 +137,8 @@ describe("an archive", () => {
       }
     });
 
-    it("ignores the flags of other commands, whatever their values", async () => {
-      const others = ["--interval=often", "--endpoints=none", "--to-revision=last", "--verify"];
+    it("ignores the flags of other commands that select no data, whatever their values", async () => {
+      const others = ["--interval=often", "--endpoints=none", "--window=long", "--verify"];
       assert.equal((await archive("status --cluster=two", ...others)).code, 0);
     });
 

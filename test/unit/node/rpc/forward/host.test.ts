@@ -24,7 +24,9 @@ function outcomesOf(head) {
     forwarder: { hostedCount: 0 },
     identity,
     loop: { hasDurableMembers: true },
-    machine: { members: { isRemoved: (id) => id === REMOVED } },
+    machine: {
+      members: { isRemoved: (id) => id === REMOVED, list: () => [{ id: SELF }, { id: PEER }] },
+    },
   };
   const method = { kind: "unary", handle: () => outcomes.push("served") };
   const router = new Map([KV.put, Maintenance.status].map(({ path }) => [path, method]));
