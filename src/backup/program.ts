@@ -138,7 +138,7 @@ export async function runOnce<Result>(
     const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
     signal = AbortSignal.any([io.signal, deadline]);
     const result = await run(given, { ...io, signal, onDifference });
-    return { outcome: { ...result, ...seen }, resultFile };
+    return { outcome: result && { ...result, ...seen }, resultFile };
   } catch (thrown) {
     if (signal?.aborted !== true) return { outcome: { ...toFailure(thrown), ...seen }, resultFile };
     // After an abort the operation may fail with any error; the reason of the abort is what matters.
