@@ -6,7 +6,7 @@
 import type { QuorateBackup, QuorateCluster } from "../api/gen/types.ts";
 import { isSameJson } from "../base/json.ts";
 import type { KubeApi } from "../kube/api.ts";
-import { setFinalizer } from "../kube/finalizer.ts";
+import { readRelated, setFinalizer } from "../kube/finalizer.ts";
 import { QUORATE_BACKUP, QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { BackupContext } from "./context.ts";
 import { describeEnded } from "./expire.ts";
@@ -31,7 +31,7 @@ export async function readDataFate(
     .filter((other) => isSameJson(placeOf(other), placeOf(backup)) && !isGivenUp(other))
     .map(asBeforeDeletion);
   const clusterRef = { namespace, name: backup.spec.clusterRef.name };
-  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, clusterRef);
+  const cluster = await readRelated<QuorateCluster>(kube, backup, QUORATE_CLUSTER, clusterRef);
   // Backups that are being deleted count too, because this rule keeps the data of the newest of them.
   const ended = await describeEnded(kube, cluster, related);
   const { expired } = planRetention(ended, { keepLast: 0 }, "UTC");

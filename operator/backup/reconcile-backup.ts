@@ -16,7 +16,7 @@ import {
 } from "../kube/resources.ts";
 import type { QuorateBackup, QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
 import { KubeError, type KubeApi, type ObjectRef, isRefusal } from "../kube/api.ts";
-import { setFinalizer } from "../kube/finalizer.ts";
+import { readRelated, setFinalizer } from "../kube/finalizer.ts";
 import { writeStatus } from "../kube/write-status.ts";
 import { CLUSTER_LABEL, CONTAINER, ordinalOf } from "../cluster/model/names.ts";
 import type { Claim, Pod, StatefulSet } from "../cluster/model/kube-types.ts";
@@ -113,12 +113,22 @@ async function observe(context: BackupContext, backup: QuorateBackup): Promise<O
   return {
     now: context.wall(),
     backup,
-    cluster: await kube.get<QuorateCluster>(QUORATE_CLUSTER, refTo(clusterRef.name)),
+    cluster: await readRelated<QuorateCluster>(
+      kube,
+      backup,
+      QUORATE_CLUSTER,
+      refTo(clusterRef.name),
+    ),
     access: isEndedOrDeleted(backup) ? null : await readAccess(kube, refTo(clusterRef.name)),
     store:
       storeRef === undefined
         ? null
-        : await kube.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, refTo(storeRef.name)),
+        : await readRelated<QuorateBackupStore>(
+            kube,
+            backup,
+            QUORATE_BACKUP_STORE,
+            refTo(storeRef.name),
+          ),
     claim,
     job: await readJob(kube, refTo(jobNameOf(name, "backup"))),
     deleteJob,

@@ -7,7 +7,7 @@ import type { QuorateBackup, QuorateCluster } from "../api/gen/types.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
 import { connectAsRoot } from "../cluster/observe/connect.ts";
 import { type KubeApi, KubeError, type ObjectRef, isRefusal } from "../kube/api.ts";
-import { setFinalizer } from "../kube/finalizer.ts";
+import { readRelated, setFinalizer } from "../kube/finalizer.ts";
 import {
   PERSISTENT_VOLUME_CLAIM,
   QUORATE_BACKUP,
@@ -104,7 +104,7 @@ async function readOwnSnapshot(
   kube: KubeApi,
   backup: QuorateBackup,
 ): Promise<VolumeSnapshot | null> {
-  const snapshot = await kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, refOf(backup));
+  const snapshot = await readRelated<VolumeSnapshot>(kube, backup, VOLUME_SNAPSHOT, refOf(backup));
   return isGone(snapshot, backup) ? null : snapshot;
 }
 

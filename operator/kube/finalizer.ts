@@ -1,5 +1,5 @@
 /** Adds and removes the operator's finalizers on custom resources, and detects that their namespace is being deleted. */
-import { type KubeApi, KubeError, type KubeObject, type Resource } from "./api.ts";
+import { type KubeApi, KubeError, type KubeObject, type ObjectRef, type Resource } from "./api.ts";
 import { NAMESPACE } from "./resources.ts";
 
 /**
@@ -16,6 +16,25 @@ export async function stateOfNamespace(
     return found.metadata.deletionTimestamp === undefined ? "present" : "ending";
   } catch (thrown) {
     if (thrown instanceof KubeError && thrown.code === "forbidden") return "unknown";
+    throw thrown;
+  }
+}
+
+/**
+ * Reads a custom resource on behalf of `reader`. If that is being deleted, a kind that is not served counts as a missing object,
+ * because the CRDs may be deleted in any order.
+ */
+export async function readRelated<T extends KubeObject>(
+  kube: KubeApi,
+  reader: KubeObject,
+  resource: Resource,
+  ref: ObjectRef,
+): Promise<T | null> {
+  try {
+    return await kube.get<T>(resource, ref);
+  } catch (thrown) {
+    const isUnserved = thrown instanceof KubeError && thrown.code === "notFound";
+    if (isUnserved && reader.metadata.deletionTimestamp !== undefined) return null;
     throw thrown;
   }
 }

@@ -18,7 +18,7 @@ import type { Secret } from "../cluster/model/kube-types.ts";
 import { expiryOf } from "../cluster/model/pem.ts";
 import { connectAsRoot } from "../cluster/observe/connect.ts";
 import { type KubeApi, KubeError, type ObjectRef } from "../kube/api.ts";
-import { setFinalizer } from "../kube/finalizer.ts";
+import { readRelated, setFinalizer } from "../kube/finalizer.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import type { Admin, AdminPool, StorePermission, StoreUser } from "../members/port.ts";
 import { roleOf } from "../members/users.ts";
@@ -63,7 +63,7 @@ export async function reconcileUser(
   const { spec } = subject;
   const { namespace = "", finalizers = [], deletionTimestamp } = user.metadata;
   const clusterRef = { namespace, name: spec.clusterRef.name };
-  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, clusterRef);
+  const cluster = await readRelated<QuorateCluster>(kube, user, QUORATE_CLUSTER, clusterRef);
   const hasFinalizer = finalizers.includes(FINALIZER);
   if (deletionTimestamp !== undefined)
     return hasFinalizer ? await finalize(context, subject, cluster) : NOTHING_MORE;
