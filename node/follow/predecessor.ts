@@ -69,7 +69,7 @@ async function hasPredecessorHistory(
 
 /**
  * Whether the other cluster, which is at `revision`, has had the keys that this one has inherited. Compares the newest ones,
- * because a cluster that was restored to an older state lacks those.
+ * because a cluster that was restored to an older state lacks those. Also compares the oldest, which outlast a queue's keys.
  */
 async function hasInheritedKeys(
   context: Replica,
@@ -81,6 +81,11 @@ async function hasInheritedKeys(
   const inherited = [
     ...(await sample(context, { maxMod: endedRevision, sortTarget: "mod" })),
     ...(await sample(context, { maxCreate: endedRevision, sortTarget: "create" })),
+    ...(await sample(context, {
+      maxCreate: endedRevision,
+      sortTarget: "create",
+      sortOrder: "ascend",
+    })),
   ];
   if (inherited.length === 0) return true;
   // All of these keys existed at this revision, and the unchanged ones had their present version.

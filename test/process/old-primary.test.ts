@@ -99,6 +99,20 @@ describe("a cluster that has taken over", { timeout: 600_000 }, () => {
       await to.kv.put("goes", "on");
     });
 
+  it("freezes an old primary that has worked off and compacted the newest keys", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { east, west, from, to } = await startBoth(stack);
+    for (let at = 0; at < 20; at++) await from.kv.put(`job/${at}`, "waiting");
+    await awaitEqual(from, to);
+    await kill(west);
+    await from.kv.compact((await from.kv.delete({ prefix: "job/" })).revision);
+    await kill(east);
+    restart(west);
+    await promote(to);
+    restart(east);
+    await awaitFrozen(from);
+  });
+
   it("freezes the old primary again if its alarm is cleared, with the same alarm", async () => {
     await using stack = new AsyncDisposableStack();
     const { from, to } = await startBoth(stack);
