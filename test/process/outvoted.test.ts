@@ -56,8 +56,11 @@ async function assertWithheld(member: Member): Promise<void> {
   for (const serializable of [false, true])
     await assert.rejects(ask(member, "KV/Range", { key: KEY, serializable }), WITHHELD);
   await assert.rejects(ask(member, "KV/Put", { key: KEY, prevKv: true }), WITHHELD);
-  const { text } = await withClient(member, (client) => client.collect("Maintenance/Snapshot", {}));
-  assert.equal(text, OUTVOTED);
+  const { status: code, text } = await withClient(member, (client) =>
+    client.collect("Maintenance/Snapshot", {}),
+  );
+  // etcdctl would ask again forever after UNAVAILABLE.
+  assert.deepEqual([code, text], [status.FAILED_PRECONDITION, OUTVOTED]);
 }
 
 describe("a member with a wrong value", () => {
@@ -96,6 +99,10 @@ describe("a member with a wrong value", () => {
       // No majority is left that could outvote it again, and the cluster needs its vote.
       await second.stop("SIGKILL");
       await odd.stop("SIGKILL");
+      const extract = await run([...commandOf("quorate"), "snapshot", "extract", odd.dataDir]);
+      assert.deepEqual([extract.code, extract.stdout], [2, ""]);
+      const [, store] = /differs from that of the majority.* (\S+)\n$/.exec(extract.stderr);
+      assert.equal((await run([...commandOf("quorate"), "snapshot", "extract", store])).code, 0);
       odd.start(cluster.initialCluster, "new", ["--force-new-cluster"]);
       await odd.exited;
       assert.match(odd.logTail(), /differs from that of the majority: use another member/);

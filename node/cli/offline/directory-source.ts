@@ -14,6 +14,7 @@ import { openStateMachine, takeLock } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
 import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
+import { whyOutvoted } from "../../storage/discard-store.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../storage/unfinished-restore.ts";
@@ -45,6 +46,11 @@ export class DirectorySource implements MemberSource {
     refuseUnfinishedRestore(dataDir);
     dataDir.checkFormat();
     throwIfIncomplete(dataDir);
+    if (whyOutvoted(dataDir.storePath()) !== null)
+      throw new QuorateError(
+        "configuration",
+        `the data in ${path} differs from that of the majority: use another member. To read this data anyway, name its store, ${dataDir.storePath()}`,
+      );
     requireSingleMember(config);
     const lock = await asOwner(dataDir, () => takeLock(dataDir));
     try {

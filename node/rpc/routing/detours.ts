@@ -1,4 +1,5 @@
 /** Carries out the route that `route.ts` chooses for each call: serves, holds, forwards, or rejects the call. */
+import { Maintenance } from "../../../src/api/gen/methods.ts";
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { REDIRECTED } from "../../../src/api/impairments.ts";
 import {
@@ -219,7 +220,10 @@ export class Detours {
         const saysCorrupt = this.#member.isOutvoted && !(form === "movable" && mayBeProxy(call));
         const corrupt = saysCorrupt ? corruptError(this.#context) : null;
         if (corrupt !== null) return fail(call, corrupt);
-        return call.end(Status.unavailable, this.#context.states.reason);
+        // After "unavailable", etcdctl asks the same member for its snapshot again, without end.
+        const isFinal = this.#member.isOutvoted && spec === Maintenance.snapshot;
+        const status = isFinal ? Status.failedPrecondition : Status.unavailable;
+        return call.end(status, this.#context.states.reason);
       }
       case "noLeader":
         return fail(call, API_ERRORS.noLeader);
