@@ -200,9 +200,11 @@ function findMissingCheck(
     return `--${prefix}auto-tls turns off --${authFlag} and --${caFlag}, so no certificate is checked: replace it with --${prefix}cert-file`;
   if (!clientsMustProve)
     return namesFlag === undefined ? null : describeNeedOfCa(namesFlag, prefix);
-  if (!flags[authFlag]) return null;
+  const askingFlag = flags[authFlag] ? authFlag : namesFlag;
+  // Settings that several members share often name a CA, which does no harm to one that only its own machine can reach.
+  if (askingFlag === undefined && allUrls(urls).every(isLocalPlaintext)) return null;
   if (!allUrls(urls).some(isSecure))
-    return `--${authFlag} has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://, or remove the flag`;
+    return `--${askingFlag ?? caFlag} has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://, or remove the flag`;
   // A public CA issues a certificate for a name only to the owner of that name.
   if (trusted === null && namesFlag === undefined)
     return `--${authFlag} alone accepts a certificate from every public CA: add --${caFlag}`;

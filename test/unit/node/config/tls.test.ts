@@ -176,6 +176,14 @@ peer-transport-security:${side}`;
     [["--client-cert-auth"], /has no effect, since no URL of --listen-client-urls uses TLS/],
     [[...PAIR, "--trusted-ca-file=a", "--client-cert-auth"], /has no effect, since no URL/],
     [["--listen-peer-urls=http://0.0.0.0:2", "--peer-client-cert-auth"], /of --listen-peer-urls/],
+    [
+      ["--listen-peer-urls=http://0.0.0.0:2", "--peer-trusted-ca-file=a"],
+      /--peer-trusted-ca-file has no/,
+    ],
+    [
+      [...PAIR, "--trusted-ca-file=a", "--client-cert-allowed-cn=x"],
+      /--client-cert-allowed-cn has no/,
+    ],
     [[...LISTEN, ...PAIR, "--client-cert-auth"], /every public CA: add --trusted-ca-file$/],
     [[...PEER, ...PEER_PAIR, "--peer-client-cert-auth"], /public CA: add --peer-trusted-ca-file$/],
     [[...PEER, ...PEER_PAIR, "--peer-cert-allowed-cn=x"], /add --peer-trusted-ca-file$/],
